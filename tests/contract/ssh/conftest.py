@@ -61,6 +61,14 @@ class Server:
             found += [child for child in children(pid) if name_of(child).startswith("sshd")]
         return found[1:]
 
+    def final_log(self) -> str:
+        """The log once all connections have ended. sshd logs a refused login only after its client is gone."""
+        deadline = time.monotonic() + 20
+        while self.sessions():
+            assert time.monotonic() < deadline, "a connection is still open"
+            time.sleep(0.02)
+        return self.log
+
     def cut(self) -> None:
         """End all connections. A process may end by itself when another one is gone."""
         for pid in self.sessions():

@@ -70,7 +70,7 @@ def test_a_jump_host_that_refuses_the_login_is_asked_once(start_sshd: Callable[.
     with pytest.raises(HostUnreachable, match="Permission denied") as caught:
         connect(through(jump, jump.host(), user="host"), config)
     assert not isinstance(caught.value, ConnectionDropped)
-    assert jump.log.count("authenticating user") == 1
+    assert jump.final_log().count("authenticating user") == 1
 
 
 def test_a_refused_port_behind_a_jump_host_is_told_apart(sshd: Server, config: Config, unused_port: int) -> None:
