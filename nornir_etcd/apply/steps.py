@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from nornir.core.exceptions import NornirSubTaskError
 from nornir.core.task import MultiResult, Result, Task
 
-from nornir_etcd.apply.actions import FUNCTIONS, Work, conditions
+from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS, Work
 from nornir_etcd.apply.deployment.await_member import container_log
 from nornir_etcd.exceptions import NornirEtcdError, StepFailed
 from nornir_etcd.model.state import cluster_state
@@ -112,7 +112,7 @@ class _Running:
 def step_report(step: Step, **outcome: object) -> StepReport:
     """Return the report of a step; without `outcome`, the report of a planned step."""
     planned = {name: getattr(step, name) for name in StepReport.model_fields if hasattr(step, name)}
-    return StepReport.model_validate(planned | conditions(step.action) | outcome)
+    return StepReport.model_validate(planned | CONDITIONS[step.action] | outcome)
 
 
 def on_controller(context: Context, step: Step, observation: ClusterObservation, applied: Applied) -> None:

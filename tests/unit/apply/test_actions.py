@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import ast
-import inspect
+import sys
 from pathlib import Path
 
 import pytest
 
 from nornir_etcd.apply import actions
-from nornir_etcd.apply.actions import FUNCTIONS, conditions
+from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS
 from nornir_etcd.apply.steps import step_report
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Step
+from tests.unit.program import run
 
 
 def test_every_action_has_exactly_one_function() -> None:
@@ -25,12 +26,18 @@ def test_every_action_has_exactly_one_function() -> None:
 
 
 @pytest.mark.parametrize("action", Action)
-def test_its_docstring_has_the_three_lines_that_reports_show(action: Action) -> None:
-    lines = (inspect.getdoc(FUNCTIONS[action]) or "").splitlines()[-3:]
-    needs, proof, undo = (line.partition(": ") for line in lines)
-    assert [needs[0], proof[0], undo[0]] == ["Needs", "Proof", "Undo"]
-    shown = {"precondition": needs[2], "proof": proof[2], "undo": undo[2]}
-    assert all(shown.values())
-    assert conditions(action) == shown
+def test_reports_show_its_precondition_proof_and_undo(action: Action) -> None:
     report = step_report(Step("node-1", action, "a reason"))
-    assert {name: getattr(report, name) for name in shown} == shown
+    assert report.model_dump(include={"precondition", "proof", "undo"}) == CONDITIONS[action]
+    assert all(CONDITIONS[action].values())
+
+
+@pytest.mark.costly
+def test_they_are_also_shown_if_python_drops_docstrings(tmp_path: Path) -> None:
+    code = (
+        "from nornir_etcd.apply.steps import Action, step_report; from nornir_etcd.plan.step import Step\n"
+        "step = step_report(Step('node-1', Action.MOVE_LEADER, 'a reason'))\n"
+        "print(step.precondition, step.proof, step.undo, sep='|')"
+    )
+    expected = "another voter has caught up|another member leads|none needed: any member may lead\n"
+    assert run(sys.executable, "-OO", "-c", code, cwd=tmp_path).out == expected

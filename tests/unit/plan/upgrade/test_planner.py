@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.apply.actions import conditions
+from nornir_etcd.apply.actions import CONDITIONS
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
@@ -109,13 +109,13 @@ def test_every_step_says_why_and_how_it_is_undone_and_those_that_stop_a_member_w
         *("pull-image", "save-backup", "enable-downgrade", "move-leader", "upgrade-member")
     }
     for one in found.steps:
-        assert all((one.reason, *conditions(one.action).values()))
+        assert all((one.reason, *CONDITIONS[one.action].values()))
         assert (margin in one.margin) == one.disruptive == (one.action == "upgrade-member")
     world = done(1, size=size)
     world.write(world[2])
     mended = step(planned(world), "master-2/finish-upgrade")
     assert margin in mended.margin
-    assert conditions(mended.action)["undo"]
+    assert CONDITIONS[mended.action]["undo"]
 
 
 def test_the_only_member_is_stopped_only_where_downtime_is_accepted() -> None:
@@ -581,7 +581,7 @@ def test_a_member_that_does_not_come_up_gets_its_former_manifest_again() -> None
     assert "2 of 3 voters stay" in found.margin
     assert "+    image: " in found.diff
     assert "3.5.30-0" in found.diff
-    assert conditions(found.action)["undo"] == "run the same command again"
+    assert CONDITIONS[found.action]["undo"] == "run the same command again"
 
 
 def test_a_former_manifest_with_other_data_is_not_used_again() -> None:
