@@ -1,4 +1,8 @@
-"""The result of a run as a typed object. All output formats use it."""
+"""The result of a run as a typed object. All output formats use it.
+
+Methods that show or save a report find their format by its name: the formats import this module, so an import
+statement would close a circle.
+"""
 
 from datetime import date, datetime
 from enum import Enum

@@ -7,7 +7,6 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from importlib.metadata import entry_points
 from pathlib import Path
-from pkgutil import resolve_name
 from typing import TYPE_CHECKING
 
 from nornir_etcd import textfile
@@ -19,17 +18,43 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 
-def _lazy_format(name: str) -> Callable[[Report], str]:
-    """Return a format whose module is imported on first use, so that a run loads only what it needs."""
-    return lambda report: str(resolve_name(f"nornir_etcd.report.{name}")(report))
+# Each format is imported when it is used, so that a run loads only those that it writes.
+def _json(report: Report) -> str:
+    from nornir_etcd.report.document import to_json  # noqa: PLC0415
+
+    return to_json(report)
+
+
+def _markdown(report: Report) -> str:
+    from nornir_etcd.report.markdown import to_markdown  # noqa: PLC0415
+
+    return to_markdown(report)
+
+
+def _html(report: Report) -> str:
+    from nornir_etcd.report.html import to_html  # noqa: PLC0415
+
+    return to_html(report)
+
+
+def _junit(report: Report) -> str:
+    from nornir_etcd.report.junit import to_junit  # noqa: PLC0415
+
+    return to_junit(report)
+
+
+def _prometheus(report: Report) -> str:
+    from nornir_etcd.report.prometheus import to_prometheus  # noqa: PLC0415
+
+    return to_prometheus(report)
 
 
 FORMS: dict[str, Callable[[Report], str]] = {
-    ".json": _lazy_format("document:to_json"),
-    ".md": _lazy_format("markdown:to_markdown"),
-    ".html": _lazy_format("html:to_html"),
-    ".xml": _lazy_format("junit:to_junit"),
-    ".prom": _lazy_format("prometheus:to_prometheus"),
+    ".json": _json,
+    ".md": _markdown,
+    ".html": _html,
+    ".xml": _junit,
+    ".prom": _prometheus,
 }
 """Suffix -> format. `.xml` is JUnit; `.prom` is for the textfile collector of Prometheus' node exporter."""
 GROUP = "nornir_etcd.outputs"
