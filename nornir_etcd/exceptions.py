@@ -134,6 +134,8 @@ class CommandTimeout(RemoteError):
 class EtcdError(NornirEtcdError):
     """An RPC to etcd failed."""
 
+    is_other_server = False  # the server that answered is certainly not etcd
+
 
 class EtcdUnreachable(EtcdError):
     """Nothing answers at the endpoint."""

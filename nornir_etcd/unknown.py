@@ -18,3 +18,5 @@ class Unknown:
 Maybe = Union[T, Unknown]  # noqa: UP007 - a generic alias with a TypeVar needs Union on Python 3.10
 
 NOT_READ = Unknown("not read")
+NOT_ASKED = "not asked"
+"""The start of `MemberReport.ssh` if a host was deliberately not read. Stored reports have it, so it cannot change."""

@@ -164,6 +164,7 @@ class Check:
     facts: ClusterFacts
     evidence: Mapping[str, object] = field(default_factory=dict)  # of its findings
     doubts: list[Unknown] = field(default_factory=list)  # unknown values: with any, the answer is not ok
+    plural_verb: str = ""  # of its findings
 
     @property
     def state(self) -> ClusterState:
@@ -174,10 +175,17 @@ class Check:
         """Return this check with more evidence, which all its findings include."""
         return replace(self, evidence={**self.evidence, **evidence})
 
+    def plural(self, verb: str) -> Check:
+        """Return this check for a message that begins with a verb, given in the plural: "are" for "is down".
+
+        Reports then show "node-1 is down" or "node-1, node-2 are down". Other messages follow the names and a colon.
+        """
+        return replace(self, plural_verb=verb)
+
     def ok(self, message: str, /, **evidence: object) -> Finding:
         """There is no problem. If something could not be read, the answer is unknown."""
         check = self.showing(**evidence)
-        return check.unknown(self.doubts[0]) if self.doubts else check.finding(Severity.OK, message)
+        return check.plural("").unknown(self.doubts[0]) if self.doubts else check.finding(Severity.OK, message)
 
     def advice(self, message: str, remedy: str, /, **evidence: object) -> Finding:
         """There is no problem, but something could be better."""
@@ -237,6 +245,7 @@ class Check:
             severity=severity,
             subject=self.subject,
             message=message,
+            plural_verb=self.plural_verb,
             evidence={name: str(value) for name, value in self.evidence.items()},
             remedy=remedy,
         )

@@ -92,6 +92,7 @@ class _Cause(NamedTuple):
     error: type[EtcdError]
     reason: str  # empty: gRPC's own text, shortened
     remedy: str
+    is_other_server: bool = False
 
 
 _CA = "check that cacert is the CA of the served certificate"
@@ -99,6 +100,8 @@ _CLIENT_CERTIFICATE = "give a client certificate that is valid now and issued by
 _RENEW = "renew the certificate, or set the clock"
 _NAME = "issue the member's certificate again with this address among its SANs"
 _NETWORK = "check address, routes and firewall"
+_NO_HTTP2 = "a TLS server without HTTP/2, so not etcd"
+_NO_GRPC = "a server that does not speak gRPC, so not etcd"
 
 # The first entry whose text occurs in the error applies. The texts are from gRPC's C core (observed with grpcio 1.85
 # and etcd 3.4.23, 3.5.1, 3.5.16 and 3.5.30) and from etcd's api/v3rpc/rpctypes/error.go, because etcd itself also sends
@@ -115,7 +118,7 @@ _CAUSES = (
     # TLS 1.2: etcd's alert ends the handshake. TLS 1.3: the alert comes after the handshake, and gRPC cannot read it.
     _Cause("_ALERT_", EtcdTlsError, "the client certificate refused, or none given", _CLIENT_CERTIFICATE),
     _Cause("TSI_DATA_CORRUPTED", EtcdTlsError, "the client certificate refused, or none given", _CLIENT_CERTIFICATE),
-    _Cause("missing selected ALPN", EtcdTlsError, "a TLS server without HTTP/2, so not etcd", ADDRESS),
+    _Cause("missing selected ALPN", EtcdTlsError, _NO_HTTP2, ADDRESS, is_other_server=True),
     _Cause("WRONG_VERSION_NUMBER", EtcdTlsError, "a server without TLS", ADDRESS),
     # The connection attempt timed out between TCP and TLS.
     _Cause(
@@ -129,7 +132,7 @@ _CAUSES = (
     _Cause("timed out", EtcdUnreachable, "no answer to the TCP connection", _NETWORK),
     _Cause("handshaker shutdown", EtcdUnreachable, "no answer to the TCP connection", _NETWORK),
     _Cause("Failed to connect to remote host", EtcdUnreachable, "", _NETWORK),
-    _Cause("Failed parsing HTTP/2", EtcdUnreachable, "a server that does not speak gRPC, so not etcd", ADDRESS),
+    _Cause("Failed parsing HTTP/2", EtcdUnreachable, _NO_GRPC, ADDRESS, is_other_server=True),
 )
 
 _OTHER_CAUSES = {
@@ -155,7 +158,9 @@ def explain_rpc_error(code: str, details: str, *, endpoint: str, timeout: float)
         reason = f"{code} {reason}"
     expected = f"an answer within {timeout:g} s" if cause.error is EtcdTimeout else ""
     remedy = cause.remedy or REMEDIES.get(details, "")
-    return cause.error(f"etcd at {endpoint}", expected=expected, found=reason, remedy=remedy)
+    error = cause.error(f"etcd at {endpoint}", expected=expected, found=reason, remedy=remedy)
+    error.is_other_server = cause.is_other_server
+    return error
 
 
 def _shorten(details: str) -> str:

@@ -45,6 +45,7 @@ class EndpointObservation(NamedTuple):
     cluster_version: Maybe[str] = NOT_READ  # etcdcluster of /version
     auth: Maybe[bool] = NOT_READ  # authentication by user and role is on
     blind: Unknown | None = None  # why the controller cannot connect; the member may still serve others
+    is_other_server: bool = False  # the server on the client port is certainly not etcd
     replaced_cluster: int = 0  # its ID, if it runs there again; its answers are left out
     via: Literal["direct", "ssh"] = "direct"  # ssh: through the host's own SSH session
 

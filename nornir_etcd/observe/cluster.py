@@ -17,7 +17,7 @@ from nornir_etcd.model.state import without_replaced
 from nornir_etcd.observe.connect import reroute
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.member import observe_deeper, observe_endpoint, silent, unexamined, wants_tunnel
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import NOT_ASKED, Unknown
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -124,7 +124,7 @@ def run_on_hosts(
 
 def _observe_hosts(nr: Nornir, cluster: Cluster, names: Collection[str], *, host_details: bool, ssh: bool) -> Hosts:
     if not ssh:
-        reason = Unknown(f"not asked ({argument('ssh', '=False')})")
+        reason = Unknown(f"{NOT_ASKED} ({argument('ssh', '=False')})")
         return {name: HostObservation(host=name, error=reason) for name in names}
     return run_on_hosts(nr, observe_host, HostObservation, names, cluster=cluster, host_details=host_details)
 

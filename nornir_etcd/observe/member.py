@@ -20,7 +20,7 @@ from nornir_etcd.etcd.answers import HashKv, Metrics, Probes
 from nornir_etcd.etcd.metrics import Scrape, parse_metrics, read_metrics
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
 from nornir_etcd.etcd_client import tls
-from nornir_etcd.exceptions import EtcdTimeout, EtcdTlsError, NornirEtcdError, RemoteError
+from nornir_etcd.exceptions import EtcdError, EtcdTimeout, EtcdTlsError, NornirEtcdError, RemoteError
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.observe.connect import LOOK_SHARE, Route, disconnect, maybe, reroute
 from nornir_etcd.ssh.tunnel import opened_tunnel
@@ -163,7 +163,10 @@ def _query(route: Route) -> EndpointObservation:
         return silent(client)._replace(blind=client)
     # Start with the status, because it needs no quorum: so the read's latency does not include the time to connect.
     # Then do the read: if it fails without a quorum, the other linearizable calls would also wait in vain.
-    status = maybe(lambda: rpc.member_status(client, timeout=timeout))
+    try:
+        endpoint = EndpointObservation(status=rpc.member_status(client, timeout=timeout))
+    except EtcdError as error:
+        endpoint = EndpointObservation(status=Unknown(str(error)), is_other_server=error.is_other_server)
     member_list = partial(rpc.member_list, client, timeout=timeout)
     try:
         seconds = rpc.linearizable_read(client, timeout=timeout)
@@ -172,14 +175,13 @@ def _query(route: Route) -> EndpointObservation:
                 seconds = min(seconds, rpc.linearizable_read(client, timeout=timeout))
     except NornirEtcdError as error:
         cause = (route.tunnel.trouble() if route.tunnel else None) or error
-        reason = Unknown(str(cause))
+        reason, status = Unknown(str(cause)), endpoint.status
         # Its own list shows whether it belongs to a cluster that was replaced.
         members = status if isinstance(status, Unknown) else maybe(lambda: member_list(linearizable=False))
         blind = reason if isinstance(cause, (EtcdTlsError, RemoteError)) else None
-        return EndpointObservation(read_seconds=reason, status=status, members=members, alarms=reason, blind=blind)
-    return EndpointObservation(
+        return endpoint._replace(read_seconds=reason, members=members, alarms=reason, blind=blind)
+    return endpoint._replace(
         read_seconds=seconds,
-        status=status,
         members=maybe(lambda: member_list(linearizable=True)),
         alarms=maybe(lambda: rpc.alarms(client, timeout=timeout)),
     )

@@ -20,8 +20,6 @@ SPLIT = "cluster.split"
 """Always comes first: while two clusters run, other findings may be about the wrong one."""
 URGENCY = ("failed", "refused", "critical", "unknown", "warning", "changed", "planned", "unchanged", "ok")
 """The words of `headline`, the most urgent first."""
-PLURALS = {"is": "are", "has": "have", "does": "do", "runs": "run", "reports": "report"}
-"""The plural of the verbs with which a message about a member begins. Other messages follow the members and a colon."""
 FIGURE = r"\d[\d.]* ([KMG]iB|m?s\b|%)|\bof \d+|^\d+"
 """Figures differ from member to member, although the finding is the same."""
 
@@ -190,7 +188,7 @@ def _sentence(findings: Sequence[Finding], cluster: ClusterReport) -> str:
         return message
     if len(set(map(_message, findings))) > 1:
         return f"{members}, for example {findings[0].subject}: {message}"
-    verb, _, predicate = message.partition(" ")
-    if verb not in PLURALS:
+    if not findings[0].plural_verb:
         return f"{members}: {message}"
-    return f"{members} {verb if len(subjects) == 1 else PLURALS[verb]} {predicate}"
+    verb, _, predicate = message.partition(" ")
+    return f"{members} {verb if len(subjects) == 1 else findings[0].plural_verb} {predicate}"

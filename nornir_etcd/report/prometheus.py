@@ -15,7 +15,8 @@ from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
 from nornir_etcd.report.figures import epoch
 from nornir_etcd.report.model import CertificateReport, ClusterReport, Finding, MemberReport, Report, Severity
-from nornir_etcd.report.summary import NOT_ASKED, WORST_FIRST, healthy, summary_line
+from nornir_etcd.report.summary import WORST_FIRST, healthy, summary_line
+from nornir_etcd.unknown import NOT_ASKED
 
 if TYPE_CHECKING:
     Sample = tuple[str, str, float | None, dict[str, str]]

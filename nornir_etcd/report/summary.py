@@ -7,11 +7,10 @@ from collections.abc import Iterable
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import ClusterReport, Finding, MemberReport, Outcome, Report, Severity, StepStatus
+from nornir_etcd.unknown import NOT_ASKED
 
 WORST_FIRST = (Severity.CRITICAL, Severity.UNKNOWN, Severity.WARNING, Severity.ADVICE, Severity.OK)
 """The order in which findings are shown. Unknown comes before a warning, because it may hide a critical problem."""
-NOT_ASKED = "not asked"
-"""The start of `MemberReport.ssh` if the host was deliberately not read."""
 
 
 def unreached(member: MemberReport) -> bool:

@@ -27,6 +27,7 @@ from nornir_etcd.run.inventory import check_selection, clusters_in, whole_invent
 from nornir_etcd.run.mistakes import check_access, common_refusal
 from nornir_etcd.run.one_cluster import run_cluster
 from nornir_etcd.run.runbook import Options, Run, Runbook
+from nornir_etcd.unknown import NOT_ASKED
 from nornir_etcd.workspace import templates
 
 if TYPE_CHECKING:
@@ -158,7 +159,7 @@ def _run_cluster(nr: Nornir, inventory: Inventory, cluster: Cluster, run: Run) -
 
 
 def _failed(cluster: Cluster, reason: str) -> ClusterReport:
-    members = member_reports(cluster, None, changed=(), now=datetime.now(tz=timezone.utc), error="not asked")
+    members = member_reports(cluster, None, changed=(), now=datetime.now(tz=timezone.utc), error=NOT_ASKED)
     return ClusterReport(name=cluster.name, outcome=Outcome.FAILED, members=members, error=reason)
 
 

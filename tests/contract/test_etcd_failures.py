@@ -56,6 +56,7 @@ def failure(cluster: EtcdCluster, *, timeout: float = 5, **changes: Any) -> Etcd
 def test_a_wrong_ca_is_told(cluster: EtcdCluster, other_ca: TestCa) -> None:
     error = failure(cluster, cacert=str(other_ca.path))
     assert type(error) is EtcdTlsError
+    assert not error.is_other_server
     assert str(error) == (
         f"etcd at {cluster.nodes[0].address}:2379: found a served certificate that cacert did not sign; "
         "check that cacert is the CA of the served certificate"
@@ -216,6 +217,7 @@ def test_an_https_server_that_is_no_etcd_is_told(
         server.shutdown()
         thread.join(10)
     assert type(error) is kind
+    assert error.is_other_server
     assert found in str(error)
 
 

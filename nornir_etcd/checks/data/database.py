@@ -79,8 +79,9 @@ def _errors(check: Check, member: MemberState) -> Finding:
     status = check.status(member)
     if status.errors:
         fault = f"reports errors: {'; '.join(' '.join(error.split()) for error in status.errors)}"
-        return check.critical(fault, "see the findings cluster.alarm and cluster.leader, and the member's log")
-    return check.ok("reports no errors")
+        remedy = "see the findings cluster.alarm and cluster.leader, and the member's log"
+        return check.plural("report").critical(fault, remedy)
+    return check.plural("report").ok("reports no errors")
 
 
 @check.member("member.disk.fsync", ENDPOINT, "warning", settings=FSYNC_SETTINGS, rule=DISK)

@@ -73,7 +73,6 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
     from nornir_etcd.plan.members.corruption import damages  # noqa: PLC0415 - only if a member has crashed
 
     if damaged := damage(lines) or damages(state).get(member.name):
-        damaged = damaged.removeprefix("it refuses to start: ")
         return f"its data is damaged: {damaged}", returning(member.name) if state.live else FIRST
     if not (reason := exit_reason(lines)):
         return "", ""

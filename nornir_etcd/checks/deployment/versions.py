@@ -23,8 +23,8 @@ def _expected(check: Check, member: MemberState) -> Finding:
     check = check.showing(expected=expected)
     running = check.status(member).version
     if not running:
-        return check.unknown("reports no version")
-    check = check.showing(found=running)
+        return check.plural("report").unknown("reports no version")
+    check = check.showing(found=running).plural("run")
     if version_or_none(running) == parse_version(expected):
         return check.ok(f"runs {running}")
     fault = f"runs another version: expected {expected}, found {running}"
@@ -32,10 +32,10 @@ def _expected(check: Check, member: MemberState) -> Finding:
 
 
 def _version(check: Check, member: MemberState) -> tuple[Check, Version]:
-    """Return a member's version, and the check with the version as evidence."""
+    """Return a member's version, and the check with the version as evidence, for messages that begin with "runs"."""
     text = check.status(member).version
     unread = Unknown(f"reports no version that could be read: {text[:40]!r}")
-    return check.showing(found=text), check.require(version_or_none(text) or unread)
+    return check.showing(found=text).plural("run"), check.plural("report").require(version_or_none(text) or unread)
 
 
 @check.member("version.floor", ENDPOINT, "advice", rule=SECURITY)
@@ -75,10 +75,11 @@ def _program(check: Check, member: MemberState) -> Finding:
     container, former = member.host.container, former_release(member)
     if former and not (container and container.running):
         change = f"does not run, and its disk has {on_disk}, which may not start with the data of {former}"
-        return check.critical(change, f"set etcd_version to {former} in the inventory, and run `nornir-etcd deploy`")
+        remedy = f"set etcd_version to {former} in the inventory, and run `nornir-etcd deploy`"
+        return check.plural("do").critical(change, remedy)
     if not running:
         return check.ok("no other release has replaced the one that runs")
-    check = check.showing(runs=running, disk=on_disk)
+    check = check.showing(runs=running, disk=on_disk).plural("run")
     change, remedy = f"runs {running}, and another tool has put {on_disk} on its disk", remedy_for(member, check.state)
     if (version_or_none(on_disk) or ()) < (version_or_none(running) or ()):
         return check.critical(f"{change}: it may not start again", f"do not restart it; {remedy}")

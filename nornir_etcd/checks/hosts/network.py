@@ -68,7 +68,7 @@ def _peers(check: Check, member: MemberState) -> Finding:
     ]
     if blocked:
         remedy = f"allow TCP port {PEER_PORT} between all members, in both directions"
-        return check.critical(f"does not reach the peer port of {', '.join(blocked)}", remedy)
+        return check.plural("do").critical(f"does not reach the peer port of {', '.join(blocked)}", remedy)
     if unread:
         return unknown_peers(check, unread)
     return check.ok("reaches the peer port of every other host that answers")

@@ -40,7 +40,8 @@ def _health(check: Check, member: MemberState) -> Finding:
         return check.unknown(fault, f"fix the cause that is named; {certs}")
     if isinstance(endpoint.read_seconds, Unknown):
         remedy = "look at its container and at the quorum of the cluster"
-        return check.critical(f"does not answer a linearizable read: {endpoint.read_seconds.reason}", remedy)
+        fault = f"does not answer a linearizable read: {endpoint.read_seconds.reason}"
+        return check.plural("do").critical(fault, remedy)
     return check.ok("answers a linearizable read", milliseconds=f"{endpoint.read_seconds * 1000:.1f}")
 
 
@@ -64,9 +65,10 @@ def _lag(check: Check, member: MemberState) -> Finding:
     look = "if it does not, look at its disk, its load and the network"
     remedy = f"run `nornir-etcd verify` again: it should catch up; {look}"
     if behind > limit:
-        return check.warning(f"is {behind} entries behind the others' log; expected at most {limit}", remedy)
+        fault = f"is {behind} entries behind the others' log; expected at most {limit}"
+        return check.plural("are").warning(fault, remedy)
     if unapplied > limit:
-        return check.warning(f"has {unapplied} entries yet to apply; expected at most {limit}", remedy)
+        return check.plural("have").warning(f"has {unapplied} entries yet to apply; expected at most {limit}", remedy)
     # The leader has every entry, and a quorum has every committed one. Members that do not answer must not be a quorum.
     silent = len(members) - len(statuses)
     if status.leader not in {other.member_id for other in statuses} and silent >= quorum(len(members)):
@@ -102,12 +104,12 @@ def _round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
     missing = sorted(set(peers.values()) - set(named))
     due = isinstance(metrics.started_at, Unknown) or check.facts.last_start > ROUND_TRIP_DUE  # a peer may be new
     if missing and due:
-        yield check.unknown(f"has not measured the round trip to {', '.join(missing)}")
+        yield check.plural("have").unknown(f"has not measured the round trip to {', '.join(missing)}")
         return
     if named:
         yield _judge_round_trip(check, named, member)
     elif not missing:
-        yield check.ok("has no peers")
+        yield check.plural("have").ok("has no peers")
     # Otherwise it has just started, and there is nothing to report yet.
 
 

@@ -20,8 +20,6 @@ if TYPE_CHECKING:
 NO_LIST = "no member answers with a quorum, so the member list is not known"
 MEMBERS = "if the inventory is right, run `nornir-etcd members apply`: it changes the live list to match"
 MOVED = "if the inventory is right, run `nornir-etcd members apply`: the member keeps its data"
-NO_ETCD = "not etcd"
-"""Part of the error if another server than etcd answers (etcd_client/rpc.py)."""
 ADVERTISED = "https://etcd.io/docs/v3.5/op-guide/configuration/ (advertise-client-urls)"
 SIZE = "https://etcd.io/docs/v3.5/faq/"
 
@@ -44,10 +42,10 @@ def _missing(check: Check, member: MemberState) -> Finding:
         return check.unknown(NO_LIST)
     if entry is None and (owner := check.state.owner_of_data(member)):
         fault = f"is a member at {', '.join(owner.peer_urls)}, not at its address in the inventory"
-        return check.critical(fault, MOVED)
+        return check.plural("are").critical(fault, MOVED)
     if entry is None:
         return check.critical("its peer URL is not in the live member list", MEMBERS)
-    return check.ok("is in the live member list", id=hexadecimal(entry.id))
+    return check.plural("are").ok("is in the live member list", id=hexadecimal(entry.id))
 
 
 def _not_found(check: Check, member: MemberState) -> Finding:
@@ -55,7 +53,7 @@ def _not_found(check: Check, member: MemberState) -> Finding:
     endpoint, live = member.endpoint, check.state.live
     if isinstance(endpoint.status, Unknown):
         why = endpoint.status.reason
-        if endpoint.client_port is True and (isinstance(endpoint.served_client, Unknown) or NO_ETCD in why):
+        if endpoint.client_port is True and (isinstance(endpoint.served_client, Unknown) or endpoint.is_other_server):
             remedy = "give the client URLs of the members, as `etcdctl member list` shows them"
             return check.critical(f"what answers there is not an etcd with TLS: {why}", remedy)
         return check.unknown(why)
@@ -78,11 +76,11 @@ def _unstarted(check: Check, member: MemberState) -> Finding:
     """Has the member started, with its name from the inventory?"""
     entry = _entry(check, member)
     if never_started(entry):
-        return check.critical("has never started", "run `nornir-etcd deploy`", name=entry.name)
+        return check.plural("have").critical("has never started", "run `nornir-etcd deploy`", name=entry.name)
     if check.state.cluster.declared and entry.name != member.etcd_name:
         remedy = f"set etcd_name to {entry.name} in the inventory, for this host"
         return check.warning(f"etcd knows it by another name: expected {member.etcd_name}, found {entry.name}", remedy)
-    return check.ok("has started", name=entry.name, client_urls=",".join(entry.client_urls))
+    return check.plural("have").ok("has started", name=entry.name, client_urls=",".join(entry.client_urls))
 
 
 @check.member("member.learner", ENDPOINT, "critical")
@@ -92,7 +90,7 @@ def _learner(check: Check, member: MemberState) -> Finding:
     if entry.is_learner:
         number = hexadecimal(entry.id)
         remedy = MEMBERS if check.state.cluster.declared else f"run `etcdctl member promote {number}` once it keeps up"
-        return check.critical("is a learner and does not vote", remedy, id=number)
+        return check.plural("are").critical("is a learner and does not vote", remedy, id=number)
     return check.ok("votes")
 
 

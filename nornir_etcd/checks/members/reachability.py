@@ -36,12 +36,13 @@ def _host(check: Check, member: MemberState) -> Finding:
     if member.host.refuses_ssh and not (endpoint.client_port or endpoint.peer_port):
         fault = f"is down or still starting: SSH, {member.client_port} and {PEER_PORT} refuse connections"
         start = "otherwise start its SSH server, or correct its port in the inventory"
-        return check.critical(fault, f"if it is starting, run `nornir-etcd verify` again in a minute; {start}")
+        remedy = f"if it is starting, run `nornir-etcd verify` again in a minute; {start}"
+        return check.plural("are").critical(fault, remedy)
     port_states = _peer_port_states(check.state, member)
     if is_silent and "open" not in port_states:
         is_peer_silent = "silent" in port_states
         ports = f", {member.client_port} and {PEER_PORT}" if is_peer_silent else f" and port {member.client_port}"
-        return check.critical(f"is down: SSH{ports} do not answer", START)
+        return check.plural("are").critical(f"is down: SSH{ports} do not answer", START)
     return check.unknown(error, "make the host reachable over SSH; until then, all that is read on it is unknown")
 
 
@@ -99,7 +100,7 @@ def _mesh(check: Check, member: MemberState) -> Iterator[Finding]:
         yield check.critical(f"its peers do not accept it: {blocked}", f"run `nornir-etcd certs`; {nat}")
     elif shut:
         remedy = f"refused: see whether that member runs; silent: allow TCP port {PEER_PORT} between all members"
-        yield check.critical(f"does not reach the peer port of {blocked}", remedy)
+        yield check.plural("do").critical(f"does not reach the peer port of {blocked}", remedy)
     elif doubtful:
         yield unknown_peers(check, doubtful)
     else:

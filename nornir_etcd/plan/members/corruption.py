@@ -166,6 +166,6 @@ def _outvoted(member: MemberState, peers_by_hash: Mapping[int, frozenset[str]], 
         agreeing = [info for info in other_voters if urls & set(info.peer_urls)]
         if 2 * len(agreeing) > len(state.voters):
             names = ", ".join(sorted(info.name for info in agreeing))
-            text = f"it refuses to start: it has other data than {names}, a majority of all voters, have"
+            text = f"it has other data than {names}, a majority of all voters, and refuses to start"
             return Sign(member.name, text, certain=True)
     return Sign(member.name, "it refuses to start beside members with other data, and no majority shows which is right")

@@ -70,13 +70,27 @@ class Change(NamedTuple):
         return self.kind == "remove" and not self.votes
 
 
+class MemberRefusal(NamedTuple):
+    """Why the membership is not changed."""
+
+    host: str  # empty if it is about a member that the inventory does not have
+    reason: str
+
+    def __str__(self) -> str:
+        return f"{self.host}: {self.reason}" if self.host else self.reason
+
+
 @dataclass
 class Differences:
     """The differences, not ordered yet. If there are refusals, nothing is changed."""
 
     changes: list[Change] = field(default_factory=list)
-    refusals: list[str] = field(default_factory=list)
+    refusals: list[MemberRefusal] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+
+    def refuse(self, host: str, reason: str) -> None:
+        """Add a refusal."""
+        self.refusals.append(MemberRefusal(host, reason))
 
 
 def member_differences(
@@ -108,7 +122,7 @@ def member_differences(
             aside = Change("clear", "repair", host.name, 0, host.peer_url, votes=False)
             differences.changes += aside, _add(host, "add")
         elif entry is None and (unfit := _unfit(host)):
-            differences.refusals.append(unfit)
+            differences.refuse(host.name, unfit)
         elif entry is None:
             differences.changes.append(_add(host, "add"))
         elif host.name not in with_data and never_started(entry) and obsolete_data(host, cluster_id):
@@ -124,7 +138,7 @@ def member_differences(
     return differences
 
 
-def _taken(changes: Sequence[Change], entries: Sequence[LiveMember]) -> Iterator[str]:
+def _taken(changes: Sequence[Change], entries: Sequence[LiveMember]) -> Iterator[MemberRefusal]:
     """Yield hosts that need the name or the peer URL of another member that stays.
 
     In --initial-cluster, two members with the same name count as one member with two peer URLs. etcd refuses to start
@@ -136,7 +150,7 @@ def _taken(changes: Sequence[Change], entries: Sequence[LiveMember]) -> Iterator
             if taken := ({entry.name, *entry.peer_urls} & change.takes) - freed:
                 owner = f"found that member {hexadecimal(entry.id)} has {', '.join(sorted(taken))}"
                 remedy = f"give this host another one; to remove the member, {LEAVES}"
-                yield f"{change.name}: expected a name and an address of its own, {owner}; {remedy}"
+                yield MemberRefusal(change.name, f"expected a name and an address of its own, {owner}; {remedy}")
 
 
 def _by_data(
@@ -153,7 +167,7 @@ def _by_data(
         if data.node_id in holders:
             both = f"holds the data of member {hexadecimal(data.node_id)}, as {holders[data.node_id]} does"
             remedy = "find out which host runs etcd with them, and move the copy on the other one away"
-            differences.refusals.append(f"{host.name}: {both}; {remedy}")
+            differences.refuse(host.name, f"{both}; {remedy}")
         elif data.node_id in by_id:
             holders[data.node_id], with_data[host.name] = host.name, by_id[data.node_id]
     return with_data
@@ -165,7 +179,7 @@ def _with_data(host: MemberState, entry: LiveMember, differences: Differences) -
     if has_moved and entry.runs and host.host.is_idle:
         copy = f"the data of {member}, which runs at {', '.join(entry.peer_urls)}"
         fault = f"holds {copy}, and no etcd runs here: it is a copy; move it away"
-        differences.refusals.append(f"{host.name}: {fault}")
+        differences.refuse(host.name, fault)
     elif entry.is_learner:
         # etcd's update turns a learner's entry into a voter's (UpdateMember in server/etcdserver/api/v3rpc/member.go).
         # So remove the learner and add it again: it has no vote, and its data is only a copy.
@@ -203,7 +217,7 @@ def _leaves(host: MemberState, entry: LiveMember | None, cluster_id: int, differ
     is_foreign = data.state == "member" and data.cluster_id != cluster_id and not host.replaced_cluster
     if data.state == "other" or is_foreign:
         fault = f"data directory: expected data of this cluster, found {contents(data)}"
-        differences.refusals.append(f"{host.name}: {fault}; {MOVE_AWAY}")
+        differences.refuse(host.name, f"{fault}; {MOVE_AWAY}")
     elif entry is None and (has_files or data.state not in {"absent", "empty"}):
         clear = Change("clear", "remove", host.name, data.node_id, host.peer_url, votes=False, clears=True)
         differences.changes.append(clear)
@@ -221,14 +235,14 @@ def _unlisted(entries: Sequence[LiveMember], differences: Differences, given_up:
             differences.changes.append(_remove(entry, "failed join", hexadecimal(entry.id)))
         elif never_started(entry) and kinds & {"add", "remove", "update"}:
             # Its --initial-cluster is the list of when it was added: etcd does not start with another one.
-            differences.refusals.append(f"{member}, and has not started yet; {unlisted_remedy(entry)}")
+            differences.refuse("", f"{member}, and has not started yet; {unlisted_remedy(entry)}")
         elif entry.is_learner and "add" in kinds:
             # --max-learners is 1 (https://etcd.io/docs/v3.5/learning/design-learner/).
             fault = "and is a learner: etcd takes one at a time"
-            differences.refusals.append(f"{member}, {fault}; {unlisted_remedy(entry)}")
+            differences.refuse("", f"{member}, {fault}; {unlisted_remedy(entry)}")
         elif not entry.is_learner and not entry.healthy and "add" in kinds:
             fault = "and is not known to be healthy: not adding others beside it"
-            differences.refusals.append(f"{member}, {fault}; {UNLISTED}")
+            differences.refuse("", f"{member}, {fault}; {UNLISTED}")
         else:
             differences.notes.append(f"{member}; it is left unchanged; {unlisted_remedy(entry)}")
 
@@ -264,7 +278,7 @@ def _remove(entry: LiveMember, purpose: Purpose, name: str) -> Change:
 
 def _unfit(host: MemberState) -> str:
     """Return why a member must not start on a host; empty if its data directory is missing or empty."""
-    data, expected = host.data, f"{host.name}: expected an empty data directory"
+    data, expected = host.data, "expected an empty data directory"
     if isinstance(data, Unknown):
         return f"{expected}, found that it could not be read: {data.reason}; not adding the member"
     return f"{expected}, found {contents(data)}; {MOVE_AWAY}" if data.state in {"member", "other"} else ""
@@ -272,7 +286,7 @@ def _unfit(host: MemberState) -> str:
 
 def _without_data(host: MemberState, entry: LiveMember, differences: Differences) -> None:
     """Evaluate a member, identified by its peer URL, whose data is not on its host."""
-    member, remedy = f"{host.name}: member {hexadecimal(entry.id)}", "set etcd_data_dir to the directory with its data"
+    member, remedy = f"member {hexadecimal(entry.id)}", "set etcd_data_dir to the directory with its data"
     data, has_started = host.data, not never_started(entry)
     if isinstance(data, Unknown) and entry.healthy:
         if entry.is_learner:
@@ -280,19 +294,19 @@ def _without_data(host: MemberState, entry: LiveMember, differences: Differences
     elif isinstance(data, Unknown) and not entry.is_learner:
         remedy = "to replace it, set `etcd_member: absent` on this host, and add another one to the inventory"
         fault = f"is not known to be healthy, and its host could not be read: {data.reason}"
-        differences.notes.append(f"{member} {fault}; {LOST}; {remedy}")
+        differences.notes.append(f"{host.name}: {member} {fault}; {LOST}; {remedy}")
     elif not entry.healthy and has_started and not isinstance(data, Unknown) and lacks_log(data):
         differences.changes += _repair(host, entry)
     elif unfit := _unfit(host):
-        differences.refusals.append(unfit)
+        differences.refuse(host.name, unfit)
     elif entry.is_learner and not has_started:
         differences.changes.append(_resume(host, entry))
     elif not entry.is_learner and entry.name and not has_started and host.is_prepared:
-        differences.notes.append(f"{member} is prepared for its first start; run `nornir-etcd deploy`")
+        differences.notes.append(f"{host.name}: {member} is prepared for its first start; run `nornir-etcd deploy`")
     elif entry.healthy:
-        differences.refusals.append(f"{member} is healthy, and its data directory is absent or empty; {remedy}")
+        differences.refuse(host.name, f"{member} is healthy, and its data directory is absent or empty; {remedy}")
     elif entry.healthy is None and not entry.is_learner:
         silent = "an etcd on its host gives no answer: nothing is changed"
-        differences.refusals.append(f"{member} has no data in etcd_data_dir, and {silent}; {remedy}")
+        differences.refuse(host.name, f"{member} has no data in etcd_data_dir, and {silent}; {remedy}")
     else:
         differences.changes += _repair(host, entry)

@@ -18,7 +18,7 @@ from nornir_etcd.plan.apiserver.endpoints import plan_clients
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.deployment import images, origin, releases, rolling_restart
 from nornir_etcd.plan.members import corruption, data_directory, hashes, live
-from nornir_etcd.plan.members.differences import Change, Differences, member_differences
+from nornir_etcd.plan.members.differences import Change, Differences, MemberRefusal, member_differences
 from nornir_etcd.plan.members.order import in_safe_order, stages, steps_of
 from nornir_etcd.plan.quorum import login_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves
@@ -53,7 +53,7 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     awaited = {step.host for step in awaiting}
     margin = live.margin(entries, [number for number, host in state.by_id.items() if host.name in awaited])
     sequence = stages(order, margin)
-    refusals = [*selected.refusals, *(stage.refusal for stage in sequence if stage.refusal)]
+    refusals = [*map(str, selected.refusals), *(stage.refusal for stage in sequence if stage.refusal)]
     if stuck:
         names = ", ".join(change.name for change in stuck)
         refusals.append(f"{names}: each takes the peer URL of another; give one of them another address first")
@@ -135,8 +135,8 @@ def _differing(state: ClusterState, entries: Sequence[live.LiveMember], given_up
 
 def _in_scope(state: ClusterState, differences: Differences, scope: frozenset[str]) -> Differences:
     """Omit the changes for hosts that are not selected."""
-    silent = tuple(f"{host.name}: " for host in state.hosts if host.host.error is not None and host.name not in scope)
-    refusals = [refusal for refusal in differences.refusals if not refusal.startswith(silent)]
+    silent = {host.name for host in state.hosts if host.host.error is not None} - scope
+    refusals = [refusal for refusal in differences.refusals if refusal.host not in silent]
     chosen = [change for change in differences.changes if change.name in scope or change.purpose == "failed join"]
     notes = differences.notes
     if left_out := [change for change in differences.changes if change not in chosen]:
@@ -146,16 +146,17 @@ def _in_scope(state: ClusterState, differences: Differences, scope: frozenset[st
     return Differences(chosen, refusals, notes)
 
 
-def _parted(chosen: Sequence[Change], left_out: Sequence[Change]) -> Iterator[str]:
+def _parted(chosen: Sequence[Change], left_out: Sequence[Change]) -> Iterator[MemberRefusal]:
     """Yield changes that depend on another one that is not selected."""
     learner = next((change for change in left_out if change.kind == "resume" or change.removes_learner), None)
     for change in chosen:
         frees = next((other for other in left_out if change.takes & other.frees), None)
         if frees is not None:
-            yield f"{change.name}: takes the name or the peer URL of {frees.name}, which is not selected; select both"
+            why = f"takes the name or the peer URL of {frees.name}, which is not selected"
+            yield MemberRefusal(change.name, f"{why}; select both")
         elif change.kind == "add" and learner is not None:
             why = f"{learner.name}, which is not selected, is a learner: etcd takes one at a time"
-            yield f"{change.name}: not added while {why}; select both"
+            yield MemberRefusal(change.name, f"not added while {why}; select both")
 
 
 def _disarming(state: ClusterState) -> tuple[Step, ...]:

@@ -12,6 +12,7 @@ from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.model import Severity
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW
+from tests.unit.report.samples import plural_verb
 
 if TYPE_CHECKING:
     from nornir_etcd.model.observation import ClusterObservation
@@ -25,7 +26,10 @@ DEAD = Unknown("master-3: no route to host")
 
 def check(facts: ClusterFacts) -> list[Finding]:
     """Return the findings of all checks in a fixed order: by the check's subject, then by member."""
-    return [finding for subject in SUBJECTS for finding in subject(facts)]
+    found = [finding for subject in SUBJECTS for finding in subject(facts)]
+    for finding in found:
+        assert finding.plural_verb == plural_verb(finding.message), finding
+    return found
 
 
 def evidence(world: World, seen: ClusterObservation | None = None) -> ClusterFacts:

@@ -213,19 +213,21 @@ def test_loopback_is_no_fault_of_a_member_that_is_asked_there() -> None:
 
 
 @pytest.mark.parametrize(
-    ("served", "why", "severity"),
+    ("served", "why", "is_other_server", "severity"),
     [
-        (Unknown("expected a TLS server"), SILENT, CRITICAL),
-        (b"a certificate", Unknown("found a TLS server without HTTP/2, so not etcd"), CRITICAL),
-        (b"a certificate", REFUSED, UNKNOWN),
+        (Unknown("expected a TLS server"), SILENT, False, CRITICAL),
+        (b"a certificate", Unknown("found a TLS server without HTTP/2"), True, CRITICAL),
+        (b"a certificate", Unknown("a certificate for localhost, not etcd-3"), False, UNKNOWN),
+        (b"a certificate", REFUSED, False, UNKNOWN),
     ],
 )
 def test_what_is_no_etcd_is_told_from_an_etcd_that_cannot_be_asked(
-    served: object, why: Unknown, severity: Severity
+    served: object, why: Unknown, is_other_server: bool, severity: Severity
 ) -> None:
     world = undeclared()
     world.entries["master-3"] = replace(world.entry(world[3]), client_urls=("https://10.9.9.9:2379",))
     endpoint(world, "master-3", served_client=served, status=why, read_seconds=why, members=why, alarms=why, blind=why)
+    endpoint(world, "master-3", is_other_server=is_other_server)
     one = findings(world)["member.missing", "master-3"]
     assert (one.severity, why.reason in one.message) == (severity, True)
 

@@ -315,7 +315,7 @@ def initial_check(world: World, hashes: dict[int, int]) -> tuple[str, ...]:
 def test_a_member_that_refuses_to_start_beside_a_majority_of_other_data_is_found() -> None:
     world = deployed(3)
     assert certain(stopped(world, initial_check(world, {1: 10, 2: 10}))) == {
-        "master-3": "it refuses to start: it has other data than master-1, master-2, a majority of all voters, have"
+        "master-3": "it has other data than master-1, master-2, a majority of all voters, and refuses to start"
     }
     assert said(world) == ""
 

@@ -79,9 +79,17 @@ def step(host: str, action: str, reason: str, **rest: Any) -> StepReport:
     return StepReport(id=f"{host or 'controller'}/{action}", host=host, action=action, reason=reason, **(done | rest))
 
 
+def plural_verb(message: str) -> str:
+    """Return the plural that a check has to give for a message about a member."""
+    return {"is": "are", "has": "have", "does": "do", "runs": "run", "reports": "report"}.get(
+        message.partition(" ")[0], ""
+    )
+
+
 def finding(code: str, severity: Severity, subject: str, message: str, remedy: str = "") -> Finding:
     """Return a finding."""
-    return Finding(code=code, severity=severity, subject=subject, message=message, remedy=remedy)
+    verb = plural_verb(message)
+    return Finding(code=code, severity=severity, subject=subject, message=message, plural_verb=verb, remedy=remedy)
 
 
 def fine(hosts: dict[str, str] | None = None) -> list[Finding]:

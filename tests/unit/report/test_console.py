@@ -13,7 +13,7 @@ from rich.console import Console
 from nornir_etcd.report.console import SPARE, print_report, report_view
 from nornir_etcd.report.document import to_json
 from nornir_etcd.report.markdown import to_markdown
-from nornir_etcd.report.model import Cause, ClusterReport, Outcome, Report, Severity
+from nornir_etcd.report.model import Cause, ClusterReport, Finding, Outcome, Report, Severity
 from tests.unit.program import PROGRAM, run, run_on_terminal
 from tests.unit.report import samples
 
@@ -226,6 +226,26 @@ def test_what_is_the_same_of_several_members_is_said_once() -> None:
     lines = drawn(samples.report("verify", cluster)).splitlines()
     assert lines[0] == "example WARNING: master-1, master-3 run 3.5.5"
     assert sum("run 3.5.5" in line for line in lines) == 1
+
+
+@pytest.mark.parametrize(
+    ("message", "verb", "hosts", "sentence"),
+    [
+        ("lacks a label", "lack", ["master-1"], "master-1 lacks a label"),
+        ("lacks a label", "lack", ["master-1", "master-3"], "master-1, master-3 lack a label"),
+        ("reports are late", "", ["master-1", "master-3"], "master-1, master-3: reports are late"),
+    ],
+)
+def test_a_finding_says_whether_its_message_begins_with_a_verb(
+    message: str, verb: str, hosts: list[str], sentence: str
+) -> None:
+    findings = [
+        Finding(code="acme.label", severity=Severity.WARNING, subject=host, message=message, plural_verb=verb)
+        for host in hosts
+    ]
+    members = samples.second_deploy().clusters[0].members
+    cluster = ClusterReport(name="example", outcome=Outcome.CHECKED, members=members, findings=findings)
+    assert drawn(samples.report("verify", cluster)).splitlines()[0] == f"example WARNING: {sentence}"
 
 
 def test_findings_that_differ_in_their_figures_alone_are_one_with_an_example() -> None:

@@ -21,7 +21,6 @@ from nornir_etcd.report import figures
 from nornir_etcd.report.attributes import CRITICAL_DAYS, QUOTA_PERCENT, RENEW_DAYS, attributes, days_tone
 from nornir_etcd.report.html import LEAST_WIDTH, draw_in_notebooks, timeline, to_html
 from nornir_etcd.report.model import ClusterReport, Link, MemberReport, Outcome, Report, Severity, Waiver
-from nornir_etcd.report.problems import PLURALS
 from nornir_etcd.report.summary import summary_line
 from nornir_etcd.report.text import harmless
 from nornir_etcd.settings import Settings
@@ -129,8 +128,8 @@ def test_every_fact_is_on_the_page(sample: samples.Maker) -> None:
             assert all(told(one) for one in (step.action, step.reason, step.margin, step.proof, step.undo, step.error))
             assert all(told(line) for line in (*step.diff.splitlines(), *step.log))
         for finding in cluster.findings:
-            verb, _, rest = finding.message.partition(" ")
-            message = rest if verb in PLURALS else finding.message  # several members have its plural
+            rest = finding.message.partition(" ")[2]
+            message = rest if finding.plural_verb else finding.message  # several members have its plural
             assert all(told(one) for one in (finding.code, finding.subject, message, finding.remedy))
             assert finding.waiver is None or told(finding.waiver.reason)
             assert all(told(name) for name in finding.evidence)

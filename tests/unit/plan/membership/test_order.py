@@ -261,13 +261,13 @@ def test_a_host_that_took_over_a_name_is_added_after_the_former_one_is_gone() ->
 
 def test_a_host_with_the_name_of_a_member_that_stays_is_refused() -> None:
     hosts = [host(1, name="one"), host(2, EMPTY, name="m1")]
-    (said,) = differences(hosts, [entry(1)], CLUSTER).refusals
+    (said,) = map(str, differences(hosts, [entry(1)], CLUSTER).refusals)
     assert said.startswith("m1: expected a name and an address of its own, found that member 1 has m1; ")
 
 
 def test_an_address_of_a_member_that_stays_is_not_taken() -> None:
     hosts = [host(1), host(2), host(3, peer_url=url(4))]
-    (said,) = differences(hosts, [entry(1), entry(2), entry(3), entry(4)], CLUSTER).refusals
+    (said,) = map(str, differences(hosts, [entry(1), entry(2), entry(3), entry(4)], CLUSTER).refusals)
     assert "found that member 4 has https://192.0.2.4:2380" in said
 
 
@@ -283,14 +283,14 @@ def test_a_member_that_others_have_added_is_never_removed(added: LiveMember, oth
     hosts = [host(1), *([] if down else [host(2)]), host(3), *others]
     found = differences(hosts, [entry(1), entry(2, healthy=not down), entry(3), added], CLUSTER)
     assert added.id not in {change.id for change in found.changes}
-    assert any("run `nornir-etcd adopt`, which adds it" in line for line in (*found.notes, *found.refusals))
+    assert any("run `nornir-etcd adopt`, which adds it" in line for line in (*found.notes, *map(str, found.refusals)))
 
 
 @pytest.mark.parametrize(
     "added", [entry(9, healthy=False), entry(9, healthy=False, client_urls=(), name="")], ids=["down", "not started"]
 )
 def test_nobody_is_added_beside_a_member_of_others_that_is_down_or_joins(added: LiveMember) -> None:
-    (said,) = differences([host(1), host(2), host(4, EMPTY)], [entry(1), entry(2), added], CLUSTER).refusals
+    (said,) = map(str, differences([host(1), host(2), host(4, EMPTY)], [entry(1), entry(2), added], CLUSTER).refusals)
     assert "is live and not in the inventory" in said
 
 
@@ -387,7 +387,7 @@ def test_a_host_that_leaves_and_cannot_be_read_is_removed_and_not_cleared() -> N
     ],
 )
 def test_data_of_another_kind_on_a_host_that_leaves_are_not_moved(holds: DataDirectory, said: str) -> None:
-    (refusal,) = differences([host(1)], [entry(1)], CLUSTER, [host(3, holds, holds=True)]).refusals
+    (refusal,) = map(str, differences([host(1)], [entry(1)], CLUSTER, [host(3, holds, holds=True)]).refusals)
     assert refusal.startswith("m3: data directory: expected data of this cluster")
     assert said in refusal
 
@@ -405,7 +405,7 @@ def test_a_foreign_learner_is_left_alone_and_stands_in_the_way_of_additions_only
     assert "member m9 (https://192.0.2.9:2380) is live and not in the inventory; it is left" in found.notes[-1]
     assert not found.refusals
     found = differences([host(1), host(2, EMPTY)], [entry(1), foreign], CLUSTER)
-    assert "etcd takes one at a time" in found.refusals[0]
+    assert "etcd takes one at a time" in str(found.refusals[0])
 
 
 @pytest.mark.parametrize(
@@ -419,7 +419,7 @@ def test_a_foreign_learner_is_left_alone_and_stands_in_the_way_of_additions_only
 def test_nobody_is_added_where_the_data_directory_is_not_known_to_be_free(
     holds: DataDirectory | Unknown, said: str
 ) -> None:
-    (refused,) = differences([host(1), host(4, holds)], [entry(1)], CLUSTER).refusals
+    (refused,) = map(str, differences([host(1), host(4, holds)], [entry(1)], CLUSTER).refusals)
     assert refused.startswith("m4: ")
     assert said in refused
 
@@ -431,13 +431,15 @@ def test_a_former_member_joins_again_after_its_data_was_set_aside() -> None:
 
 def test_data_on_two_hosts_are_refused() -> None:
     found = differences([host(1), host(2, data(1))], [entry(1), entry(2)], CLUSTER)
-    assert "m2: holds the data of member 1, as m1 does" in found.refusals[0]
+    assert "m2: holds the data of member 1, as m1 does" in str(found.refusals[0])
 
 
 def test_a_copy_of_a_members_data_on_a_host_at_another_address_is_not_started() -> None:
     """It would vote twice, and without what was acknowledged since."""
     copy = host(3, peer_url=url(33), idle=True)
-    (said,) = differences([host(1), host(2), copy], [entry(1), entry(2), entry(3, runs=True)], CLUSTER).refusals
+    (said,) = map(
+        str, differences([host(1), host(2), copy], [entry(1), entry(2), entry(3, runs=True)], CLUSTER).refusals
+    )
     assert said == (
         "m3: holds the data of member 3, which runs at https://192.0.2.3:2380, and no etcd runs here: it is a copy; "
         "move it away"
@@ -452,7 +454,7 @@ def test_data_that_are_not_where_they_should_be_are_no_repair_of_a_member_that_m
     *, healthy: bool | None, said: str
 ) -> None:
     found = differences([host(1), host(2, EMPTY)], [entry(1), entry(2, healthy=healthy)], CLUSTER)
-    assert said in found.refusals[0]
+    assert said in str(found.refusals[0])
 
 
 def test_a_bootstrap_that_is_not_finished_is_deploys() -> None:
@@ -746,9 +748,8 @@ def test_a_learner_at_another_address_whose_data_are_aside_is_told_and_left() ->
     steps = live.planned()
     assert steps
     live.take(steps[0])
-    assert (
-        "m4 (https://192.0.2.4:2380) is live and not in the inventory, and is a learner"
-        in live.sequence()[0].refusals[0]
+    assert "m4 (https://192.0.2.4:2380) is live and not in the inventory, and is a learner" in str(
+        live.sequence()[0].refusals[0]
     )
 
 
