@@ -5,8 +5,6 @@ beside it. Help and documentation only have today's names. `tests/unit/test_rele
 lists of what each release could do.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from functools import wraps

@@ -25,8 +25,6 @@ NornirEtcdError
 └── StepFailed              a step did not have the expected result
 """
 
-from __future__ import annotations
-
 from nornir_etcd.earlier_names import accepts_earlier_keywords
 
 OPTIONS: dict[str, str] = {}

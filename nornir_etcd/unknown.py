@@ -1,7 +1,5 @@
 """A value that was not or could not be read. It never counts as absent or as good."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TypeVar, Union
 

@@ -1,7 +1,5 @@
 """The files that a user may edit, from a workspace or from the package. Also creates workspaces."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress

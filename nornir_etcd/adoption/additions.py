@@ -1,7 +1,5 @@
 """Adds members that others have added to a cluster to its existing workspace. Keeps all that the workspace has."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Mapping, Sequence
@@ -10,9 +8,11 @@ from copy import deepcopy
 from pathlib import Path
 from stat import S_IMODE
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
+from nornir.core import Nornir
+from nornir.core.inventory import Host
 from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 
@@ -24,21 +24,16 @@ from nornir_etcd.adoption.session import Sessions, Trust, general_proxy
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import AnsibleMember
 from nornir_etcd.ansible.nornir_inventory import common_items, ssh_config, yaml_text
+from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd_client.membership_rpc import live_members
 from nornir_etcd.exceptions import EtcdError, InventoryError, NornirEtcdError, RemoteError
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.unlisted import is_joining, unlisted_remedy
 from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.ssh.known_hosts import OWN
 from nornir_etcd.ssh.options import OPTIONS_NAME, look_up_destination, merged_options
 from nornir_etcd.ssh.sudo import VARIABLE
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-    from nornir.core.inventory import Host
-
-    from nornir_etcd.etcd.answers import MemberInfo
-    from nornir_etcd.model.cluster import Cluster
 
 OF_ONE_HOST = {"etcd_address", "etcd_extra_sans", "etcd_member", "etcd_name"}
 """Variables that a new host does not get from the others."""

@@ -1,31 +1,26 @@
 """Writes a workspace for a cluster that already runs. Nothing is changed on its hosts."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.adoption.members import ClusterMember, adoption_notes, inventory_of
+from nornir_etcd.adoption.origin import Origin
 from nornir_etcd.adoption.reading import Credentials, with_ca_key
 from nornir_etcd.adoption.search import AnsibleHost, read_ansible_hosts, search
 from nornir_etcd.adoption.session import Sessions, SshLogin, Trust, connection_of
+from nornir_etcd.ansible.connection import Connection
+from nornir_etcd.ansible.members import ConvertedInventory
 from nornir_etcd.ansible.nornir_inventory import inventory_files, left_out
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.settings.layers import HostVariables
 from nornir_etcd.workspace import lay_out
-
-if TYPE_CHECKING:
-    from nornir_etcd.adoption.origin import Origin
-    from nornir_etcd.ansible.connection import Connection
-    from nornir_etcd.ansible.members import ConvertedInventory
-
 
 TOKEN = "etcd-"  # noqa: S105 - no secret
 """Begins the default of etcd_initial_cluster_token, before the cluster's name."""

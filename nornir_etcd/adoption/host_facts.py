@@ -1,7 +1,5 @@
 """What a host shows about its etcd, and the scripts that read it. Pure: no I/O."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections import defaultdict

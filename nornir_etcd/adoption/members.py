@@ -1,28 +1,24 @@
 """The members of a cluster, each with its host: names, connections and variables for the inventory. Pure: no I/O."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from nornir_etcd.adoption.host_facts import POD, HostFacts
 from nornir_etcd.adoption.origin import ROLE, Origin, starting_file, version_and_image
 from nornir_etcd.adoption.variables import address_of, member_variables
+from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import GROUP, AnsibleMember, ConvertedInventory
 from nornir_etcd.ansible.nornir_inventory import common_items
 from nornir_etcd.etcd import versions
+from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.forms.in_place import replaced_by_packages
 from nornir_etcd.plan.deployment.origin import REPLACE
 from nornir_etcd.settings.problems import Unwanted
 from nornir_etcd.settings.values import member_name
-
-if TYPE_CHECKING:
-    from nornir_etcd.ansible.connection import Connection
-    from nornir_etcd.etcd.answers import MemberInfo
 
 REPLACED = ("etcd_preset", "etcd_pki_dir", "etcd_general_ca", "etcd_client_certificates")
 """Variables that describe the files of the Ansible role, which `deploy` replaces."""

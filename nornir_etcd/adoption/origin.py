@@ -1,18 +1,14 @@
 """Recognises who built a cluster, from what one of its hosts shows. Pure: no I/O."""
 
-from __future__ import annotations
-
 import posixpath
 import re
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
 from nornir_etcd.adoption.host_facts import APISERVER, KUBELET, POD, UNIT, EtcdProcess, HostFacts
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.manifest import command_flags, image_of, trusted_ca
-
-if TYPE_CHECKING:
-    from nornir_etcd.settings.defaults import Preset
+from nornir_etcd.settings.defaults import Preset
 
 KUBEADM = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
 """The annotation by which kubeadm finds members (cmd/kubeadm/app/constants)."""

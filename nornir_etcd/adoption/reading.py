@@ -1,19 +1,20 @@
 """Reads from hosts how etcd runs on them, its CA with a client certificate, and the list of its members."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping
 from datetime import datetime, timezone
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.adoption import host_facts as hosts
 from nornir_etcd.adoption.host_facts import UNIT, EtcdProcess, HostFacts
+from nornir_etcd.adoption.members import ClusterMember
 from nornir_etcd.adoption.origin import PLACES, pod_manifest
+from nornir_etcd.adoption.session import Sessions
 from nornir_etcd.adoption.variables import apiserver_files, own_client_address
 from nornir_etcd.etcd import database
+from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd_client.connection import Etcd
 from nornir_etcd.etcd_client.membership_rpc import live_members
@@ -28,11 +29,6 @@ from nornir_etcd.pki.leaf import Leaf, client_request, issue
 from nornir_etcd.signers import private_files
 from nornir_etcd.ssh.transfer import read_part
 from nornir_etcd.ssh.tunnel import open_tunnel
-
-if TYPE_CHECKING:
-    from nornir_etcd.adoption.members import ClusterMember
-    from nornir_etcd.adoption.session import Sessions
-    from nornir_etcd.etcd.answers import MemberInfo
 
 TIMEOUT = 5.0
 """Seconds for an answer of etcd."""

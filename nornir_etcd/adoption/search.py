@@ -1,13 +1,11 @@
 """Finds all members of a cluster, from one of its hosts or more, and from an Ansible inventory if there is one."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.adoption import reading
 from nornir_etcd.adoption.host_facts import HostFacts
@@ -16,12 +14,10 @@ from nornir_etcd.adoption.origin import Origin, recognised
 from nornir_etcd.adoption.session import Sessions, in_parallel
 from nornir_etcd.adoption.variables import address_of
 from nornir_etcd.ansible.ask import Ansible
+from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import GROUP, load_members
+from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.exceptions import EtcdError, HostRefused, InventoryError, NornirEtcdError, PkiError, RemoteError
-
-if TYPE_CHECKING:
-    from nornir_etcd.ansible.connection import Connection
-    from nornir_etcd.etcd.answers import MemberInfo
 
 TALOS = 50000
 """Port of the API of Talos, whose hosts have no SSH server."""

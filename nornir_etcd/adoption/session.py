@@ -1,7 +1,5 @@
 """Logs in to hosts that are not in an inventory yet, as ssh would, and reads them."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import re
@@ -9,9 +7,10 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from nornir.core.configuration import Config
+from nornir.core.inventory import Host
 
 from nornir_etcd.adoption.host_facts import Rows, parse_rows
 from nornir_etcd.ansible import proxy_command
@@ -25,10 +24,6 @@ from nornir_etcd.ssh.known_hosts import OWN, HostKey
 from nornir_etcd.ssh.options import Destination, look_up_destination
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.session import connect
-
-if TYPE_CHECKING:
-    from nornir.core.inventory import Host
-
 
 T = TypeVar("T")
 DEADLINE = 30.0

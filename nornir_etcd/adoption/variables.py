@@ -1,7 +1,5 @@
 """Returns the settings of a cluster as it was found, without those that have the same value by default. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Mapping

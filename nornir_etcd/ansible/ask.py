@@ -1,7 +1,5 @@
 """Reads inventories with Ansible's own commands and the ansible.cfg that applies here."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

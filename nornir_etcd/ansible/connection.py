@@ -1,7 +1,5 @@
 """Converts Ansible's connection variables (`ansible_host`, `ansible_become_password` ...) to our SSH settings. Pure."""
 
-from __future__ import annotations
-
 import getopt
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Converts an Ansible inventory to etcd members in Nornir's form: addresses, logins, variables by group."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence

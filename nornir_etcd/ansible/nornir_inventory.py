@@ -1,7 +1,5 @@
 """Converts the members of an Ansible inventory to an inventory of Nornir: to files without passwords, or to objects."""
 
-from __future__ import annotations
-
 import atexit
 import io
 import os

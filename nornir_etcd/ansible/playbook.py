@@ -1,7 +1,5 @@
 """Reads what a playbook sets for the etcd members, as options of Ansible's commands."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

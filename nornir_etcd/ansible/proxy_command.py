@@ -1,7 +1,5 @@
 """Removes passwords from ssh's ProxyCommand, and converts a ProxyJump to a ProxyCommand. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 import shlex

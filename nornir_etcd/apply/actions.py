@@ -4,13 +4,12 @@ Functions for steps on the controller get the step's `Work`, the others also a t
 the host of a voter if the step changes the membership.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from datetime import datetime, timezone
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
+from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.apiserver.configure import place_apiserver_files, replace_etcd_servers, write_apiserver_manifest
@@ -29,20 +28,16 @@ from nornir_etcd.apply.members.leader import move_leader
 from nornir_etcd.apply.upgrade.kubeadm_config import update_kubeadm_config
 from nornir_etcd.apply.upgrade.member import await_version, enable_downgrade, upgrade_member
 from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import joining_start, live_list
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.desired import Desired, Restoration
+from nornir_etcd.plan.step import Step
 from nornir_etcd.signers.store import store_of
-
-if TYPE_CHECKING:
-    from nornir.core.inventory import Host
-
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.manifest import FirstStart
-    from nornir_etcd.model.observation import ClusterObservation
-    from nornir_etcd.plan.desired import Desired, Restoration
-    from nornir_etcd.plan.step import Step
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 

@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.report.model import StepStatus
-
-if TYPE_CHECKING:
-    from nornir_etcd.report.model import StepReport
+from nornir_etcd.report.model import StepReport, StepStatus
 
 
 @dataclass

@@ -1,34 +1,28 @@
 """Carries out the steps of one wave in parallel, and reports each."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timezone
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
+from nornir.core import Nornir
 from nornir.core.exceptions import NornirSubTaskError
 from nornir.core.task import MultiResult, Result, Task
 
 from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS, Work
+from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.deployment.await_member import container_log
 from nornir_etcd.exceptions import NornirEtcdError, StepFailed
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.connect import disconnect
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.step import Step
+from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepReport, StepStatus
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-
-    from nornir_etcd.apply.applied import Applied
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.observation import ClusterObservation
-    from nornir_etcd.plan.desired import Desired
-    from nornir_etcd.plan.step import Step
-    from nornir_etcd.report.events import Announcer
-
 
 PROGRESS_PAUSE = 1.0
 """Minimum seconds between two announcements of a step's progress."""

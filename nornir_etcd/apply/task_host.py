@@ -1,21 +1,16 @@
 """What tasks do with their host: read it, write files, and repeat a check until nothing is wrong."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
+
+from nornir.core.task import Task
 
 from nornir_etcd.exceptions import RemoteError
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.ssh.push import Item, push_items
-
-if TYPE_CHECKING:
-    from nornir.core.task import Task
-
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.observation import ClusterObservation, HostObservation
 
 PUSH_DEADLINE = 30.0
 """Seconds to copy about 10 KB. A slower disk is too slow for etcd, which elects a new leader if a write to its log

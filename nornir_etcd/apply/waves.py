@@ -3,13 +3,11 @@
 If a step fails, it is undone if that is safe; otherwise the step's error explains why not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, on_controller, on_hosts, step_report
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.plan.actions import Action
@@ -20,12 +18,9 @@ from nornir_etcd.plan.deployment.images import REMEDY, image_difference, image_d
 from nornir_etcd.plan.deployment.rolling_restart import manifest_diffs, move_leader_first, restart_refusals
 from nornir_etcd.plan.members.planner import withdrawal
 from nornir_etcd.plan.quorum import stop_refusal
+from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.rollback import undo_manifest
 from nornir_etcd.report.model import StepStatus
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.observation import ClusterObservation
-    from nornir_etcd.plan.step import Plan, Step
 
 JOINS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
 """If one of these steps fails, the learner is removed again."""

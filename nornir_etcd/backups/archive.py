@@ -1,13 +1,11 @@
 """The archive of a backup: a tar, compressed with zstd and encrypted with age. Written and read as a stream."""
 
-from __future__ import annotations
-
 import sys
 import tarfile
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import closing, suppress
 from pathlib import Path, PurePosixPath
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.backups import encryption
 from nornir_etcd.backups.catalogue import backups
@@ -21,9 +19,8 @@ if sys.version_info >= (3, 14):
 else:
     from backports.zstd import CompressionParameter, ZstdCompressor
 
-if TYPE_CHECKING:
-    from nornir_etcd.backups.files import Output
-    from nornir_etcd.backups.store import Store
+from nornir_etcd.backups.files import Output
+from nornir_etcd.backups.store import Store
 
 CHUNK = 1024 * 1024
 """Bytes to read at once."""

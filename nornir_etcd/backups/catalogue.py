@@ -5,17 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from datetime import datetime, timedelta, timezone
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from pydantic import ValidationError
 
 from nornir_etcd.backups.files import ABANDONED
 from nornir_etcd.backups.manifest import Backup, Manifest, Proof
+from nornir_etcd.backups.store import Store
 from nornir_etcd.exceptions import BackupDamaged
-
-if TYPE_CHECKING:
-    from nornir_etcd.backups.store import Store
-    from nornir_etcd.settings.defaults import Settings
+from nornir_etcd.settings.defaults import Settings
 
 _AHEAD = timedelta(minutes=5)
 """By how much the clock of another controller may be ahead."""

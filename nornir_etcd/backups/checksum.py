@@ -1,7 +1,5 @@
 """The SHA-256 of data as they pass, and the checksum at the end of etcd's snapshots."""
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 

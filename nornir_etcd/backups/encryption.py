@@ -1,27 +1,23 @@
 """Encrypts backups to public keys in the age format (https://age-encryption.org/v1), which `age` also decrypts."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pyrage
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization as ssh
 
+from nornir_etcd.backups.files import Output
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.exceptions import BackupDamaged, BackupError, InventoryError, PkiError
 from nornir_etcd.pki import pem
 from nornir_etcd.settings.problems import shortened
 from nornir_etcd.signers import private_files
 from nornir_etcd.textfile import decoded
-
-if TYPE_CHECKING:
-    from nornir_etcd.backups.files import Output
 
 IDENTITY = "etcd_backup_identity"
 _PRIVATE = "AGE-SECRET-KEY-"

@@ -1,7 +1,5 @@
 """Files in a store, whatever it is."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from nornir_etcd.exceptions import BackupDamaged, BackupError

@@ -10,14 +10,11 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from multiprocessing.connection import Connection
 from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO, NamedTuple
+from typing import BinaryIO, NamedTuple
 
-from nornir_etcd.backups.files import ABANDONED, existing_file, missing_file, read_small
+from nornir_etcd.backups.files import ABANDONED, Input, Output, existing_file, missing_file, read_small
 from nornir_etcd.exceptions import BackupError, PkiError
 from nornir_etcd.signers import private_files
-
-if TYPE_CHECKING:
-    from nornir_etcd.backups.files import Input, Output
 
 _INCOMPLETE = ".incomplete"
 PART = 4 * 1024 * 1024

@@ -1,21 +1,16 @@
 """Backups in an S3 bucket, of Amazon or of another store with this interface."""
 
-from __future__ import annotations
-
 import hashlib
 from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from datetime import datetime, timedelta, timezone
 from io import BytesIO
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from nornir_etcd.backups.files import ABANDONED, existing_file, missing_file, read_small
+from nornir_etcd.backups.files import ABANDONED, Input, Output, existing_file, missing_file, read_small
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.settings.backups import S3
-
-if TYPE_CHECKING:
-    from nornir_etcd.backups.files import Input, Output
 
 try:
     import boto3

@@ -1,18 +1,13 @@
 """Where backups are stored: a folder on the controller, or an S3 bucket. Files appear whole or not at all."""
 
-from __future__ import annotations
-
+from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
+from nornir_etcd.backups.files import Input, Output
 from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.settings.backups import S3
-
-if TYPE_CHECKING:
-    from contextlib import AbstractContextManager
-
-    from nornir_etcd.backups.files import Input, Output
-    from nornir_etcd.settings.defaults import Settings
+from nornir_etcd.settings.defaults import Settings
 
 
 class Store(Protocol):

@@ -1,7 +1,5 @@
 """Unpacks the archive of a backup while it arrives, and verifies each file."""
 
-from __future__ import annotations
-
 import sys
 import tarfile
 from collections.abc import Callable, Generator, Iterator

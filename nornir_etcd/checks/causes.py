@@ -5,24 +5,19 @@ different members, or about the cluster, the checks run again without the member
 finding is then gone, it follows from that member's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.checks.certificates.pem import CONTROLLER_FOLDER
-from nornir_etcd.checks.kinds import EXCEPTION
+from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.checks.kinds import EXCEPTION, Kind, Sources
 from nornir_etcd.checks.waivers import waive
+from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.report.model import Cause, Finding, Severity
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.checks.facts import ClusterFacts
-    from nornir_etcd.checks.kinds import Kind, Sources
-    from nornir_etcd.model.observation import EndpointObservation
 
 
 class Key(NamedTuple):

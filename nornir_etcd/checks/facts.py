@@ -8,14 +8,13 @@ from datetime import datetime
 from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.etcd.answers import MemberStatus
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.report.model import AuthorityReport
+from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
     from nornir_etcd.backups.catalogue import Newest
-    from nornir_etcd.etcd.answers import MemberStatus
-    from nornir_etcd.model.state import ClusterState
-    from nornir_etcd.report.model import AuthorityReport
-    from nornir_etcd.unknown import Maybe
 
 
 class Concern(NamedTuple):

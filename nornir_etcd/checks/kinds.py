@@ -20,6 +20,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Literal, NamedTuple, TypedDict, TypeVar
 
 from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.exceptions import one_line
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
@@ -29,7 +30,6 @@ from nornir_etcd.unknown import Maybe, Unknown
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
-    from nornir_etcd.etcd.answers import MemberStatus
 
 __all__ = ["ClusterState", "Finding", "MemberState"]  # checks import them from here, because every signature uses them
 logger = logging.getLogger(__name__)

@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING
 from nornir_etcd.checks.facts import ClusterFacts, Concern
 from nornir_etcd.checks.hosts import fitness, kubelet, network
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.step import Plan
 from nornir_etcd.report.model import Finding, Severity
 
 if TYPE_CHECKING:
     from nornir_etcd.plan.desired import Desired
-    from nornir_etcd.plan.step import Plan
 
 CHECKS = (fitness.check, kubelet.check, network.check)
 KINDS = tuple(kind for checks in CHECKS for kind in checks.kinds)

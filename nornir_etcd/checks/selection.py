@@ -51,9 +51,6 @@ class Selection(NamedTuple):
         return finding.severity not in _HIDDEN[self.min_severity]
 
 
-EVERYTHING = Selection()
-
-
 def matches(pattern: str, code: str) -> bool:
     """Whether a pattern is a code, the beginning of one (`cert` for `cert.expiring`), or a glob that matches it."""
     return code == pattern or code.startswith(f"{pattern}.") or fnmatchcase(code, pattern)

@@ -5,20 +5,15 @@ etcd's guides require a healthy cluster before and after each member's upgrade
 unfinished upgrade.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from nornir_etcd.checks.data import database
+from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus, data, membership
 from nornir_etcd.model.member_state import UNASKED
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.report.model import Finding, Severity
-
-if TYPE_CHECKING:
-    from nornir_etcd.checks.facts import ClusterFacts
 
 REQUIRED = {
     *("member.missing", "member.unlisted", "member.unstarted", "member.learner", "member.unhealthy", "member.data"),

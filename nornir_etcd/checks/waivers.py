@@ -4,20 +4,15 @@ A waiver with an end also covers what follows from its finding: a host that is r
 Without an end, it covers only the finding itself: a host without SSH access must not hide forever that it is down.
 """
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import date
-from typing import TYPE_CHECKING
 
 from nornir_etcd.checks import selection
 from nornir_etcd.checks.kinds import NOTHING, Kind
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.model import Finding, Severity, Waiver
 from nornir_etcd.settings.waivers import EVERY, WaiverRule
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster
 
 KIND = Kind("waiver.expired", "Is every waiver still valid?", NOTHING, "warning", settings=("etcd_waivers",))
 

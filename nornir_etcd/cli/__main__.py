@@ -1,7 +1,5 @@
 """Starts the command line. Ctrl-C already works while its modules load."""
 
-from __future__ import annotations
-
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 
 

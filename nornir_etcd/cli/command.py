@@ -13,6 +13,7 @@ from collections.abc import Callable, Mapping
 from contextlib import nullcontext
 from inspect import Parameter, Signature, cleandoc, signature
 from itertools import pairwise
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import typer
@@ -26,8 +27,6 @@ from nornir_etcd.exceptions import OPTIONS, NornirEtcdError
 from nornir_etcd.report.exit_codes import INTERRUPTED, NOT_CHECKED, USAGE
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from nornir_etcd.report.model import Report
 
 

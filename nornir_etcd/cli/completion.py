@@ -3,14 +3,12 @@
 Typer's own completion loads rich for each item in zsh and fish, and rewrites the shell's configuration file.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING
 
+import typer
 from shellingham import ShellDetectionFailure, detect_shell
 from typer._click.shell_completion import _resolve_context, _resolve_incomplete
 from typer.main import get_command
@@ -18,9 +16,6 @@ from typer.main import get_command
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.text import harmless
-
-if TYPE_CHECKING:
-    import typer
 
 SHELLS = ("bash", "zsh", "fish")
 FILES = 3

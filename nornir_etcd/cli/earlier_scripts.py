@@ -14,12 +14,10 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from nornir_etcd import runbooks
 from nornir_etcd.cli import progress
 from nornir_etcd.cli import script as run_script
-from nornir_etcd.report.model import Severity
+from nornir_etcd.report.model import Report, Severity
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
-
-    from nornir_etcd.report.model import Report
 
 
 class Options:

@@ -1,7 +1,5 @@
 """Creates a Nornir object for `verify` without an inventory, from endpoints and client certificates only."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime, timezone

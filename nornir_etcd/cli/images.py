@@ -17,13 +17,12 @@ from nornir_etcd.cli.hosts import REFUSED, UNREACHED, side_by_side
 from nornir_etcd.cli.interrupt import on_interrupt
 from nornir_etcd.cli.options import ConfigOption, SettingsOption, read_inventory, split_names
 from nornir_etcd.exceptions import ImageError, InventoryError, NornirEtcdError, RemoteError
-from nornir_etcd.images.reference import parse_reference
+from nornir_etcd.images.reference import Reference, parse_reference
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
     from nornir_etcd.images.choice import Chosen
-    from nornir_etcd.images.reference import Reference
     from nornir_etcd.images.registry import Registry, RegistryLogin
     from nornir_etcd.model.cluster import Cluster, Member
 

@@ -5,8 +5,6 @@ Once a run has begun to change hosts, it finishes its running steps first.
 A handler that raises KeyboardInterrupt would not do: threads that are still connected to a host would delay the end.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """A lock for scheduled runs on one controller: if a run takes longer than its interval, the next run does not start."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 from collections.abc import Iterator

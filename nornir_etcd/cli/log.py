@@ -1,7 +1,5 @@
 """Makes Nornir's messages readable in a log: one line each, without the arguments of tasks, which fill pages."""
 
-from __future__ import annotations
-
 import logging
 import sys
 

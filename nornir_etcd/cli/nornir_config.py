@@ -4,17 +4,18 @@ Nornir itself checks little: it silently ignores a variable beside `data` instea
 not exist causes a bare KeyError.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from nornir import InitNornir
+from nornir.core import Nornir
 from nornir.core.configuration import Config, InventoryConfig
+from nornir.core.inventory import Defaults, Host
 from pydantic import BaseModel, ConfigDict, StrictInt, StrictStr, ValidationError
+from pydantic_core import ErrorDetails
 
 from nornir_etcd import textfile
 from nornir_etcd.cli import prompts
@@ -25,11 +26,6 @@ from nornir_etcd.run.inventory import WholeInventory
 from nornir_etcd.settings.backups import S3
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.workspace import working_in
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-    from nornir.core.inventory import Defaults, Host
-    from pydantic_core import ErrorDetails
 
 
 class _Place(BaseModel):

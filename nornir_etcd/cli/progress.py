@@ -11,29 +11,26 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
 from html import escape
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from nornir.core.inventory import Host
+from nornir.core.task import AggregatedResult, MultiResult, Task
 from rich.console import Console
 from rich.progress import (
     BarColumn,
     DownloadColumn,
     Progress,
     ProgressColumn,
+    TaskID,
     TextColumn,
     TimeElapsedColumn,
     TransferSpeedColumn,
 )
 
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.events import Event
 from nornir_etcd.report.figures import plural, size
 from nornir_etcd.report.text import harmless
-
-if TYPE_CHECKING:
-    from nornir.core.inventory import Host
-    from nornir.core.task import AggregatedResult, MultiResult, Task
-    from rich.progress import TaskID
-
-    from nornir_etcd.report.events import Event
 
 LABELS = {action.value: action.value for action in Action} | {
     "observe_host": "reading the host",

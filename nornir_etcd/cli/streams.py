@@ -4,8 +4,6 @@ The command still finishes its work, and its exit code is its own. Ending it wit
 deployment when a connection to a host breaks.
 """
 
-from __future__ import annotations
-
 import io
 import sys
 from typing import Any

@@ -1,7 +1,5 @@
 """A member's responses, as plain data."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import NamedTuple
 

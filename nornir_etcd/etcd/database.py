@@ -4,8 +4,6 @@ The file is one of bbolt (go.etcd.io/bbolt: page.go, bucket.go, node.go): a B+ t
 beginning name the tree's root; the one of the later transaction holds.
 """
 
-from __future__ import annotations
-
 import json
 import struct
 from collections.abc import Callable, Iterator

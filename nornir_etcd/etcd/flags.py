@@ -3,8 +3,6 @@
 etcd does not start if it does not know a flag or its value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 

@@ -4,8 +4,6 @@ It trusts only the messages with which a process exits: a panic, or a line with 
 capnslog). Other lines may quote text that any user has written into a key.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import defaultdict

@@ -4,8 +4,6 @@ Names and buckets are etcd's (https://etcd.io/docs/v3.5/metrics/). Any input is 
 contain is unknown, with the reason.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections import defaultdict

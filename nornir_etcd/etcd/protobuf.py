@@ -4,8 +4,6 @@ On the wire, only the field numbers matter, not the message's name. So messages 
 conflict with those of the package etcd3.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from pathlib import Path

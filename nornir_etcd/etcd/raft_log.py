@@ -7,8 +7,6 @@ The commit index in the log may be older than the member's database: etcd does n
 in raft, Save in wal.go). What the database has was committed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple

@@ -1,7 +1,5 @@
 """Members' ports, and addresses in URLs."""
 
-from __future__ import annotations
-
 import ipaddress
 from functools import lru_cache
 

@@ -4,8 +4,6 @@ Flags and probes depend on the patch release, because etcd adds new ones to old 
 CHANGELOG-3.x.md and the linked pull requests.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final, Literal, NamedTuple
 

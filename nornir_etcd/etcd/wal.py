@@ -6,8 +6,6 @@ If its top bit is set, the low 3 bits of its top byte are the padding's length. 
 and a metadata record.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from typing import Any, Final, NamedTuple

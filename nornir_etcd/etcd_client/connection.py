@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 
 from nornir_etcd.etcd.urls import CLIENT_PORT, url_host
 from nornir_etcd.exceptions import InventoryError, PkiError
@@ -19,7 +20,6 @@ from nornir_etcd.pki import keys, pem
 
 if TYPE_CHECKING:
     import grpc
-    from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
     from etcd3 import Etcd3Client
 
 T = TypeVar("T")

@@ -3,8 +3,6 @@
 The texts are from etcd's api/v3rpc/rpctypes/error.go.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -5,24 +5,20 @@ https://github.com/etcd-io/etcd/blob/v3.5.16/server/embed/etcd.go). It does so e
 separate port (--listen-metrics-urls), which only the host itself can reach.
 """
 
-from __future__ import annotations
-
 import io
+import socket
 import ssl
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from http.client import HTTPException, HTTPResponse
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client import errors, tls
 from nornir_etcd.etcd_client.connection import FILES, load_pem_file, usable_private_key
 from nornir_etcd.exceptions import EtcdRefused, EtcdTimeout, EtcdTlsError, EtcdUnreachable, PkiError
 from nornir_etcd.pki import certificate as certificates
-
-if TYPE_CHECKING:
-    import socket
 
 LIMIT = 8 * 2**20
 """Maximum bytes of a response, including headers. /metrics of a busy etcd has a few hundred kilobytes."""

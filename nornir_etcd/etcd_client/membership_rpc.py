@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from nornir_etcd.etcd.answers import MemberList
 from nornir_etcd.etcd_client.rpc import ALARM_KINDS, alarms, call_etcd, linearizable_read, member_list
 from nornir_etcd.exceptions import EtcdRefused
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-    from nornir_etcd.etcd.answers import MemberList
 
 _ALARM_DEACTIVATE = 2  # AlarmRequest.AlarmAction in etcd's api/etcdserverpb/rpc.proto
 

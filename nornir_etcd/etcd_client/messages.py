@@ -5,8 +5,6 @@ The messages in the etcd3 package do not know learners, and importing them loads
 If a server does not know a field, it omits it; the field then reads as zero, empty or false.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Checks a port from outside: whether it is open, and which certificate it serves."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections.abc import Callable

@@ -15,10 +15,10 @@ from nornir_etcd.forms.in_place import kept
 from nornir_etcd.forms.static_pod import StaticPod
 from nornir_etcd.forms.systemd import Service
 from nornir_etcd.model import unit
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.manifest import FirstStart
 
 if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.manifest import FirstStart
     from nornir_etcd.model.member_state import MemberState
 
 __all__ = ["Form", "expected_text", "form_of"]

@@ -15,12 +15,18 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.forms.in_place import as_found
 from nornir_etcd.model import unit
 from nornir_etcd.model.host_paths import FILES, host_flags
-from nornir_etcd.model.manifest import METRICS_URL, advertised_address, but_for_trust, command_flags, image_of
+from nornir_etcd.model.manifest import (
+    METRICS_URL,
+    FirstStart,
+    advertised_address,
+    but_for_trust,
+    command_flags,
+    image_of,
+)
 from nornir_etcd.model.sibling import URLS, exchange, sibling_places
 
 if TYPE_CHECKING:
     from nornir_etcd.forms.base import Form
-    from nornir_etcd.model.manifest import FirstStart
     from nornir_etcd.model.member_state import MemberState
 
 _STARTUP = r"(?m)^(( *)startupProbe:\n(?:\2 .*\n)*?\2 +path: )/readyz$"

@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING, NamedTuple
 from nornir_etcd.etcd.flags import refused_with_tls_min, translate_flags
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.manifest import command_flags, image_of
 from nornir_etcd.model.sibling import exchange, lost_addresses
 from nornir_etcd.model.unit import is_unit
+from nornir_etcd.settings import Settings
 from nornir_etcd.settings.addresses import image_tag
 
 if TYPE_CHECKING:
     from nornir_etcd.forms.base import Form
-    from nornir_etcd.model.cluster import Member
     from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.settings import Settings
 
 FLAGS = {
     "etcd_election_timeout": "election-timeout",

@@ -1,19 +1,12 @@
 """etcd as a static Pod, which the kubelet starts when its manifest appears or changes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 from nornir_etcd.forms.base import Form, FormFile
 from nornir_etcd.model import pod_edit
-from nornir_etcd.model.manifest import TEMPLATE, render
-from nornir_etcd.model.paths import MANIFEST_MODE
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.manifest import FirstStart
-    from nornir_etcd.model.paths import Layout
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.manifest import TEMPLATE, FirstStart, render
+from nornir_etcd.model.paths import MANIFEST_MODE, Layout
 
 
 class StaticPod(Form):

@@ -1,28 +1,22 @@
 """etcd as a service of systemd."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import TYPE_CHECKING
+
+import jinja2
 
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.forms.base import Form, FormFile
 from nornir_etcd.model import manifest, unit
-from nornir_etcd.model.paths import UNIT_MODE, layout
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.manifest import FirstStart
+from nornir_etcd.model.paths import UNIT_MODE, Layout, layout
 from nornir_etcd.model.unit_edit import edited_unit
 from nornir_etcd.runtimes.systemd import PROGRAMS
 from nornir_etcd.settings.addresses import image_tag
 from nornir_etcd.ssh.script import load_scripts, shell_call
-
-if TYPE_CHECKING:
-    import jinja2
-
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.manifest import FirstStart
-    from nornir_etcd.model.paths import Layout
 
 PROGRAM = "/usr/local/bin/etcd"
 """The program that new services start. Its tools are beside it."""

@@ -6,8 +6,6 @@ the archive does not contain, for example after an export of a single platform. 
 count.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

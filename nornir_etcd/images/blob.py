@@ -1,7 +1,5 @@
 """Parts of an archive, identified by their SHA-256. They are read in chunks, so they need little memory."""
 
-from __future__ import annotations
-
 import hashlib
 import posixpath
 import tarfile

@@ -4,20 +4,15 @@ Like Docker from version 25 on, it writes two forms, an OCI layout and manifest.
 (https://github.com/containerd/containerd/blob/v1.6.20/images/archive/importer.go), Docker the one that it knows.
 """
 
-from __future__ import annotations
-
 import json
 import tarfile
 from collections.abc import Iterator
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from nornir_etcd.images import documents
 from nornir_etcd.images.archive import ImageBuild, path_of
 from nornir_etcd.images.blob import Blob, sha256
-
-if TYPE_CHECKING:
-    from nornir_etcd.images.reference import Reference
+from nornir_etcd.images.reference import Reference
 
 _BLOCK = tarfile.BLOCKSIZE
 

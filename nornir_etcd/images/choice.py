@@ -1,19 +1,14 @@
 """Finds the images that an inventory needs, and selects them from the archives. Pure."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import documents
 from nornir_etcd.images.archive import Image, ImageBuild, digest_of
 from nornir_etcd.images.reference import Reference, parse_reference, short
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.cluster import Cluster
 
 
 @dataclass(frozen=True)

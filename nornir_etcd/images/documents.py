@@ -4,8 +4,6 @@ OCI image format: https://github.com/opencontainers/image-spec/blob/v1.1.0/spec.
 manifest.json is the format of `docker save`: https://github.com/moby/moby/blob/v27.0.0/image/tarexport/tarexport.go
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Literal, TypeVar
 
 from pydantic import AliasPath, BaseModel, ConfigDict, Field, RootModel, TypeAdapter, ValidationError

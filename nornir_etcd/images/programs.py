@@ -4,8 +4,6 @@ They are taken out of the image in its registry, or from a directory or an archi
 cache directory.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import os
@@ -13,23 +11,19 @@ import shutil
 import tarfile
 import tempfile
 import time
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import closing
 from functools import partial
 from pathlib import Path
 from threading import Lock
-from typing import TYPE_CHECKING
 from urllib.parse import urljoin, urlsplit
 
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import documents
 from nornir_etcd.images.archive import digest_of
 from nornir_etcd.images.blob import Blob, local_file, unreadable_file
+from nornir_etcd.images.reference import Reference
 from nornir_etcd.images.registry import ANSWER_LIMIT, Registry, RegistryAnswer, path_and_query
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
-
-    from nornir_etcd.images.reference import Reference
 
 NAMES = ("etcd", "etcdctl", "etcdutl")
 """The programs. Releases before 3.5 have no etcdutl."""

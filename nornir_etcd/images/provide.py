@@ -8,6 +8,9 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
+
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import programs
@@ -21,9 +24,6 @@ from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.transfer import upload, use_upload
 
 if TYPE_CHECKING:
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
-
     from nornir_etcd.images.choice import Chosen
 
 ROOM = 5

@@ -1,7 +1,5 @@
 """Image references in inventories and archives. Pure."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -16,20 +16,18 @@ from base64 import b64encode
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
+from email.message import Message
 from functools import partial
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from socket import socket
+from typing import Any, NamedTuple
 from urllib.parse import SplitResult, urlencode, urljoin, urlsplit
 
 from nornir_etcd.etcd_client.connection import FILES, load_pem_file
 from nornir_etcd.etcd_client.https import Bounded
 from nornir_etcd.exceptions import ImageError, PkiError
 from nornir_etcd.pki.certificate import only_certificates
-
-if TYPE_CHECKING:
-    from email.message import Message
-    from socket import socket
 
 TIMEOUT = 60.0
 """Seconds to wait for data from a registry."""

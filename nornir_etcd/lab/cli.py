@@ -1,7 +1,5 @@
 """`nornir-etcd lab`: create, show, enter and remove labs."""
 
-from __future__ import annotations
-
 import os
 import signal
 import time

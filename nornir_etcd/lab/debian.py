@@ -8,8 +8,6 @@ of them match. After MAX_AGE it is built again, because sid changes, and the new
 fails, for example without a network, a valid old build stays in use.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

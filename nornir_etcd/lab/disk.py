@@ -6,8 +6,6 @@ empty if the host must not see the machine's files. The root directory and new d
 host too. The disk survives a power cycle.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import stat

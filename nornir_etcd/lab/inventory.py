@@ -1,15 +1,12 @@
 """Writes an inventory of a lab, for Nornir's SimpleInventory."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import yaml
 
-if TYPE_CHECKING:
-    from nornir_etcd.lab.lab import Lab
+from nornir_etcd.lab.lab import Lab
 
 
 def write_inventory(

@@ -9,8 +9,6 @@ A lab is identified by its name, also from another process. Its state is in /run
 in /var/cache/nornir-etcd-lab/NAME; `down` removes both. If a run was killed, the next `up` or `down` cleans up.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

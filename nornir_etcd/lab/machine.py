@@ -1,7 +1,5 @@
 """This machine: runs its programs, writes its files, and waits for what takes a moment."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """A lab's network: a bridge, a subnet from a small pool, and one veth pair per host."""
 
-from __future__ import annotations
-
 import re
 from ipaddress import IPv6Address
 from pathlib import Path

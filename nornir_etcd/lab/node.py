@@ -1,7 +1,5 @@
 """One host of a lab, controlled from this machine: power, commands and reset."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import socket

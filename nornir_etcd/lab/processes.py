@@ -6,8 +6,6 @@ needs no file, so nothing is stale after a kill, and a reused process ID is neve
 A lab has one tree of cgroups: in each hierarchy of cgroup v1, or in the single hierarchy of v2.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -1,7 +1,5 @@
 """The records of this machine's labs, and the lock for creating and removing them."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import socket

@@ -4,8 +4,6 @@ An image has one layer with etcd, etcdctl, etcdutl if the version has it, and th
 is that of the registry's filesystem driver (docker/registry/v2). Debian's docker-registry serves it read-only.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

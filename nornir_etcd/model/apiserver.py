@@ -1,15 +1,10 @@
 """A kube-apiserver in a static Pod: the content of its manifest, and its requirements on the host. Pure: no I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from nornir_etcd.model.manifest import TRUSTED_CA
+from nornir_etcd.model.paths import Layout
 from nornir_etcd.model.pod import Mount, container, container_mounts, flags_of, on_host, pod, user_of, words_of
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.paths import Layout
-
 
 CONTAINER = "kube-apiserver"
 """The container's name, as kubeadm gives it."""

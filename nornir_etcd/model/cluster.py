@@ -1,22 +1,17 @@
 """A cluster: the hosts with the same deploy_name, their URLs, and quorum arithmetic. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, TypeVar
+from typing import TypeVar
 
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT, url_host
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.settings import HostVariables, Settings
 from nornir_etcd.settings.addresses import initial_cluster_entries, is_loopback
 from nornir_etcd.settings.layers import DEFAULTS
 from nornir_etcd.settings.load import HostSettings, check_hosts, load_settings
 from nornir_etcd.settings.problems import VariableProblem, printable, problem_lines, shortened
-
-if TYPE_CHECKING:
-    from nornir_etcd.settings import HostVariables, Settings
-
 
 MAX_MEMBERS = 7
 """More members make writes slower without benefit (https://etcd.io/docs/v3.5/faq/, "What is maximum cluster size")."""

@@ -1,7 +1,5 @@
 """Why something is refused, with its remedy."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -1,7 +1,5 @@
 """Where etcd's files are on its host. A container may have them under other paths. Pure: no I/O."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Mapping

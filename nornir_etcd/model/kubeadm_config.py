@@ -1,7 +1,5 @@
 """Changes etcd's image tag in the configuration of kubeadm, which is YAML in a ConfigMap. Pure: no I/O."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -4,21 +4,17 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, TypeVar
+from typing import TypeVar
 
+from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.model import unit
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.manifest import FirstStart, first_start_of, starts_alike
-from nornir_etcd.model.observation import EndpointObservation, HostDetails
+from nornir_etcd.model.observation import DataDirectory, EndpointObservation, HostDetails, HostObservation
 from nornir_etcd.model.paths import Layout, layout
 from nornir_etcd.unknown import Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
-    from nornir_etcd.model.observation import DataDirectory, HostObservation
-
 
 KUBELET_DELAY = 60.0
 """Seconds after a manifest has changed during which the kubelet may still stop the member for it: over three times the

@@ -10,12 +10,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
+from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo, MemberList, MemberStatus, Metrics, Probes
+from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo, MemberList, MemberStatus, Metrics, Probes
     from nornir_etcd.etcd.raft_log import RaftLog
-    from nornir_etcd.exceptions import RemoteError
     from nornir_etcd.model.apiserver import ApiServer
     from nornir_etcd.runtimes.container import Container
 

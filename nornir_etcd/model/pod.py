@@ -1,7 +1,5 @@
 """Reads the manifest of a static Pod, also one that others made. Pure: no I/O."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable, Sequence

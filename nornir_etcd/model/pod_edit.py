@@ -3,8 +3,6 @@
 Another tool owns the manifest (usually kubeadm), so nothing else in it changes.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple

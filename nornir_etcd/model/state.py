@@ -1,23 +1,18 @@
 """Derives the state of a cluster and its members from an observation. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
+from nornir_etcd.etcd.answers import MemberInfo, MemberList
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import UNASKED, MemberState, known_status
+from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import MemberInfo, MemberList
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
-
 
 Life = Literal["new", "starting", "live", "down"]
 """new: no member has data or a manifest. starting: a bootstrap has begun, but not every member has written data.

@@ -4,8 +4,6 @@ An observation shows it as one text: the unit with its drop-ins, the files with 
 program. Each part begins with a line `### PATH`, so one diff shows every change.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from itertools import chain

@@ -3,8 +3,6 @@
 Another tool owns the files (such as kubespray), so nothing else in them changes.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping

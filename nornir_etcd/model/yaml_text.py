@@ -5,8 +5,6 @@ Here, a parser only finds the positions. Callers must parse the result again and
 than these functions handle.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable

@@ -1,15 +1,16 @@
 """Takes observations: hosts over SSH, members over gRPC. Each is a Nornir task that also works alone."""
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+from nornir.core import Nornir
 
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.manifest import advertised_address
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.paths import layout
@@ -18,11 +19,6 @@ from nornir_etcd.observe.connect import reroute
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.member import observe_deeper, observe_endpoint, silent, unexamined, wants_tunnel
 from nornir_etcd.unknown import NOT_ASKED, Unknown
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-
-    from nornir_etcd.model.cluster import Cluster, Member
 
 Hosts = dict[str, HostObservation]
 Endpoints = dict[str, EndpointObservation]

@@ -18,7 +18,9 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
+from nornir.core.configuration import Config
 from nornir.core.inventory import Host
+from nornir.core.plugins.connections import ConnectionPlugin
 
 from nornir_etcd.etcd_client import https, tls
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, Etcd
@@ -31,8 +33,6 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
-    from nornir.core.configuration import Config
-    from nornir.core.plugins.connections import ConnectionPlugin
 
 
 T = TypeVar("T")

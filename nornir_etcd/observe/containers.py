@@ -1,13 +1,17 @@
 """Reads what hosts know about etcd's containers: the log of one that has ended, and whether its image can be pulled."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
+
+from nornir.core import Nornir
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
+from nornir.core.task import Task
 
 from nornir_etcd.images.reference import parse_reference
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.connect import maybe
@@ -16,15 +20,6 @@ from nornir_etcd.ssh.result import Completed, last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
-    from nornir.core.task import Task
-
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.observation import ClusterObservation, HostObservation
 
 LINES = 2000
 """Maximum lines to read of a log. An etcd that exits during its start writes far fewer, including the stacks of all its

@@ -1,13 +1,16 @@
 """Reads the data on members' disks: the raft log if there is no quorum, and the v2 store before an upgrade to 3.6."""
 
-from __future__ import annotations
-
 from functools import partial
-from typing import TYPE_CHECKING
+
+from nornir.core import Nornir
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
+from nornir.core.task import Task
 
 from nornir_etcd.etcd.database import last_applied_entry, members_in_database
 from nornir_etcd.etcd.raft_log import RaftLog, read_raft_log
 from nornir_etcd.etcd.versions import V2_CHECK, WITHOUT_V2, parse_version
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.paths import REPLACED, layout
 from nornir_etcd.model.state import cluster_state
@@ -19,14 +22,6 @@ from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.transfer import DOWNLOAD_CHUNK, read_part
 from nornir_etcd.unknown import Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
-    from nornir.core.task import Task
-
-    from nornir_etcd.model.cluster import Cluster
 
 DEADLINE = 15.0
 PURPOSE = "read the WAL"

@@ -1,19 +1,17 @@
 """Reads a host over SSH, in one round trip."""
 
-from __future__ import annotations
-
 import logging
 import secrets
 import time
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from nornir.core.task import Result, Task
 
 from nornir_etcd.etcd import versions
 from nornir_etcd.exceptions import AuthenticationFailed, HostKeyUnknown, HostRefused, NornirEtcdError
 from nornir_etcd.forms.in_place import as_found, newest_tag
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import CLOCK_LIMIT, ClockOffset, HostObservation
@@ -22,13 +20,9 @@ from nornir_etcd.observe.connect import maybe
 from nornir_etcd.observe.scripts.preflight import clock_offset
 from nornir_etcd.observe.scripts.survey import READ_CLOCK, Survey
 from nornir_etcd.runtimes import runtime_of
+from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.ssh.result import Completed
-
 
 logger = logging.getLogger(__name__)
 

@@ -3,8 +3,6 @@
 `examine` runs additional queries that take longer or are rarely needed.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import time
@@ -12,26 +10,22 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 from http import HTTPStatus
-from typing import TYPE_CHECKING
 
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
 from nornir_etcd.etcd.answers import HashKv, Metrics, Probes
 from nornir_etcd.etcd.metrics import Scrape, parse_metrics, read_metrics
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
 from nornir_etcd.etcd_client import tls
+from nornir_etcd.etcd_client.https import HttpAnswer
 from nornir_etcd.exceptions import EtcdError, EtcdTimeout, EtcdTlsError, NornirEtcdError, RemoteError
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.observe.connect import LOOK_SHARE, Route, disconnect, maybe, reroute
 from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
-
-    from nornir_etcd.etcd_client.https import HttpAnswer
-    from nornir_etcd.model.cluster import Cluster, Member
 
 NO_PEER_PORT = Unknown("not checked: only client endpoints are known")
 VERSION_PATH = "/version"

@@ -5,16 +5,16 @@ little: etcd rejects a peer whose certificate does not contain the address that 
 second address, a VIP or NAT between the members (https://etcd.io/docs/v3.5/op-guide/security/).
 """
 
-from __future__ import annotations
-
 import ssl
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
+from nornir.core import Nornir
 from nornir.core.inventory import ConnectionOptions, Host
+from nornir.core.task import Task
 
+from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME
 from nornir_etcd.etcd_client.tls import unverified, use_certificate
@@ -29,15 +29,9 @@ from nornir_etcd.observe.connect import Route
 from nornir_etcd.observe.member import query_member
 from nornir_etcd.settings.addresses import endpoint
 from nornir_etcd.settings.problems import Unwanted
+from nornir_etcd.signers.store import CertificateStore
 from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-    from nornir.core.task import Task
-
-    from nornir_etcd.etcd.answers import MemberInfo
-    from nornir_etcd.signers.store import CertificateStore
 
 AT_ONCE = 20
 """Maximum number of unlisted members to query at the same time."""

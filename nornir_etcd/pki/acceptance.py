@@ -1,7 +1,5 @@
 """Checks whether a certificate can be used: finds every reason why peers or clients would reject it. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """A certificate authority: created here, or loaded from files of cfssl or kubeadm."""
 
-from __future__ import annotations
-
 import inspect
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Reads certificates: subject, names, dates and usages, and whether a CA signed them."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Collection, Sequence
 from datetime import datetime, timedelta

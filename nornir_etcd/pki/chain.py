@@ -5,8 +5,6 @@ Certificate.Verify). OpenSSL and gRPC's BoringSSL require a self-signed one (wit
 bundle with the whole chain, including the root, works for both.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Private keys: creates them, and reads and writes them as PEM."""
 
-from __future__ import annotations
-
 import re
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """Leaf certificates: describes them in requests, and issues them with a CA."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Reads the certificate and key files of users, as Windows, browsers and other programs save them."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Sequence

@@ -1,15 +1,13 @@
 """Issues a certificate again: the same subject, names, usages and type of key, with a new key and new dates."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime, timedelta
 from ipaddress import ip_address
-from typing import TYPE_CHECKING
 
 from cryptography import x509
 
 from nornir_etcd.pki import keys
+from nornir_etcd.pki.authority import Authority
 from nornir_etcd.pki.certificate import CertificateInfo, describe, load_certificate
 from nornir_etcd.pki.leaf import (
     LEAF_DAYS,
@@ -19,9 +17,6 @@ from nornir_etcd.pki.leaf import (
     sign_leaf,
     split_alternative_names,
 )
-
-if TYPE_CHECKING:
-    from nornir_etcd.pki.authority import Authority
 
 _DAY = timedelta(days=1)
 

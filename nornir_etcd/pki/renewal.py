@@ -1,17 +1,12 @@
 """Decides whether a certificate must be renewed, and why."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING
 
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import chain
 from nornir_etcd.pki.acceptance import faults
+from nornir_etcd.pki.certificate import CertificateInfo
 from nornir_etcd.pki.leaf import LeafRequest, expiry, shortfall
-
-if TYPE_CHECKING:
-    from nornir_etcd.pki.certificate import CertificateInfo
 
 ASKED_FOR = "renewal was asked for"
 """The reason if there is no other."""

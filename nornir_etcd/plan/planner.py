@@ -1,17 +1,16 @@
 """The planner: turns the expected and the actual state into ordered waves of steps. Pure: no I/O."""
 
-from __future__ import annotations
-
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from nornir_etcd.exceptions import argument
 from nornir_etcd.forms.in_place import reasons
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state, list_disagreement
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.certificates import apiservers
 from nornir_etcd.plan.certificates import ca_rotation
+from nornir_etcd.plan.certificates.existing import CertificatePlan
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import progress
 from nornir_etcd.plan.data.backup import backed_up, plan_backup
@@ -26,11 +25,7 @@ from nornir_etcd.plan.step import Plan, ordered_waves
 from nornir_etcd.plan.unlisted import never_started
 from nornir_etcd.plan.upgrade.planner import plan_upgrade
 from nornir_etcd.plan.upgrade.policy import release_refusals
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.observation import ClusterObservation
-    from nornir_etcd.plan.certificates.existing import CertificatePlan
-    from nornir_etcd.signers.content import StoreContent
+from nornir_etcd.signers.content import StoreContent
 
 NEW_DATA = (Action.SET_DATA_ASIDE, Action.REPLACE_DATA)
 """After these steps, it does not matter who owned the data before."""

@@ -3,21 +3,16 @@
 The rule is etcd's own (https://etcd.io/docs/v3.5/faq/): the remaining healthy voters must be a quorum.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING, NamedTuple
-
+from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import quorum
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.unlisted import is_joining, unlisted
 from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import MemberInfo
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.state import ClusterState
-
 
 HEALTHY_FIRST = "make its members healthy first, see `nornir-etcd verify`"
 

@@ -1,15 +1,11 @@
 """The parts of a plan. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
+from nornir_etcd.model.cluster import Member
 from nornir_etcd.plan.actions import Action
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Member
 
 
 @dataclass(frozen=True)

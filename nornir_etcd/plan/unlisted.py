@@ -1,15 +1,9 @@
 """Says what to do with live members that have not joined yet, or that are not in the inventory. Pure: no I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
+from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.ids import hexadecimal
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import MemberInfo
-    from nornir_etcd.model.cluster import Cluster
 
 LEAVES = "give its host `etcd_member: absent` in the inventory, and run `nornir-etcd members apply`"
 UNLISTED = f"to keep it, run `nornir-etcd adopt`, which adds it to the inventory; to remove it, {LEAVES}"

@@ -1,7 +1,5 @@
 """Finds etcd's programs of a minor release for this machine: in PATH, or copied from a host where that release runs."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re
@@ -11,21 +9,17 @@ import tempfile
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from nornir_etcd.etcd.versions import ETCDUTL, has_feature, parse_version
+from nornir.core import Nornir
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
+
+from nornir_etcd.etcd.versions import ETCDUTL, Version, has_feature, parse_version
 from nornir_etcd.exceptions import BackupError, NornirEtcdError
 from nornir_etcd.rehearsal.temporary_etcd import Programs
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.transfer import RemoteFile, download
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
-
-    from nornir_etcd.etcd.versions import Version
 
 LIST = "SHA256SUMS"
 """The file with the names and SHA-256 of the others. The folder's name ends with the beginning of its own SHA-256."""

@@ -13,14 +13,19 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
+
+from nornir_etcd.backups.manifest import Manifest
 from nornir_etcd.etcd.versions import ETCDUTL, has_feature, parse_version
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.images.blob import local_file
 from nornir_etcd.images.provide import provide
 from nornir_etcd.rehearsal import temporary_etcd
-from nornir_etcd.runtimes import runtime
+from nornir_etcd.runtimes import Runtime, runtime
 from nornir_etcd.runtimes.base import PULL_DEADLINE
 from nornir_etcd.runtimes.systemd import Systemd
+from nornir_etcd.settings import Settings
 from nornir_etcd.ssh.run import run_script, start_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.transfer import FOLDER, upload
@@ -28,13 +33,8 @@ from nornir_etcd.ssh.tunnel import Tunnel
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
 
-    from nornir_etcd.backups.manifest import Manifest
     from nornir_etcd.rehearsal.workplace import Workplace
-    from nornir_etcd.runtimes import Runtime
-    from nornir_etcd.settings import Settings
 
 RESERVE = 1024**3
 """Bytes that stay free on the host."""

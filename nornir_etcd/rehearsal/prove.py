@@ -7,16 +7,20 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from datetime import datetime, timezone
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from nornir.core import Nornir
+
 from nornir_etcd.backups import archive
 from nornir_etcd.backups.catalogue import save_proof
 from nornir_etcd.backups.manifest import DATABASE, FULL, Manifest, Proof
-from nornir_etcd.backups.store import backup_store
+from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupDamaged, BackupError, EtcdRefused, InventoryError, NornirEtcdError
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.rehearsal.etcd_programs import programs_for
 from nornir_etcd.rehearsal.on_host import etcd_on_host
 from nornir_etcd.rehearsal.temporary_etcd import WAL_SIZE, restored_etcd
@@ -24,13 +28,7 @@ from nornir_etcd.rehearsal.workplace import MAKE_ROOM, Workplace
 from nornir_etcd.report.figures import plural
 
 if TYPE_CHECKING:
-    from contextlib import AbstractContextManager
-
     from etcd3 import MultiEndpointEtcd3Client
-    from nornir.core import Nornir
-
-    from nornir_etcd.backups.store import Store
-    from nornir_etcd.model.cluster import Cluster
 
     Restore = Callable[[Workplace, Path], AbstractContextManager[MultiEndpointEtcd3Client]]
     """Restores a snapshot in a folder on the controller, and connects to the temporary etcd."""

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import re
 import time
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from datetime import datetime, timezone
+from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.etcd.log import NO_DAMAGE, fatal_messages, quoted_message
@@ -17,9 +19,6 @@ from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.leaf import issue, member_request
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
     from etcd3 import MultiEndpointEtcd3Client
 
     from nornir_etcd.rehearsal.workplace import Workplace

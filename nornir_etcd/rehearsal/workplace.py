@@ -9,16 +9,13 @@ import os
 import shutil
 import subprocess
 import tempfile
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.report.figures import size
 from nornir_etcd.ssh.script import load_scripts
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 MAKE_ROOM = "free space there, or set TMPDIR to a folder on another disk"
 _PATH_LENGTH = 90

@@ -1,15 +1,11 @@
 """The member table with a row for each attribute and a column for each member, for a quick comparison."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
 from nornir_etcd.report import figures
+from nornir_etcd.report.model import MemberReport
 from nornir_etcd.report.summary import unreached
-
-if TYPE_CHECKING:
-    from nornir_etcd.report.model import MemberReport
 
 Tone = Literal["", "ok", "warning", "critical", "unknown", "info", "dim"]
 

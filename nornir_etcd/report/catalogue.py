@@ -1,7 +1,5 @@
 """Prints the list of checks as a table, as Markdown or as JSON."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Shows the report on a terminal or in a log, as text without frames, so that lines can be copied."""
 
-from __future__ import annotations
-
 import io
 import os
 import sys

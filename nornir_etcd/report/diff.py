@@ -1,7 +1,5 @@
 """Compares two reports: what got better or worse, and what is new or no longer there. Pure: no I/O."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The report as JSON, and its JSON Schema."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The events of a run, for programs that monitor it: as JSON lines, or passed to a function."""
 
-from __future__ import annotations
-
 import json
 import logging
 import os

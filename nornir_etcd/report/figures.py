@@ -1,14 +1,8 @@
 """Formats numbers for readers: bytes, seconds, days, times."""
 
-from __future__ import annotations
-
 from datetime import datetime, timezone
-from typing import TYPE_CHECKING
 
-from nornir_etcd.etcd.answers import SLOWEST
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import Quantile
+from nornir_etcd.etcd.answers import SLOWEST, Quantile
 
 MINUTE, HOUR, DAY = 60, 3600, 86400
 

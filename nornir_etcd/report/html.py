@@ -1,7 +1,5 @@
 """The report as a single HTML page that needs neither a network nor other files, and its parts in a notebook."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Iterable, Sequence

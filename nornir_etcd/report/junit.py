@@ -1,7 +1,5 @@
 """The report as JUnit XML for CI systems, with a suite for each cluster and a case for each finding."""
 
-from __future__ import annotations
-
 import re
 from xml.etree import ElementTree as ET
 

@@ -1,7 +1,5 @@
 """The report as GitHub Markdown, for tickets and merge requests."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime

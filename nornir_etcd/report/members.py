@@ -1,23 +1,19 @@
 """Creates the rows of the report's member table from an observation. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from nornir_etcd.etcd.answers import MemberStatus, Metrics
 from nornir_etcd.exceptions import PkiError
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy
 from nornir_etcd.pki.certificate import CertificateInfo, days_left, describe, split_certificates
 from nornir_etcd.report.model import CertificateReport, MemberReport
 from nornir_etcd.unknown import Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.observation import ClusterObservation
 
 T = TypeVar("T")
 

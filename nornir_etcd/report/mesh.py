@@ -1,16 +1,12 @@
 """Shows which hosts can connect to which peer ports: the controller and every member. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
 from nornir_etcd.report.model import Link
 from nornir_etcd.unknown import NOT_READ, Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
 
 CONTROLLER = "controller"
 

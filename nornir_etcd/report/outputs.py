@@ -1,19 +1,14 @@
 """Writes the report to files. The suffix selects the format. Each file is replaced atomically."""
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Callable, Iterator, Sequence
 from importlib.metadata import entry_points
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
-
-if TYPE_CHECKING:
-    from nornir_etcd.report.model import Report
+from nornir_etcd.report.model import Report
 
 logger = logging.getLogger(__name__)
 

@@ -3,8 +3,6 @@
 A problem is a finding with everything that follows from it. The same finding of several members is one problem.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Sequence

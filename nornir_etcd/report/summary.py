@@ -1,7 +1,5 @@
 """The summary line at the end of every output format. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from nornir_etcd.plan.actions import Action

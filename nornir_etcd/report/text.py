@@ -1,7 +1,5 @@
 """Makes text from hosts and files harmless, so that it cannot control a terminal."""
 
-from __future__ import annotations
-
 import re
 
 _HARMFUL = "[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028\u2029\u202a-\u202e\u2066-\u2069\ud800-\udfff]"

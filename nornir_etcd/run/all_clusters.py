@@ -1,14 +1,11 @@
 """Runs a runbook on all clusters in parallel. If one fails, the others continue."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from datetime import datetime, timezone
 from importlib.metadata import version
-from typing import TYPE_CHECKING
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
@@ -17,6 +14,7 @@ from nornir.core.state import GlobalState
 from nornir_etcd.checks import KINDS, VERIFY_KINDS, waivers
 from nornir_etcd.checks.selection import select
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.report.events import Announcer, to_all
 from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
 from nornir_etcd.report.members import member_reports
@@ -29,9 +27,6 @@ from nornir_etcd.run.one_cluster import run_cluster
 from nornir_etcd.run.runbook import Options, Run, Runbook
 from nornir_etcd.unknown import NOT_ASKED
 from nornir_etcd.workspace import templates
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster, Member
 
 logger = logging.getLogger(__name__)
 

@@ -1,21 +1,16 @@
 """Reads how old the backups of a cluster are, while its hosts are observed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from queue import Empty, SimpleQueue
 from threading import Thread
-from typing import TYPE_CHECKING
 
+from nornir_etcd.backups.catalogue import Newest
 from nornir_etcd.exceptions import BackupError
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.figures import duration
 from nornir_etcd.report.model import BackupReport
 from nornir_etcd.unknown import Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.backups.catalogue import Newest
-    from nornir_etcd.model.cluster import Cluster
 
 PATIENCE = 5.0
 """Seconds to wait for the store after the hosts have answered."""

@@ -1,10 +1,9 @@
 """Plans the changes of a runbook on one cluster, and carries them out. Runbooks that change nothing do not load it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING
+
+from nornir.core import Nornir
 
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.data.restore_data import discard_backup
@@ -16,10 +15,12 @@ from nornir_etcd.backups.catalogue import backups
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.etcd.versions import known_bad
 from nornir_etcd.exceptions import InventoryError, LocksRefused
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.observe.containers import observe_registry
 from nornir_etcd.observe.disks import observe_v2store
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.releases import tag_of
+from nornir_etcd.plan.desired import Restoration
 from nornir_etcd.plan.planner import plan
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.facts import path_text
@@ -29,14 +30,8 @@ from nornir_etcd.report.model import Finding
 from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.run.look import Look, Progress, desired_state, look_at, with_host_details
 from nornir_etcd.run.preflight import preflighted
+from nornir_etcd.run.runbook import Run
 from nornir_etcd.run.sources import with_backup, with_disks
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.plan.desired import Restoration
-    from nornir_etcd.run.runbook import Run
 
 REPLACES = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
 """Actions that may start a healthy member with a different manifest."""

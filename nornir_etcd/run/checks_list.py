@@ -6,11 +6,11 @@ from importlib.metadata import entry_points
 from typing import TYPE_CHECKING
 
 from nornir_etcd.checks import KINDS, plugins
+from nornir_etcd.checks.kinds import Kind
 from nornir_etcd.exceptions import InventoryError, one_line
 from nornir_etcd.settings.defaults import Settings
 
 if TYPE_CHECKING:
-    from nornir_etcd.checks.kinds import Kind
     from nornir_etcd.report.catalogue import CheckDescription
 
 GROUP = "nornir_etcd.checks"

@@ -1,18 +1,13 @@
 """What Ctrl-C does to runs: their running steps are finished or taken back, and no other step starts."""
 
-from __future__ import annotations
-
 import logging
 import signal
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from types import FrameType
 
-if TYPE_CHECKING:
-    from types import FrameType
-
-    from nornir_etcd.report.model import Report
+from nornir_etcd.report.model import Report
 
 logger = logging.getLogger(__name__)
 

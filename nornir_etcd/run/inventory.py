@@ -1,13 +1,11 @@
 """Converts Nornir's inventory to clusters."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
+from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 from nornir.init_nornir import load_inventory
 
@@ -18,10 +16,6 @@ from nornir_etcd.observe.connect import variables_of
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.signers.private_files import SNAPSHOTS, ignore
 from nornir_etcd.signers.store import store_of
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-
 
 GROUP = "etcd"
 """Hosts in this group are members."""

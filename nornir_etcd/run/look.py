@@ -1,21 +1,23 @@
 """The state of a run on one cluster: what was observed, what is expected, and what was planned and done."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timezone
 from functools import cached_property
-from typing import TYPE_CHECKING
+
+from nornir.core import Nornir
 
 from nornir_etcd.apply.applied import Applied
+from nornir_etcd.backups.catalogue import Newest
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.forms import expected_text
 from nornir_etcd.forms.in_place import as_found, newest_tag
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.connect import connection_extras
@@ -25,21 +27,13 @@ from nornir_etcd.plan.deployment.releases import with_present_releases
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.report.authority import authority_report
+from nornir_etcd.report.events import Announcer
+from nornir_etcd.report.model import Finding
 from nornir_etcd.run.inventory import named_ca
+from nornir_etcd.run.runbook import Run
+from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.signers.store import store_of
-from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-
-    from nornir_etcd.backups.catalogue import Newest
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.observation import ClusterObservation
-    from nornir_etcd.report.events import Announcer
-    from nornir_etcd.report.model import Finding
-    from nornir_etcd.run.runbook import Run
-    from nornir_etcd.signers.content import StoreContent
-    from nornir_etcd.unknown import Maybe
+from nornir_etcd.unknown import Maybe, Unknown
 
 
 @dataclass(frozen=True)

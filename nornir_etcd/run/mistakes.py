@@ -1,21 +1,17 @@
 """Finds mistakes on the controller, so that they are not reported as problems of the hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
 
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, load_pem_file
 from nornir_etcd.exceptions import HostKeyUnknown, InventoryError, NornirEtcdError, RemoteError
+from nornir_etcd.model.cluster import Member
 from nornir_etcd.ssh.files import session_files
 from nornir_etcd.ssh.options import merged_options, option_problems
-
-if TYPE_CHECKING:
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
-
-    from nornir_etcd.model.cluster import Member
 
 
 def check_access(hosts: Mapping[Host, Member | None], config: Config, *, ssh: bool = True) -> None:

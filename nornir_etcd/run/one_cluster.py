@@ -1,18 +1,20 @@
 """Runs a runbook on one cluster: observe, plan, apply, check, report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime, timezone
-from typing import TYPE_CHECKING
+
+from nornir.core import Nornir
 
 from nornir_etcd.checks import KINDS, SUBJECTS, plugins, waivers
 from nornir_etcd.checks.causes import explained
 from nornir_etcd.checks.data import backups
+from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.plan.deployment.releases import running_releases
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.members import connection_notes, controller_certificates, member_reports
@@ -21,15 +23,8 @@ from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Severity, 
 from nornir_etcd.report.problems import SPLIT
 from nornir_etcd.run.backup_ages import backup_line, backup_report, reading
 from nornir_etcd.run.look import Look, Progress, look_at
+from nornir_etcd.run.runbook import Run
 from nornir_etcd.signers.store import store_of
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-
-    from nornir_etcd.checks.facts import ClusterFacts
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.observation import ClusterObservation
-    from nornir_etcd.run.runbook import Run
 
 
 def run_cluster(nr: Nornir, cluster: Cluster, run: Run) -> ClusterReport:

@@ -1,25 +1,20 @@
 """Checks hosts, members and the controller before a plan is carried out."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from nornir_etcd.apply.certificates.issue import check_signing
 from nornir_etcd.apply.data.backup import check_store
 from nornir_etcd.checks import preflight, upgrade
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.exceptions import NornirEtcdError, PkiError
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.quorum import runtime_refusal
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.plan.upgrade.planner import judge_upgrade, unfinished
 from nornir_etcd.report.model import Finding, Severity
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.observation import ClusterObservation
-    from nornir_etcd.plan.desired import Desired
 
 
 def preflighted(desired: Desired, observation: ClusterObservation, plan: Plan) -> tuple[Plan, list[Finding]]:

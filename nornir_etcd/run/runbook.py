@@ -1,24 +1,18 @@
 """What a runbook is, the options of a run, and what all clusters of a run share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from pathlib import Path
+from typing import NamedTuple
 
-from nornir_etcd.exceptions import argument
+from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.checks.selection import MinSeverity, Selection
+from nornir_etcd.exceptions import RemoteError, argument
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.desired import AS_DUE, UNSAID, Difference, Recovery, Renewal, Rotation
+from nornir_etcd.plan.step import Consent
 from nornir_etcd.report.events import Announcer, Events
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from nornir_etcd.checks.facts import ClusterFacts
-    from nornir_etcd.checks.selection import MinSeverity, Selection
-    from nornir_etcd.exceptions import RemoteError
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.state import ClusterState
-    from nornir_etcd.plan.step import Consent
-    from nornir_etcd.report.model import Finding
+from nornir_etcd.report.model import Finding
 
 ROUNDS = 100
 """More than a cluster with seven members can need: a join takes four, clearing a host takes two."""

@@ -1,12 +1,9 @@
 """Finds the data that a run restores: a backup, a snapshot, or the newest disk of a cluster without quorum."""
 
-from __future__ import annotations
-
 import secrets
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from nornir_etcd.backups.catalogue import backups, manifest_of
 from nornir_etcd.backups.checksum import Checksum
@@ -19,9 +16,7 @@ from nornir_etcd.plan.data.progress import source_in_progress
 from nornir_etcd.plan.data.recovery import disk_lines, rebuilt_member, source_of
 from nornir_etcd.plan.data.restore import restore_token
 from nornir_etcd.plan.desired import Restoration
-
-if TYPE_CHECKING:
-    from nornir_etcd.run.look import Look
+from nornir_etcd.run.look import Look
 
 _CHUNK = 1024 * 1024
 

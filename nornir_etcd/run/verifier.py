@@ -1,12 +1,11 @@
 """Creates the workspace for a user who only verifies. Its only private key is the client's."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+from nornir.core import Nornir
 
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
@@ -15,9 +14,6 @@ from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.signers.content import CA_KEYS
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.options import merged_options
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
 
 PARTS = (Path("schedule"), Path("templates"))
 _NO_INVENTORY = (

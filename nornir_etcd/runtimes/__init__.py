@@ -1,17 +1,12 @@
 """The differences between container runtimes: one module for each, all with the same interface."""
 
-from __future__ import annotations
-
 import posixpath
-from typing import TYPE_CHECKING
 
 from nornir_etcd.runtimes.base import Runtime
 from nornir_etcd.runtimes.containerd import Containerd
 from nornir_etcd.runtimes.docker import Docker
 from nornir_etcd.runtimes.systemd import Systemd
-
-if TYPE_CHECKING:
-    from nornir_etcd.settings import Settings
+from nornir_etcd.settings import Settings
 
 __all__ = ["Runtime", "runtime", "runtime_of"]
 

@@ -1,7 +1,5 @@
 """A container, as reported by its runtime."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -5,8 +5,6 @@ the node's name in Kubernetes. One call lists the containers of both etcd and an
 takes longer than everything else in an observation.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

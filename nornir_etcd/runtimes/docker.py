@@ -6,8 +6,6 @@ did the same themselves. `docker ps` shows only the reference that a container w
 in a registry. `docker inspect` shows the image ID.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

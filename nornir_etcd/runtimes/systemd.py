@@ -3,8 +3,6 @@
 The Pods on the same host, such as an API server, are those of the host's container runtime.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timezone

@@ -1,7 +1,5 @@
 """Validates addresses: of members (IPv4, IPv6 and DNS names), in --initial-cluster, and of registries and images."""
 
-from __future__ import annotations
-
 import re
 from ipaddress import IPv4Address, IPv6Address, ip_address
 

@@ -1,7 +1,5 @@
 """Validates the variables of backups. Each function returns a normalized value, or raises Unwanted."""
 
-from __future__ import annotations
-
 import re
 from urllib.parse import urlsplit
 

@@ -1,22 +1,18 @@
 """Variables in layers: determines which value applies to a host, and renders its Jinja references."""
 
-from __future__ import annotations
-
 import difflib
 import functools
 import re
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 from jinja2 import StrictUndefined, Template, TemplateSyntaxError, UndefinedError, meta
 from jinja2.exceptions import SecurityError
+from jinja2.runtime import Context
 from jinja2.sandbox import ImmutableSandboxedEnvironment
 
 from nornir_etcd.settings.problems import printable, shortened
-
-if TYPE_CHECKING:
-    from jinja2.runtime import Context
 
 DEFAULTS = "the role's defaults"
 

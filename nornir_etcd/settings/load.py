@@ -1,7 +1,5 @@
 """Converts the inventory's hosts to Settings, and reports all their problems."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from functools import cache

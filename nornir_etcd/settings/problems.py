@@ -1,7 +1,5 @@
 """Problems with an inventory, each in one line."""
 
-from __future__ import annotations
-
 import re
 import reprlib
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Validates variables. Each function returns a normalized value, or raises Unwanted."""
 
-from __future__ import annotations
-
 import json
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """Waivers: known findings that the inventory marks as accepted."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress

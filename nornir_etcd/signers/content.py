@@ -1,7 +1,5 @@
 """The content of a certificate store, as it was read."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime

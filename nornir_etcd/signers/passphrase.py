@@ -1,19 +1,13 @@
 """The passphrase of the CA's private key: from a prompt, or from the source named in the settings."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError, PkiError
 from nornir_etcd.pki import keys
+from nornir_etcd.settings import Settings
 from nornir_etcd.signers import private_files
-
-if TYPE_CHECKING:
-    from nornir_etcd.settings import Settings
-
 
 _MAX_BYTES = 1023
 """Maximum number of bytes that OpenSSL accepts (PEM_BUFSIZE minus one, which cryptography also uses)."""

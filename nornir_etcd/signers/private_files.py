@@ -1,7 +1,5 @@
 """Files that only their owner can read. Reading checks the permissions, and writing replaces whole files."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import stat

@@ -1,7 +1,5 @@
 """Lets the configured signer sign a certificate, and checks the result before it is used."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
@@ -11,7 +9,6 @@ import tempfile
 from datetime import datetime, timezone
 from pathlib import Path
 from subprocess import PIPE
-from typing import TYPE_CHECKING
 
 from cryptography.hazmat.primitives.serialization import Encoding
 
@@ -19,12 +16,10 @@ from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.acceptance import faults
+from nornir_etcd.pki.authority import Authority
 from nornir_etcd.pki.leaf import USAGES_OF, Leaf, LeafRequest, issue, key_usages, signing_request, validity
+from nornir_etcd.settings import Settings
 from nornir_etcd.ssh.result import last_lines
-
-if TYPE_CHECKING:
-    from nornir_etcd.pki.authority import Authority
-    from nornir_etcd.settings import Settings
 
 TIMEOUT = 30
 """Seconds. cfssl needs only a few hundredths of a second."""

@@ -1,21 +1,17 @@
 """Checks the files that SSH sessions read, before the first session is opened."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import AuthenticationFailed, InventoryError
 from nornir_etcd.ssh.known_hosts import OWN, damaged_lines, read_known_hosts
 from nornir_etcd.ssh.options import look_up_destination, merged_options
 from nornir_etcd.ssh.session import load_login_key
-
-if TYPE_CHECKING:
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
-
 
 logger = logging.getLogger(__name__)
 

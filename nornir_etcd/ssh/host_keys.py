@@ -1,9 +1,7 @@
 """Fetches the SSH host keys that a server offers."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
+import paramiko
+from nornir.core.configuration import Config
 from nornir.core.inventory import ConnectionOptions, Host
 from paramiko.ssh_exception import IncompatiblePeer
 
@@ -11,10 +9,6 @@ from nornir_etcd.exceptions import HostUnreachable
 from nornir_etcd.ssh.known_hosts import HostKey, HostKeyCheck
 from nornir_etcd.ssh.options import merged_options
 from nornir_etcd.ssh.session import open_session
-
-if TYPE_CHECKING:
-    import paramiko
-    from nornir.core.configuration import Config
 
 KINDS = (
     ("ssh-ed25519",),

@@ -3,8 +3,6 @@
 paramiko's own reader rejects a whole file for one line, and knows neither patterns nor markers.
 """
 
-from __future__ import annotations
-
 import base64
 import codecs
 import hashlib

@@ -1,7 +1,5 @@
 """Copies files to a host in one round trip. First stages and checks all of them, then renames them into place."""
 
-from __future__ import annotations
-
 import hashlib
 import posixpath
 import re
@@ -11,14 +9,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 from shlex import quote
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
 
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
-
-if TYPE_CHECKING:
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
 
 PREFIX = ".nornir-etcd-"
 """Names of staged files and links start with this. The next push removes what an interrupted one has left."""

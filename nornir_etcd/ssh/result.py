@@ -1,7 +1,5 @@
 """The output of a script on a host, and the error if it failed. Pure: no I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

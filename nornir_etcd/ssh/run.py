@@ -1,7 +1,5 @@
 """Runs scripts on a host: each on its own exec channel in the host's single SSH session."""
 
-from __future__ import annotations
-
 import os
 import re
 import select
@@ -10,21 +8,17 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
 
 import paramiko
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import CommandFailed, CommandTimeout, ConnectionLost, InventoryError, RemoteError
 from nornir_etcd.ssh import sudo
 from nornir_etcd.ssh.options import merged_options
 from nornir_etcd.ssh.result import Completed, host_in_errors, last_lines, script_error
 from nornir_etcd.ssh.session import connect
-
-if TYPE_CHECKING:
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
-
-    from nornir_etcd.ssh.transport import Transport
+from nornir_etcd.ssh.transport import Transport
 
 OUTPUT_LIMIT = 16 * 1024 * 1024
 """Maximum bytes of stdout and stderr together."""

@@ -1,7 +1,5 @@
 """Loads the scripts for hosts. Each is a POSIX sh file beside the module that uses it."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from shlex import quote

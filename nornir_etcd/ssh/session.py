@@ -18,19 +18,18 @@ from typing import TYPE_CHECKING, Any, cast
 import paramiko
 from netmiko.channel import SSHChannel
 from netmiko.linux.linux_ssh import LinuxSSH
+from nornir.core.configuration import Config
 from nornir.core.inventory import ConnectionOptions, Host
 from nornir_netmiko.connections import CONNECTION_NAME as NETMIKO
 from nornir_netmiko.connections import Netmiko
 
 from nornir_etcd.exceptions import AuthenticationFailed, HostRefused, HostUnreachable, InventoryError, RemoteError
+from nornir_etcd.ssh.known_hosts import HostKeyCheck
 from nornir_etcd.ssh.options import OPTIONS_NAME, Destination, host_key_check_of, merged_options, resolve_options
 from nornir_etcd.ssh.result import host_in_errors
 from nornir_etcd.ssh.transport import Proxy, Transport, open_socket
 
 if TYPE_CHECKING:
-    from nornir.core.configuration import Config
-
-    from nornir_etcd.ssh.known_hosts import HostKeyCheck
     from nornir_etcd.ssh.sudo import Launcher
 
 

@@ -3,8 +3,6 @@
 For any user other than root, a probe (`PROBE`) first checks what sudo allows; `read_probe` reads its output.
 """
 
-from __future__ import annotations
-
 import re
 import secrets
 from dataclasses import dataclass, field

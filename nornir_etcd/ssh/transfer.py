@@ -4,25 +4,21 @@ The file must not change meanwhile. On the host, an upload's temporary name is i
 can access. It is used once it is complete and matches.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import NamedTuple, Protocol
+
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import CommandFailed, ConnectionLost
+from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
-
-if TYPE_CHECKING:
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
-
-    from nornir_etcd.ssh.result import Completed
 
 FOLDER = "/var/lib/nornir-etcd-images"
 """Folder for incomplete uploads. Other users cannot write to it, and it usually has enough space."""

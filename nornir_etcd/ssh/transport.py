@@ -1,7 +1,5 @@
 """The transport of an SSH session: a TCP socket or a ProxyCommand."""
 
-from __future__ import annotations
-
 import os
 import re
 import select
@@ -9,13 +7,10 @@ import socket
 import subprocess
 import threading
 from contextlib import suppress
-from typing import IO, TYPE_CHECKING, cast
+from typing import IO, cast
 
 import paramiko
-
-if TYPE_CHECKING:
-    from paramiko.message import Message
-
+from paramiko.message import Message
 
 SILENCE = 20
 """Seconds without any acknowledgement after which a host counts as dead: it has lost its power or its network. A host

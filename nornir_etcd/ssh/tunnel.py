@@ -10,21 +10,18 @@ import tempfile
 import threading
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 import paramiko
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
+from nornir.core.plugins.connections import ConnectionPlugin
 
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.exceptions import ConnectionLost, EtcdUnreachable, NornirEtcdError, RemoteError
 from nornir_etcd.ssh.result import host_in_errors
 from nornir_etcd.ssh.session import CONNECTION_NAME as SSH
 from nornir_etcd.ssh.session import LeanLinux, connect
-
-if TYPE_CHECKING:
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
-    from nornir.core.plugins.connections import ConnectionPlugin
-
 
 CONNECTION_NAME = "etcd_tunnel"
 """A host stores its tunnel under this name, so that it is closed with the host's connections."""

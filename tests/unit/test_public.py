@@ -99,7 +99,7 @@ def test_the_earlier_name_of_the_folder_still_has_the_functions() -> None:
 @pytest.mark.parametrize("name", tasks.__all__)
 def test_a_public_task_is_a_nornir_task(name: str) -> None:
     task = getattr(tasks, name)
-    hints = inspect.get_annotations(task)
+    hints = {key: getattr(hint, "__name__", hint) for key, hint in inspect.get_annotations(task).items()}
     first, *others = inspect.signature(task).parameters.values()
     assert first.name == "task"
     assert {hints["task"], hints["return"]} == {Task.__name__, Result.__name__}

@@ -1,15 +1,13 @@
 """Configures a host's API server to use our etcd: certificate files, flags and endpoints."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.apiserver.pod import ApiServerPod, read_pod, replace_manifest
 from nornir_etcd.apply.task_host import member_state, write_to_host
+from nornir_etcd.etcd.answers import MemberList
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model import apiserver
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.manifest import TRUSTED_CA
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
 from nornir_etcd.model.pod_edit import edited_manifest
@@ -21,10 +19,6 @@ from nornir_etcd.signers.content import Pair
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import WriteFile
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import MemberList
-    from nornir_etcd.model.cluster import Cluster, Member
 
 
 def place_apiserver_files(

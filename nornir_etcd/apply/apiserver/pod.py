@@ -1,13 +1,11 @@
 """A host's API server as a static Pod: read it, replace its manifest, wait until it is ready."""
 
-from __future__ import annotations
-
 import hashlib
 import posixpath
 import time
 from collections.abc import Sequence
 from contextlib import closing
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
@@ -16,20 +14,17 @@ from nornir_etcd.apply.task_host import member_state, write_to_host
 from nornir_etcd.etcd_client import https
 from nornir_etcd.exceptions import ConnectionLost, EtcdError, NornirEtcdError, RemoteError, StepFailed
 from nornir_etcd.model import apiserver
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.manifest import manifest_diff
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import MANIFEST_MODE
 from nornir_etcd.runtimes import runtime
+from nornir_etcd.runtimes.container import Container
 from nornir_etcd.ssh.push import WriteFile
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.observation import FileState
-    from nornir_etcd.runtimes.container import Container
-
 
 READY_PATH = "/readyz"
 READY_PAUSE = 1.0

@@ -1,11 +1,8 @@
 """Renews certificates in clusters that others built. They keep their names, usages, paths, modes and owners."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timezone
-from typing import TYPE_CHECKING
 
 from nornir.core.task import Result, Task
 
@@ -13,8 +10,10 @@ from nornir_etcd.apply.certificates.place import await_served
 from nornir_etcd.apply.task_host import write_to_host
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.exceptions import PkiError
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.host_paths import mounts_of
-from nornir_etcd.model.observation import FileState
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ClusterObservation, FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE, KEY_MODE
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.pki.reissue import reissue
@@ -26,15 +25,10 @@ from nornir_etcd.plan.certificates.copies import (
     is_new,
 )
 from nornir_etcd.plan.certificates.existing import missing_ca_keys, missing_cas
+from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import MakeDirectory, MakeUser, WriteFile
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.observation import ClusterObservation
-    from nornir_etcd.plan.desired import Renewal
 
 
 def renew_existing(task: Task, cluster: Cluster, observation: ClusterObservation, renewal: Renewal) -> Result:

@@ -1,24 +1,18 @@
 """Issues certificates and saves them in the controller's folder."""
 
-from __future__ import annotations
-
 from datetime import datetime, timezone
-from typing import TYPE_CHECKING
 
 from nornir.core.task import Result, Task
 
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.pki.authority import Authority, make_authority
+from nornir_etcd.pki.leaf import Leaf, LeafRequest
 from nornir_etcd.plan.apiserver import certificates
 from nornir_etcd.plan.certificates.issue import apiserver_due, controller_request, leaf_request, member_due
 from nornir_etcd.plan.desired import AS_DUE, Renewal
 from nornir_etcd.signers.passphrase import ca_passphrase
 from nornir_etcd.signers.sign import find_cfssl, sign
 from nornir_etcd.signers.store import store_of
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.pki.leaf import Leaf, LeafRequest
-
 
 MAX_NAME = 40
 """Maximum letters of the cluster's name in its CA's common name, which is limited to 64 (RFC 5280, appendix A.1)."""

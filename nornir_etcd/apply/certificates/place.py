@@ -1,31 +1,26 @@
 """Copies etcd's certificate files to a host, and prepares its data directory for a first start."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime, timezone
-from typing import TYPE_CHECKING
 
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.task_host import member_state, remaining_problem, write_to_host
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.exceptions import PkiError, StepFailed
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import CA, CERTIFICATE, CERTIFICATE_MODE, DIRECTORY_MODE, KEY, KEY_MODE
 from nornir_etcd.observe.member import served_certificates
 from nornir_etcd.pki.acceptance import faults
 from nornir_etcd.pki.certificate import CertificateInfo, describe
 from nornir_etcd.plan.certificates.issue import certificate_differences, leaf_request, without_key
 from nornir_etcd.plan.deployment.ansible_role import is_roles
+from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import Item, MakeDirectory, MakeLink, MakeUser, SwitchDirectory, WriteFile
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.observation import ClusterObservation
-    from nornir_etcd.signers.content import StoreContent
 
 SERVED_PAUSE = 0.1
 """Seconds between checks of the certificate that the member serves."""

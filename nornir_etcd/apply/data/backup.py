@@ -1,15 +1,14 @@
 """Saves a backup of a cluster: the database of a member and, if it is encrypted, what a new machine needs."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import asdict
 from datetime import datetime, timezone
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.database import Database, streamed
@@ -19,22 +18,18 @@ from nornir_etcd.backups.catalogue import Keep, backups, manifest_of, prune_back
 from nornir_etcd.backups.manifest import DATABASE, BackedUpMember, Backup, Manifest
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupError, EtcdError
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import KEY_MODE
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.report.figures import plural, size
+from nornir_etcd.settings import Settings
 from nornir_etcd.signers.content import CA_KEYS
 from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir.core.inventory import Host
-
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.observation import ClusterObservation
-    from nornir_etcd.settings import Settings
 
 RESERVE = 64 * 1024 * 1024
 """Bytes to keep free besides the backup: the database may grow before the stream begins, and others use the disk

@@ -14,8 +14,10 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.backups.watched import WatchedFolder
+from nornir_etcd.etcd.answers import HashKv, MemberInfo, MemberStatus
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.exceptions import BackupError, EtcdRefused, argument
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.report.figures import size as size_text
 from nornir_etcd.settings.backups import S3
@@ -24,8 +26,6 @@ from nornir_etcd.signers.private_files import SNAPSHOTS, ignore
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-    from nornir_etcd.etcd.answers import HashKv, MemberInfo, MemberStatus
-    from nornir_etcd.model.cluster import Cluster
 
 ATTEMPTS = 5
 """How often to begin. An API server compacts every five minutes (--etcd-compaction-interval)."""

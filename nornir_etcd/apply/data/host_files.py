@@ -1,15 +1,17 @@
 """Reads the files that a new machine needs to take a host's place: CAs with their keys, manifests, encryption keys."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
 
 from nornir_etcd.backups.manifest import CONTROLLER
 from nornir_etcd.exceptions import CommandFailed, RemoteError
 from nornir_etcd.model import apiserver
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import Layout, layout
 from nornir_etcd.model.pod import on_host
 from nornir_etcd.pki import trust as trusts
@@ -18,12 +20,6 @@ from nornir_etcd.signers.content import CA_CERTIFICATES, CA_KEYS
 from nornir_etcd.signers.store import TRUST, store_of
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
-
-if TYPE_CHECKING:
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
-
-    from nornir_etcd.model.cluster import Cluster, Member
 
 DEADLINE = 30.0
 """Seconds to read a host's files, which have a few KB each."""

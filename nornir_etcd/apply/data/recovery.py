@@ -5,11 +5,8 @@ alone, on a copy, it has no leader, so it applies what is committed and changes 
 else.
 """
 
-from __future__ import annotations
-
 import secrets
 from functools import partial
-from typing import TYPE_CHECKING
 
 from nornir.core.task import Result, Task
 
@@ -18,6 +15,8 @@ from nornir_etcd.apply.task_host import PUSH_DEADLINE
 from nornir_etcd.etcd.database import last_applied_entry
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.data.recovery import recovery_token
@@ -27,10 +26,6 @@ from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.transfer import read_part
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.observation import ClusterObservation, Disk
 
 WRITE_TIMEOUT = 10.0
 """Seconds for a write."""

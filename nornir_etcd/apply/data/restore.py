@@ -3,10 +3,7 @@
 The scripts can be repeated after an interruption at any point. No data is deleted.
 """
 
-from __future__ import annotations
-
 import time
-from typing import TYPE_CHECKING
 
 from nornir.core.task import Result, Task
 
@@ -17,17 +14,14 @@ from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, StepFailed
 from nornir_etcd.forms import form_of
 from nornir_etcd.model import apiserver
-from nornir_etcd.model.paths import REMOVED, REPLACED, RESTORED, layout
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.paths import REMOVED, REPLACED, RESTORED, Layout, layout
 from nornir_etcd.observe.connect import etcd_client
+from nornir_etcd.plan.desired import Restoration
 from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.paths import Layout
-    from nornir_etcd.plan.desired import Restoration
 
 MOVE_DEADLINE = 300.0
 """Seconds to rename folders and to write what the host has in memory."""

@@ -3,14 +3,12 @@
 The snapshot is in a backup, which is fetched from the store and verified, or in a file on the controller.
 """
 
-from __future__ import annotations
-
 import posixpath
 import secrets
 import shutil
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
@@ -20,16 +18,13 @@ from nornir_etcd.backups.store import backup_store
 from nornir_etcd.etcd.versions import BUMP_REVISION, ETCDUTL, has_feature, parse_version
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.images.blob import local_file
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import RESTORED, layout
-from nornir_etcd.plan.desired import BUMP
+from nornir_etcd.plan.desired import BUMP, Restoration
 from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.signers import private_files
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.transfer import upload, upload_path, use_upload
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.plan.desired import Restoration
 
 RESTORE_DEADLINE = 1800.0
 """Seconds to copy 8 GiB at 5 MB/s."""

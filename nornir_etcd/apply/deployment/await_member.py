@@ -14,7 +14,9 @@ from nornir_etcd.etcd.log import unnamed_addresses
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.exceptions import CommandFailed, EtcdUnreachable, NornirEtcdError, StepFailed
 from nornir_etcd.images.provide import provide
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import STAYS, MemberState
+from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.observe.containers import lines_of, read_container_log
 from nornir_etcd.observe.host import observe_host
@@ -22,7 +24,9 @@ from nornir_etcd.observe.scripts.listeners import ask_ports, parse_listeners
 from nornir_etcd.plan.deployment.origin import conflicts, is_of_a_unit, listening_process
 from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.runtimes.base import PULL_DEADLINE
+from nornir_etcd.runtimes.container import Container
 from nornir_etcd.runtimes.systemd import ETCD, Systemd
+from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Unknown
@@ -30,10 +34,6 @@ from nornir_etcd.unknown import Unknown
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.observation import ClusterObservation, HostObservation
-    from nornir_etcd.runtimes.container import Container
-    from nornir_etcd.ssh.result import Completed
 
 LOG_LINES = 400
 """Log lines to read. Must exceed etcd's usage text, which it prints after the name of a flag that it rejects."""

@@ -8,11 +8,9 @@ If the host restarts in between, exactly one form starts: the unit stays enabled
 the static Pod has no manifest. So writing or removing the manifest decides.
 """
 
-from __future__ import annotations
-
 import posixpath
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from nornir.core.task import Result, Task
 
@@ -22,10 +20,11 @@ from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.forms import form_of
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.manifest import restart_diff
 from nornir_etcd.model.member_state import MemberState, in_other_form
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, UNIT_MODE
+from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, UNIT_MODE, Layout
 from nornir_etcd.observe.connect import ask_again
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.deployment.moves import move_diff
@@ -33,12 +32,6 @@ from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.push import Item, MakeDirectory, RunScript, WriteFile, push_items
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.paths import Layout
 
 CLIENT_AND_PEER = f"{CLIENT_PORT:04X}|{PEER_PORT:04X}"
 """etcd's ports, as the kernel lists them."""

@@ -1,10 +1,7 @@
 """A member's manifest or unit: writes the expected one, or restores the previous one."""
 
-from __future__ import annotations
-
 import logging
 import time
-from typing import TYPE_CHECKING
 
 from nornir.core.task import Result, Task
 from nornir_jinja2.plugins.tasks import template_string
@@ -16,7 +13,9 @@ from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.forms import expected_text, form_of
 from nornir_etcd.forms.foreign import started_text
 from nornir_etcd.model import manifest as manifests
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, Layout
 from nornir_etcd.model.state import is_healthy
 from nornir_etcd.observe.connect import ask_again
@@ -26,11 +25,6 @@ from nornir_etcd.ssh.push import Item, MakeDirectory, WriteFile
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.workspace import templates
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.observation import ClusterObservation
-
 
 RESTART_DEADLINE = 60.0
 """Seconds to install etcd's programs and to ask systemd for a restart, which it does by itself then."""

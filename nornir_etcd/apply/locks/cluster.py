@@ -1,7 +1,5 @@
 """Locks a cluster for one operator: a lock on each host, and one in its etcd if it has a quorum."""
 
-from __future__ import annotations
-
 import random
 import threading
 import time
@@ -9,19 +7,17 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+
+from nornir.core import Nornir
+from nornir.core.inventory import Host
 
 from nornir_etcd.apply.locks.etcd import KEY, EtcdLock, NoWrites, take_etcd_lock
 from nornir_etcd.apply.locks.holder import Holder, read_holder, this_run
 from nornir_etcd.apply.locks.host_lock import HostLock, take_host_lock
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.observe.connect import separate_client
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-    from nornir.core.inventory import Host
-
-    from nornir_etcd.model.cluster import Cluster
 
 ATTEMPTS = 4
 """How often to try to lock all hosts if another run has locked some of them."""

@@ -9,14 +9,13 @@ from __future__ import annotations
 import secrets
 import threading
 from collections.abc import Callable, Collection, Mapping
+from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
 from nornir_etcd.apply.locks.holder import Hold, Holder, now, read_holder
 from nornir_etcd.exceptions import EtcdRefused, NornirEtcdError
 
 if TYPE_CHECKING:
-    from contextlib import AbstractContextManager
-
     from etcd3 import MultiEndpointEtcd3Client
 
     from nornir_etcd.etcd_client.lease import LeasedKey

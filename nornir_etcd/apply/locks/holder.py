@@ -1,7 +1,5 @@
 """Describes who holds a lock, in a note that others can read. It contains no secrets."""
 
-from __future__ import annotations
-
 import getpass
 import json
 import os

@@ -11,6 +11,9 @@ import threading
 from collections import deque
 from typing import TYPE_CHECKING
 
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
+
 from nornir_etcd.apply.locks.holder import Hold, now
 from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.ssh.result import missing_command
@@ -19,8 +22,6 @@ from nornir_etcd.ssh.script import load_scripts
 
 if TYPE_CHECKING:
     import paramiko
-    from nornir.core.configuration import Config
-    from nornir.core.inventory import Host
 
 FOLDER = "/run/nornir-etcd"
 """Only root can write there, so no other user can create a link or a file. A reboot empties it and ends the processes

@@ -6,22 +6,18 @@ against its current list (ValidateConfigurationChange in server/etcdserver/api/m
 duplicates.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
+from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.exceptions import EtcdError, StepFailed
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.observe.connect import etcd_client
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import MemberInfo, MemberList
-    from nornir_etcd.model.cluster import Cluster
 
 RPC_TIMEOUT = 10.0
 """Seconds for a call. etcd itself gives up after 5 s plus two election time-outs (Config.ReqTimeout): 7 s by

@@ -4,11 +4,9 @@ The scripts check each file before they change it, and print what they do. A new
 one.
 """
 
-from __future__ import annotations
-
 import posixpath
 import time
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
@@ -16,6 +14,9 @@ from nornir_etcd.apply.deployment.await_member import await_stop
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state, write_to_host
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.forms import form_of
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import CA, CERTIFICATE, KEY, MANIFEST_MODE, PURGED, REMOVED, Layout
 from nornir_etcd.plan.deployment.other_tools import former_files
 from nornir_etcd.runtimes import runtime_of
@@ -24,11 +25,6 @@ from nornir_etcd.ssh.result import last_lines, script_error
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.observation import ClusterObservation
 
 PURGE_DEADLINE = 120.0
 """Seconds to delete a few GB in a few files."""

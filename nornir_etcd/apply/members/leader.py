@@ -1,20 +1,14 @@
 """Moves leadership to another member before the leader is stopped."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from nornir.core.task import Result, Task
 
 from nornir_etcd.exceptions import EtcdError
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import is_healthy, live_list
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.observe.member import observe_endpoint
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster
 
 MOVE_TIMEOUT = 10.0
 """Seconds. etcd itself gives up after about five election time-outs (Config.ReqTimeout): 7 s with a time-out of 1 s."""

@@ -1,24 +1,19 @@
 """Reads and changes the ConfigMap kubeadm-config through kubectl on a control-plane host."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from nornir.core import Nornir
 from nornir.core.task import Result, Task
 
 from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.kubeadm_config import KEY, NAME, with_image_tag
 from nornir_etcd.model.manifest import manifest_diff
 from nornir_etcd.observe.connect import maybe
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import shell_call
 from nornir_etcd.unknown import Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir.core import Nornir
-
-    from nornir_etcd.model.cluster import Cluster
 
 DEADLINE = 30.0
 """Seconds for one request to the API server."""

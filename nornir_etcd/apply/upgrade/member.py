@@ -1,9 +1,5 @@
 """Starts a member with another release, and prepares it for an older one."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import HEALTH_PAUSE, await_member, await_restart
@@ -11,15 +7,13 @@ from nornir_etcd.apply.deployment.write import write_manifest
 from nornir_etcd.apply.task_host import member_state, remaining_problem
 from nornir_etcd.etcd.versions import parse_version, ready_path, version_or_none
 from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status
+from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import is_healthy
 from nornir_etcd.observe.connect import etcd_client, maybe
 from nornir_etcd.observe.member import observe_endpoint
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.observation import ClusterObservation
 
 RPC_TIMEOUT = 10.0
 """Seconds to validate or enable a downgrade, which passes through the log of all members."""

@@ -1,7 +1,5 @@
 """Which CAs do the members trust, are they the same, who else uses them, and how long are they valid? Pure: no I/O."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

@@ -1,24 +1,19 @@
 """Is the served certificate the one on disk, and is that the issued one? Who signed it, for whom, and until when?"""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 from itertools import product
-from typing import TYPE_CHECKING
 
 from nornir_etcd.checks.certificates import authorities, pem
 from nornir_etcd.checks.kinds import BOTH, ENDPOINT, HOST, NOTHING, Check, Checks, declared, managed
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.certificate import CertificateInfo, describe, trust_anchors
 from nornir_etcd.plan.deployment.ansible_role import is_roles, present_layout
+from nornir_etcd.report.model import Finding
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.report.model import Finding
 
 PLACE = "run `nornir-etcd certs`, which places the issued certificate"
 DEPLOY = "run `nornir-etcd deploy --dry-run`, which shows what changes, and then `nornir-etcd deploy`"

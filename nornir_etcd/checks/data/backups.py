@@ -1,7 +1,5 @@
 """How old is the newest backup, and was one restored? Pure: no I/O."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from nornir_etcd.checks.kinds import NOTHING, Check, Checks, Findings, declared

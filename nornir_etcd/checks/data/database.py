@@ -1,20 +1,15 @@
 """Does the database have room to grow, on a fast disk, and do the members report no errors and no alarms?"""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from nornir_etcd.checks.data import maintenance
 from nornir_etcd.checks.data.maintenance import CRITICAL_PERCENT, GUIDE, alarm_remedy, on_a_host
 from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, ClusterState, Finding, MemberState
+from nornir_etcd.etcd.answers import MemberStatus, Quantile
 from nornir_etcd.etcd.versions import DEFRAGMENT, has_feature, version_or_none
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.report.figures import percentile, size
 from nornir_etcd.unknown import Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import MemberStatus, Quantile
 
 check = Checks()
 STORAGE_VERSIONED = (3, 6)

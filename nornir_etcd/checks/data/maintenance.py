@@ -1,13 +1,7 @@
 """The commands of etcd's maintenance guide, as an operator types them on a host. Pure: no I/O."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.members.data_directory import returning
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.state import ClusterState
 
 GUIDE = "https://etcd.io/docs/v3.5/op-guide/maintenance/"
 CORRUPTION = "https://etcd.io/docs/v3.5/op-guide/data_corruption/"

@@ -10,6 +10,7 @@ from nornir_etcd.checks.hosts import kubelet
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, declared, managed
 from nornir_etcd.checks.members.membership import MEMBERS
 from nornir_etcd.model.manifest import image_of, trusted_ca, unreadable_flags
+from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE
 from nornir_etcd.plan.data.progress import interruption
 from nornir_etcd.plan.deployment.ansible_role import is_roles
@@ -20,7 +21,6 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
     from nornir_etcd.checks.facts import ClusterFacts
-    from nornir_etcd.model.observation import FileState
 
 EQUAL_FLAGS = {
     "auth-token": "simple",

@@ -1,13 +1,10 @@
 """Does etcd run, from the expected image, without constant restarts, and does it answer its probes? If not, why?"""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections import defaultdict
 from datetime import datetime, timezone
 from http import HTTPStatus
-from typing import TYPE_CHECKING
 
 from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState, Finding, MemberState, declared
 from nornir_etcd.etcd.log import damage, exit_reason
@@ -18,10 +15,8 @@ from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.members.data_directory import FIRST, returning
 from nornir_etcd.report.figures import DAY, moment
 from nornir_etcd.runtimes import runtime_of
+from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.runtimes.container import Container
 
 HEALTH_CHECK = "https://etcd.io/docs/v3.5/op-guide/monitoring/: Health Check"
 DEPLOY = "run `nornir-etcd deploy`"

@@ -1,7 +1,5 @@
 """Does every member run the expected version, and is that version safe to run?"""
 
-from __future__ import annotations
-
 from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, Finding, MemberState, by_systemd, declared
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.versions import Version, parse_version, version_or_none

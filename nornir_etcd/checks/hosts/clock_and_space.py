@@ -1,7 +1,5 @@
 """Is the host fit to run its member: clock, space, kubelet, ports?"""
 
-from __future__ import annotations
-
 import posixpath
 
 from nornir_etcd.checks.hosts import fitness, kubelet, network

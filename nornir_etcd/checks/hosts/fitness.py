@@ -1,7 +1,5 @@
 """Does the host have what the plan needs: the right time, tools, a runtime, the image, space, and writable folders?"""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 

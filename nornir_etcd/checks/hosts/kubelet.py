@@ -1,7 +1,5 @@
 """Will a kubelet start the Pod, and no second Pod named etcd?"""
 
-from __future__ import annotations
-
 import posixpath
 import re
 

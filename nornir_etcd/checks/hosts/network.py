@@ -1,7 +1,5 @@
 """Are etcd's ports free or the member's own, and do the members reach each other?"""
 
-from __future__ import annotations
-
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, has_peers, started_hosts
 from nornir_etcd.checks.members.reachability import unknown_peers
 from nornir_etcd.etcd.urls import PEER_PORT

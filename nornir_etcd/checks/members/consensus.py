@@ -1,11 +1,9 @@
 """Does every member answer a linearizable read in time, and do all agree on leader and term?"""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING
 
 from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState, declared
+from nornir_etcd.etcd.answers import Median
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.observation import ApiServerState
@@ -13,9 +11,6 @@ from nornir_etcd.model.state import is_blind, list_disagreement
 from nornir_etcd.plan.members.data_directory import returning
 from nornir_etcd.report.figures import DAY, duration, plural
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import Median
 
 TUNING = "https://etcd.io/docs/v3.5/tuning/: Time parameters"
 TIMEOUTS = ("etcd_heartbeat_interval", "etcd_election_timeout")

@@ -1,7 +1,5 @@
 """Does every member have its own data, and is it the same as the others'?"""
 
-from __future__ import annotations
-
 from nornir_etcd.checks.data.maintenance import CORRUPTION
 from nornir_etcd.checks.kinds import BOTH, ENDPOINT, Check, Checks, Finding, MemberState
 from nornir_etcd.etcd.answers import HashKv

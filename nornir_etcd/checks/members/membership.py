@@ -1,11 +1,9 @@
 """Does the live member list match the inventory, by exact peer URL? Do all members vote, and how many may fail?"""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from nornir_etcd.checks.kinds import ENDPOINT, NOTHING, Check, Checks, Finding, MemberState, declared, endpoints_alone
+from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.sibling import lost_addresses
@@ -13,9 +11,6 @@ from nornir_etcd.model.state import is_blind
 from nornir_etcd.plan.unlisted import never_started, unlisted
 from nornir_etcd.settings.addresses import ip, is_loopback
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import MemberInfo
 
 NO_LIST = "no member answers with a quorum, so the member list is not known"
 MEMBERS = "if the inventory is right, run `nornir-etcd members apply`: it changes the live list to match"

@@ -8,20 +8,16 @@
 Nothing here uses the program's own templates, so that its `adopt` meets what it meets in the field.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.lab import debian
 from nornir_etcd.lab.clusters import hand_made, kubeadm, kubespray, role
 from nornir_etcd.lab.clusters.site import ClientFiles, Site
+from nornir_etcd.lab.lab import Lab
 from nornir_etcd.lab.machine import LabError
-
-if TYPE_CHECKING:
-    from nornir_etcd.lab.lab import Lab
 
 DEFAULT_VERSION = f"{debian.DEFAULT_VERSION}-0"
 

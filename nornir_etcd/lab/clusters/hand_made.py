@@ -1,7 +1,5 @@
 """Etcd as many have set it up by hand: a unit with flags, a user of its own, and certificates in /etc/etcd/pki."""
 
-from __future__ import annotations
-
 from nornir_etcd.lab.clusters.kubeadm import member_flags, write_certificates
 from nornir_etcd.lab.clusters.site import ClientFiles, Site, start_flags
 from nornir_etcd.lab.machine import read_template

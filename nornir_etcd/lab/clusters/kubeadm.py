@@ -3,20 +3,16 @@
 After kubernetes/kubernetes: cmd/kubeadm/app/phases/etcd/local.go, phases/certs/certlist.go, util/pkiutil.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 import yaml
 
 from nornir_etcd.lab.certificates import CertificatePaths
 from nornir_etcd.lab.clusters.site import ClientFiles, Site
 from nornir_etcd.lab.machine import LabError, attempts, read_template
-
-if TYPE_CHECKING:
-    from nornir_etcd.lab.node import Node
+from nornir_etcd.lab.node import Node
 
 PKI = "/etc/kubernetes/pki"
 DATA = "/var/lib/etcd"

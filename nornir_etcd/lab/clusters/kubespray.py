@@ -4,18 +4,14 @@ After kubernetes-sigs/kubespray of August 2026: roles/etcd, roles/etcd_defaults 
 roles/adduser, and what they wrote on real hosts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import product
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.lab.certificates import CertificatePaths
 from nornir_etcd.lab.clusters.site import HEALTH_TIMEOUT, ClientFiles, Site
 from nornir_etcd.lab.machine import read_template
-
-if TYPE_CHECKING:
-    from nornir_etcd.lab.node import Node
+from nornir_etcd.lab.node import Node
 
 PKI = "/etc/ssl/etcd/ssl"
 # The administrator's files.

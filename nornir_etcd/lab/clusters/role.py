@@ -5,19 +5,15 @@ directory. The rest is what such roles usually have: files mounted one by one, a
 Files have the modes that Ansible's `copy` and `file` give them.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from nornir_etcd.lab.clusters.kubeadm import DATA
 from nornir_etcd.lab.clusters.site import ClientFiles, Site
 from nornir_etcd.lab.debian import ready_build
 from nornir_etcd.lab.machine import read_template, replace_file, run_program
-
-if TYPE_CHECKING:
-    from nornir_etcd.lab.node import Node
+from nornir_etcd.lab.node import Node
 
 PKI = "/etc/kubernetes/pki"
 # The certificate that members and clients share.

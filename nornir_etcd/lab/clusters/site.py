@@ -6,16 +6,14 @@ import json
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.lab.debian import REPOSITORY
+from nornir_etcd.lab.lab import Lab
 from nornir_etcd.lab.machine import LabError, attempts
+from nornir_etcd.lab.node import Node
 from nornir_etcd.lab.provision import ETCD_IMAGE
 from nornir_etcd.lab.registry_storage import PROGRAM_DIRECTORY, RegistryStorage
-
-if TYPE_CHECKING:
-    from nornir_etcd.lab.lab import Lab
-    from nornir_etcd.lab.node import Node
 
 HEALTH_TIMEOUT = 60
 

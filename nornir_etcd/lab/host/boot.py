@@ -8,8 +8,6 @@ Mounts, interfaces and addresses disappear with the last process.
 A host with systemd has no services here: its init becomes systemd, which finds them as units on the disk.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

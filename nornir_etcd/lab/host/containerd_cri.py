@@ -1,7 +1,5 @@
 """A client for containerd's CRI. Its messages are declared at run time, from cri.proto in this folder."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

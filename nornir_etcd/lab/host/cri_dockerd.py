@@ -4,8 +4,6 @@ It supports the calls of the lab's kubelet, and crictl's calls for version, ps, 
 requests to Docker as cri-dockerd (docker_conversion.py).
 """
 
-from __future__ import annotations
-
 import datetime as dt
 import http.client
 import json

@@ -5,8 +5,6 @@ CRI, and has the output and exit codes of the real crictl (recorded from v1.36, 
 tests/contract/test_crictl_shapes.py). On a host with Docker, it supports what the lab's cri-dockerd supports.
 """
 
-from __future__ import annotations
-
 import argparse
 import functools
 import json

@@ -5,8 +5,6 @@ convert.go (github.com/Mirantis/cri-dockerd). Docker's list has seconds, the CRI
 numbers, which are strings in protobuf's JSON form.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 ANNOTATION = "annotation."

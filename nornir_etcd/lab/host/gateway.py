@@ -9,8 +9,6 @@ A second process has loaded crictl, and is forked for each command: loading it t
 calls it many times on every host.
 """
 
-from __future__ import annotations
-
 import _thread
 import contextlib
 import functools

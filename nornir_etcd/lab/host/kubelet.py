@@ -12,8 +12,6 @@ It rejects any other feature of a manifest, with a message in its log. The delay
 kubelet takes to act on a changed manifest. It is read from a file of the lab each time.
 """
 
-from __future__ import annotations
-
 import contextlib
 import datetime as dt
 import functools

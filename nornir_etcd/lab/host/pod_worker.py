@@ -3,8 +3,6 @@
 It keeps almost no state, and asks the runtime each time. So it also works after a restart of the kubelet or the host.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from pathlib import Path

@@ -3,8 +3,6 @@
 There is no readiness probe: only Services use it, and a lab has none.
 """
 
-from __future__ import annotations
-
 import http.client
 import ssl
 import threading

@@ -4,8 +4,6 @@ Names, labels, annotations and paths are those of a kubelet 1.36 (recorded with 
 CPU and memory requests have no effect, because all hosts share one machine.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import zlib

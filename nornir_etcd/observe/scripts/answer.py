@@ -1,7 +1,5 @@
 """Splits the output of the script that reads a host into parts. Pure: no I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import NamedTuple, TypeVar

@@ -4,8 +4,6 @@ They are part of every observation, because only they show whether a member serv
 controller, this proves nothing: it may be a firewall's answer, or the address may belong to another host.
 """
 
-from __future__ import annotations
-
 import re
 from ipaddress import IPv4Address, IPv6Address
 

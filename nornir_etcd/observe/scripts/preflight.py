@@ -1,21 +1,17 @@
 """The part of the script that reads host details, and the parser for its output. Pure: no I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.model.observation import ClockOffset, HostDetails, Kubelet, Manifests, Volume
+from nornir_etcd.model.paths import Layout
+from nornir_etcd.observe.scripts.answer import HostOutput
+from nornir_etcd.runtimes import Runtime
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.paths import Layout
-    from nornir_etcd.observe.scripts.answer import HostOutput
-    from nornir_etcd.runtimes import Runtime
 
 TOOLS = (
     *("cat", "chmod", "date", "dd", "flock", "grep", "id", "ln", "ls", "mkdir", "mv", "od"),

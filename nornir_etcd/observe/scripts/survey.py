@@ -3,13 +3,11 @@
 Script and parser share one format: parts between marker lines with a random token, each with its exit code and stderr.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
 from nornir_etcd.etcd.wal import HEAD_BYTES, identify
 from nornir_etcd.model import apiserver
@@ -19,13 +17,10 @@ from nornir_etcd.model.pod import SIZE_LIMIT
 from nornir_etcd.observe.scripts import listeners
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput, split
 from nornir_etcd.observe.scripts.preflight import clock_bounds, host_details_script, parse_host_details
+from nornir_etcd.runtimes import Runtime
 from nornir_etcd.settings.addresses import ip
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.runtimes import Runtime
-
 
 READ_CLOCK = "date +%s.%N"
 

@@ -12,7 +12,11 @@ from collections.abc import Collection
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.model.apiserver import ApiServer, expected_flags, sees
+from nornir_etcd.model.cluster import Member
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.model.paths import CERTIFICATE_MODE, KEY_MODE, Layout
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.leaf import LeafRequest, apiserver_request
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import apiserver_on, asks
@@ -20,10 +24,6 @@ from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Member
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.observation import HostObservation
-    from nornir_etcd.model.state import ClusterState
     from nornir_etcd.signers.content import Pair, StoreContent
 
 

@@ -25,24 +25,21 @@ from __future__ import annotations
 import ipaddress
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 from urllib.parse import urlsplit
 
+from nornir_etcd.etcd.answers import MemberList
 from nornir_etcd.model.apiserver import ApiServer
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.manifest import manifest_diff
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState, HostObservation
 from nornir_etcd.model.pod_edit import edited_manifest
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Step, Waves
 from nornir_etcd.settings.addresses import initial_cluster_entries, ip, is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import MemberList
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.state import ClusterState
-
 
 FLAG = "etcd-servers"
 KUBEADM = (

@@ -17,8 +17,10 @@ from datetime import datetime
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.exceptions import PkiError
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.paths import key_beside
 from nornir_etcd.model.sibling import exchange, lost_addresses, own_path, sibling_names
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.authority import BACKDATE
 from nornir_etcd.pki.certificate import CertificateInfo, describe, trust_anchors
 from nornir_etcd.pki.leaf import LeafRequest, expiry, split_alternative_names
@@ -27,8 +29,6 @@ from nornir_etcd.pki.renewal import ASKED_FOR, due_by_date, with_shortfall
 from nornir_etcd.plan.desired import AS_DUE, Renewal
 
 if TYPE_CHECKING:
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.state import ClusterState
     from nornir_etcd.signers.content import Pair, StoreContent
 
 KUBESPRAYS = r"(?:admin|member|node)-(.+)"

@@ -1,11 +1,12 @@
 """Plans the renewal of certificates in clusters that others built: same CA, same names, same files. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections import defaultdict
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Container, Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 from nornir_etcd.exceptions import PkiError
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.certificate import describe, fingerprints
 from nornir_etcd.pki.renewal import due_by_date
 from nornir_etcd.plan.actions import Action
@@ -16,16 +17,9 @@ from nornir_etcd.plan.certificates.copies import (
     is_kubesprays,
     is_new,
 )
+from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Step, Waves
-from nornir_etcd.signers.content import CA_KEYS
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterable, Iterator, Sequence
-
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.state import ClusterState
-    from nornir_etcd.plan.desired import Desired
-    from nornir_etcd.signers.content import StoreContent
+from nornir_etcd.signers.content import CA_KEYS, StoreContent
 
 BY_KUBEADM = "run `kubeadm certs renew all` on each host"
 BY_HAND = "renew them with the tool that has issued them"

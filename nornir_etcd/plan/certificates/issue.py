@@ -1,13 +1,15 @@
 """Plans which certificates to issue, and which hosts to copy them to. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from datetime import datetime
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
 from nornir_etcd.exceptions import PkiError
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.model.paths import CA
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.certificate import covers, describe, fingerprints, load_certificate, trust_anchors
 from nornir_etcd.pki.leaf import LeafRequest, client_request, member_request
@@ -19,14 +21,8 @@ from nornir_etcd.plan.apiserver.endpoints import place_of
 from nornir_etcd.plan.certificates.existing import CertificatePlan, plan_existing
 from nornir_etcd.plan.desired import AS_DUE, Desired, Renewal
 from nornir_etcd.plan.step import Step
+from nornir_etcd.signers.content import Pair, StoreContent
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.observation import HostObservation
-    from nornir_etcd.model.state import ClusterState
-    from nornir_etcd.signers.content import Pair, StoreContent
 
 Hosts = frozenset[str]
 NONE = Hosts()

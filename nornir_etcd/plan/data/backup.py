@@ -1,20 +1,14 @@
 """Plans a backup: which member sends its database. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from datetime import timedelta
-from typing import TYPE_CHECKING
 
-from nornir_etcd.model.state import list_disagreement, no_quorum
+from nornir_etcd.model.state import ClusterState, list_disagreement, no_quorum
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.moves import move_has_begun
+from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.members.corruption import damages
 from nornir_etcd.plan.step import Plan, Step
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.state import ClusterState
-    from nornir_etcd.plan.desired import Desired
 
 FRESH = timedelta(minutes=10)
 """A backup younger than this is recent enough to begin a change. So a repeated command does not take another one.

@@ -4,16 +4,10 @@ The names of folders and manifests on the hosts show it (`model.paths.RESTORED`,
 have the token of the new cluster in their names.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.state import ClusterState
 
 RECOVERED = "recover-"
 """The beginning of the token of a cluster that a recovery has rebuilt."""

@@ -5,33 +5,28 @@ on the same host. The other hosts join it as learners (plan/members). As after a
 manifests show how far an interrupted run has come.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import timedelta
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.etcd.raft_log import LogEntry
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import cluster_id, hexadecimal, member_id
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import Disk
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data.progress import RECOVERED, replaced_tokens, restored_tokens
 from nornir_etcd.plan.data.restore import age_of, former_data, stopping
 from nornir_etcd.plan.deployment.images import pulls
+from nornir_etcd.plan.desired import Desired, Recovery
 from nornir_etcd.plan.members.planner import joins, plan_members
 from nornir_etcd.plan.quorum import login_refusal, runtime_refusal
-from nornir_etcd.plan.step import Consent, Plan, Step, ordered_waves, steps
+from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
+from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import MemberInfo
-    from nornir_etcd.etcd.raft_log import LogEntry
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.observation import Disk
-    from nornir_etcd.model.state import ClusterState
-    from nornir_etcd.plan.desired import Desired, Recovery
-    from nornir_etcd.plan.step import Waves
-    from nornir_etcd.signers.content import StoreContent
 
 RESTORE = "restore a backup with `nornir-etcd restore`"
 _SHOWN = 20

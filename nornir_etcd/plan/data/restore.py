@@ -5,33 +5,26 @@ the data directories are exchanged, and the restored cluster starts. The names o
 interrupted restore has come (`model.paths.RESTORED`, `REPLACED`).
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator, Sequence
 from datetime import timedelta
-from typing import TYPE_CHECKING
 
-from nornir_etcd.backups.manifest import CONTROLLER
+from nornir_etcd.backups.manifest import CONTROLLER, Manifest
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.model.ids import bootstrap_ids
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.paths import REMOVED
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import progress
 from nornir_etcd.plan.deployment import ansible_role, images, releases
-from nornir_etcd.plan.desired import BUMP
+from nornir_etcd.plan.desired import BUMP, Desired, Restoration
 from nornir_etcd.plan.quorum import runtime_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
 from nornir_etcd.plan.unlisted import unlisted_remedy
+from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.backups.manifest import Manifest
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.state import ClusterState
-    from nornir_etcd.plan.desired import Desired, Restoration
-    from nornir_etcd.signers.content import StoreContent
 
 LOG_BYTES = 128 * 1024 * 1024
 """Space for two WAL files, which etcd allocates in advance (server/storage/wal/file_pipeline.go)."""

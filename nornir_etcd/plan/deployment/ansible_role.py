@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING
 from nornir_etcd.forms.in_place import FLAGS
 from nornir_etcd.model.host_paths import FILES
 from nornir_etcd.model.manifest import command_flags, image_of, trusted_ca
+from nornir_etcd.model.paths import Layout
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.paths import Layout
     from nornir_etcd.model.state import ClusterState
 
 LISTS = ("listen-client-urls", "listen-peer-urls", "advertise-client-urls", "initial-advertise-peer-urls")

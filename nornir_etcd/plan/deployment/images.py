@@ -1,21 +1,15 @@
 """Checks whether the hosts have the expected image, and all the same one. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unit import is_unit, release_of
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.state import ClusterState
-
 
 REMEDY = (
     "pull it again on the host that differs (crictl pull, docker pull), which does not disturb a running member; "

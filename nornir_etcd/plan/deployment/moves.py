@@ -3,23 +3,18 @@
 A member keeps its data, its certificates, its name and its flags. Only what starts it changes.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Collection, Iterator
-from typing import TYPE_CHECKING
 
 from nornir_etcd.model.manifest import manifest_diff
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.paths import Layout
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.quorum import margin_without, stop_refusal
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.paths import Layout
-    from nornir_etcd.model.state import ClusterState
 
 
 def move_refusals(state: ClusterState, scope: Collection[str]) -> Iterator[str]:

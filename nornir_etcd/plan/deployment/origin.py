@@ -14,19 +14,19 @@ from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from nornir_etcd.etcd.urls import CLIENT_PORT
+from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.manifest import trusted_ca
 from nornir_etcd.model.sibling import lost_addresses
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.runtimes import runtime
+from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Member
     from nornir_etcd.model.member_state import MemberState
     from nornir_etcd.model.observation import Listener
     from nornir_etcd.model.state import ClusterState
-    from nornir_etcd.runtimes.container import Container
 
 _CONTAINER = r"[0-9a-f]{64}"
 _FILES = {

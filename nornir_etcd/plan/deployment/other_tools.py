@@ -1,10 +1,7 @@
 """What the tool that built a cluster will do next to what is changed here. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.versions import parse_version, version_or_none
@@ -12,19 +9,15 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.forms.in_place import replaced_by_packages
 from nornir_etcd.model.kubeadm_config import NAME, with_image_tag
 from nornir_etcd.model.manifest import command_flags, image_of, manifest_diff
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.paths import REMOVED
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unit import is_unit, parts, release_of, variable_name
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.state import ClusterState
-    from nornir_etcd.plan.desired import Desired
 
 KUBESPRAYS = "/etc/etcd.env"
 """The file with the environment of kubespray's service (roles/etcd/templates/etcd.env.j2)."""

@@ -1,22 +1,16 @@
 """The releases that members run, and whether they may start with the expected one. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.versions import Version, parse_version, version_or_none
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.manifest import image_of
-from nornir_etcd.model.member_state import known_status
+from nornir_etcd.model.member_state import MemberState, known_status
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unit import release_of
 from nornir_etcd.unknown import Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.state import ClusterState
 
 
 def expected_release(state: ClusterState) -> Version:

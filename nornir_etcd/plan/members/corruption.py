@@ -3,22 +3,18 @@
 There are three signs: an alarm, a hash that differs from the majority, and the log of a member that refuses to start.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.etcd.log import damage, fatal_messages, initial_check, quoted_message
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.model.state import ClusterState, is_itself
 from nornir_etcd.plan.members.hashes import hash_disagreement
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.observation import EndpointObservation
 
 NAMING = (3, 6)
 """The first minor version whose compact hash check names the members that differ from a majority of all members

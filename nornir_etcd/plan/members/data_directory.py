@@ -3,25 +3,20 @@
 This module does not change the membership. If something differs, it refuses, and names the runbook to use.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING
 
+from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.manifest import TEMPLATE, advertised_address
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.model.pod import container, pod, user_of
 from nornir_etcd.model.sibling import lost_addresses as new_addresses
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.origin import data_elsewhere, log_elsewhere, unclaimed
 from nornir_etcd.plan.unlisted import never_started, unlisted
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import MemberInfo
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.observation import DataDirectory
-    from nornir_etcd.model.state import ClusterState
 
 MOVE_AWAY = "if nobody needs it and no etcd runs on it, move it away"
 FIRST = "start the other members first, or run `nornir-etcd recover` if most members have lost their data for good"

@@ -4,21 +4,16 @@ etcd calls this runtime reconfiguration (https://etcd.io/docs/v3.5/op-guide/runt
 identified by the member and cluster ID in its host's data, otherwise by its exact peer URL, but never by its name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.plan.members.data_directory import MOVE_AWAY, contents, lacks_log, obsolete_data
+from nornir_etcd.plan.members.live import LiveMember
 from nornir_etcd.plan.unlisted import LEAVES, UNLISTED, is_joining, never_started, unlisted_remedy
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.plan.members.live import LiveMember
-
 
 PEER_URL = "initial-advertise-peer-urls"
 LOST = "it counts as lost in every margin"

@@ -5,17 +5,13 @@ Only hashes at the same revision and the same compact revision can be compared
 what some releases delete at a compaction and others keep (kvHasher.WriteKeyValue in server/storage/mvcc/hash.go).
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.etcd.answers import HashKv
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, is_itself
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.member_state import MemberState
 
 
 class Disagreement(NamedTuple):

@@ -1,23 +1,18 @@
 """Combines the live member list with the hosts' state, as the input for membership changes. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import known_status
+from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.model.sibling import lost_addresses
 from nornir_etcd.model.state import ClusterState, is_blind, is_healthy
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.unlisted import never_started
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.observation import EndpointObservation
 
 
 @dataclass(frozen=True, kw_only=True)

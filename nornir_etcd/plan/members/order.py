@@ -6,19 +6,14 @@ remove members. A new healthy voter never reduces the margin, nor does the remov
 a larger minimum margin (tests/unit/plan/membership/test_order.py tries all orders).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.members.differences import Change, Kind
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.step import Step
-
-if TYPE_CHECKING:
-    from nornir_etcd.plan.members.differences import Change, Kind
-
 
 ON_ONE_HOST = (Action.START_LEARNER, Action.CLEAR_MEMBER)
 """Actions that do not affect other members."""

@@ -4,10 +4,7 @@ The plan contains every step, simulated, but a run carries it out only up to the
 observes and plans again. So quorum is checked again before each change, and an interrupted run needs no journal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import hexadecimal
@@ -17,16 +14,14 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import plan_clients
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.deployment import images, origin, releases, rolling_restart
+from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.members import corruption, data_directory, hashes, live
 from nornir_etcd.plan.members.differences import Change, Differences, MemberRefusal, member_differences
 from nornir_etcd.plan.members.order import in_safe_order, stages, steps_of
 from nornir_etcd.plan.quorum import login_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves
+from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.plan.desired import Desired
-    from nornir_etcd.signers.content import StoreContent
 
 REMEDY = "start its members first, see `nornir-etcd verify`"
 UNDONE = "the learner did not come up as a voter"

@@ -4,22 +4,18 @@ Pure: no I/O. etcd upgrades one minor version at a time (https://etcd.io/docs/v3
 next minor version joins the cluster, all members need a minimum patch release of the old one.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Literal, NamedTuple, TypeVar
+from typing import Literal, NamedTuple, TypeVar
 
 from nornir_etcd.etcd import versions
+from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.etcd.versions import Version, version_or_none
 from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.releases import reported_release
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.answers import MemberStatus
-    from nornir_etcd.model.state import ClusterState
 
 T = TypeVar("T")
 

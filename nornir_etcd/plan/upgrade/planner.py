@@ -5,32 +5,27 @@ recognized without a record: if a member's manifest has the expected image, but 
 member is finished first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta, timezone
-from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.manifest import image_of
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data.backup import FRESH, sender
 from nornir_etcd.plan.deployment import ansible_role, images, moves, releases, rolling_restart
+from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without, stop_refusal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.facts import facts
 from nornir_etcd.plan.upgrade.policy import Verdict, gate
+from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.plan.desired import Desired
-    from nornir_etcd.signers.content import StoreContent
 
 OF_THIS_UPGRADE = timedelta(days=1)
 """A backup or a manifest younger than this counts as part of an upgrade that has already begun."""

@@ -21,22 +21,18 @@ change is refused if it would be dangerous; otherwise there is a warning:
 It looks up no releases online. The newest release is the newest one that is available or in nornir_etcd.etcd.versions.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.flags import flag_faults, unrecognized_flags
+from nornir_etcd.etcd.versions import Version
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.releases import expected_release
 from nornir_etcd.plan.upgrade.facts import Facts, Kind, VersionChange, path_text
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.etcd.versions import Version
-    from nornir_etcd.model.state import ClusterState
 
 _ASK_AUTH = "ask with etcdctl --user=nobody:x get x, which cannot log in if it is on, and not with auth status"
 """How an operator can check whether authentication is on. 3.4 does not know `etcdctl auth status`, and every 3.4 member

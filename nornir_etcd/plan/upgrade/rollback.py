@@ -1,14 +1,13 @@
 """Rolls back a member that does not start with a new manifest. Pure: no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
-from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.versions import Version, version_or_none
 from nornir_etcd.forms import form_of
 from nornir_etcd.model.manifest import but_for_trust, command_flags, image_of, manifest_diff
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.pod import pod
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unit import is_unit
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.quorum import margin_without, stop_refusal
@@ -16,10 +15,6 @@ from nornir_etcd.plan.step import Step
 from nornir_etcd.plan.upgrade.planner import OF_THIS_UPGRADE, has_arrived
 from nornir_etcd.plan.upgrade.policy import may_go_back
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.state import ClusterState
 
 
 def undo_manifest(state: ClusterState, manifests: Mapping[str, str], host: str) -> Step | str:

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from nornir_etcd.checks.kinds import BOTH, ENDPOINT, HOST, NOTHING, Kind
-from nornir_etcd.checks.selection import EVERYTHING, matches, select
+from nornir_etcd.checks.selection import Selection, matches, select
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.model import Finding, Severity
 
@@ -57,7 +57,7 @@ def test_a_pattern_is_a_code_its_first_words_or_a_glob(pattern: str, code: str, 
 
 def test_without_a_selection_everything_is_asked_for() -> None:
     assert asked() == CODES
-    assert EVERYTHING.selects("a.kind.that.nobody.declared")
+    assert Selection().selects("a.kind.that.nobody.declared")
     assert select(KINDS).selects("a.kind.that.nobody.declared"), "a finding is never lost for want of a declaration"
 
 

@@ -20,7 +20,7 @@ from nornir_etcd.apply import steps, waves
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.steps import Context
 from nornir_etcd.checks import SUBJECTS
-from nornir_etcd.checks.selection import EVERYTHING
+from nornir_etcd.checks.selection import Selection
 from nornir_etcd.exceptions import CommandFailed, EtcdError, LocksRefused, StepFailed
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
@@ -324,7 +324,7 @@ def look(
     monkeypatch.setattr(looks, "observe", lambda *_, **__: world.observe())
     nr = nornir(**data)
     options = Options(overrides=overrides)
-    run = Run(RUNBOOK, options, world.names, False, templates(), EVERYTHING, {})
+    run = Run(RUNBOOK, options, world.names, False, templates(), Selection(), {})
     (cluster,), _ = clusters_in(nr.inventory, overrides)
     return look_for_changes(nr, cluster, run, deep=True)
 
@@ -446,7 +446,7 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
         nr = nornir(etcd_version="3.5.36-0")
         (cluster,), _ = clusters_in(nr.inventory)
         dry_run, names = expected.get("dry_run", False), ground.world.names
-        common = Run(RUNBOOK, Options(**expected), names, dry_run, templates(), EVERYTHING, {})
+        common = Run(RUNBOOK, Options(**expected), names, dry_run, templates(), Selection(), {})
         return one_cluster.run_cluster(nr, cluster, common)
 
     return run

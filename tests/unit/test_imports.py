@@ -1,0 +1,12 @@
+"""Python evaluates annotations at an import, and older versions accept fewer. `make pythons` runs this on each."""
+
+import sys
+from pathlib import Path
+
+from tests.unit.program import run
+from tests.unit.test_rooms import HOUSE, modules
+
+
+def test_every_module_can_be_imported(tmp_path: Path) -> None:
+    done = run(sys.executable, "-c", f"import {', '.join(modules(HOUSE))}", cwd=tmp_path)
+    assert (done.code, done.err) == (0, "")
