@@ -61,9 +61,12 @@ def _not_found(check: Check, member: MemberState) -> Finding:
 
 
 def _entry(check: Check, member: MemberState) -> MemberInfo:
-    """Return the member's entry in the live list."""
+    """Return the member's entry in the live list, or in its own if it has only started after that one was read."""
     reason = NO_LIST if check.state.live is None else "it is not in the live member list"
-    return check.require(member.entry or Unknown(reason))
+    entry, member_list = check.require(member.entry or Unknown(reason)), member.endpoint.members
+    if never_started(entry) and member.name in check.state.healthy and not isinstance(member_list, Unknown):
+        return next((info for info in member_list.members if info.id == entry.id), entry)
+    return entry
 
 
 @check.member("member.unstarted", ENDPOINT, "critical")

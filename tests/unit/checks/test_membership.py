@@ -273,3 +273,13 @@ def test_a_member_that_two_endpoints_lead_to_is_healthy_if_one_of_them_answers()
     for members in ((*state.members, twin), (twin, *state.members)):
         seen = ClusterFacts(replace(state, members=members), {}, NOW)
         assert membership._quorum(Check("cluster.quorum", "example", seen)).severity is OK
+
+
+@pytest.mark.parametrize(("outdated", "severity"), [(["master-1"], OK), (["master-1", "master-2"], CRITICAL)])
+def test_a_member_that_starts_after_the_list_was_read_has_started(outdated: list[str], severity: Severity) -> None:
+    world = deployed()
+    listed, starting = world.observe().endpoints["master-1"].members, world.entry(world[2])
+    entries = tuple(replace(info, client_urls=()) if info == starting else info for info in listed.members)
+    for name in outdated:
+        endpoint(world, name, members=listed._replace(members=entries))
+    assert findings(world)["member.unstarted", "master-2"].severity is severity
