@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from nornir_etcd.lab.machine import replace_file, run_program
 
-OVERLAID = ("/etc", "/opt", "/root", "/usr/local", "/var/lib", "/var/log", "/var/spool")
+OVERLAID = ("/etc", "/opt", "/root", "/usr/local", "/var/backups", "/var/lib", "/var/log", "/var/spool")
 # Empty at first. If the hosts' Python is installed there, it is an overlay instead.
 EMPTY = ("/home", "/srv", "/tmp", "/var/tmp")  # noqa: S108 - directories to hide, not temporary files
 SYSTEM = "bin dev etc home lib lib64 opt proc root run sbin srv sys tmp usr var"

@@ -150,6 +150,15 @@ def test_a_lab_that_goes_with_its_process_goes_when_that_is_killed(other: Lab) -
     assert traces(other.name, index) == []
 
 
+def test_the_backups_of_a_host_are_its_own(fresh_lab: Lab) -> None:
+    """Kubespray saves snapshots there, and a wipe removes them."""
+    folder = f"/var/backups/etcd-{fresh_lab.name}"
+    fresh_lab.run("node-1", f"mkdir {folder}")
+    assert not Path(folder).exists()
+    fresh_lab.wipe("node-2")
+    assert fresh_lab.run("node-1", f"ls -d {folder}").stdout == f"{folder}\n"
+
+
 def test_a_directory_that_the_machine_does_not_have_is_the_hosts_own(fresh_lab: Lab) -> None:
     one, two, _ = (node.name for node in fresh_lab.nodes)
     place = f"/data-of-{fresh_lab.name}"
