@@ -80,9 +80,11 @@ def test_a_member_whose_disk_fills_up_at_its_first_start_is_left_to_the_kubelet_
     workspace: Workspace, faults: Faults
 ) -> None:
     faults.disk("node-2", "/var/lib/etcd", "600m")
+    faults.hold("node-2", "mv", "*/manifests/etcd.yaml")  # etcd must not start before the disk is full
     with Watched(workspace, "deploy", "--set", "etcd_health_timeout=12") as run:
-        run.planned()
+        faults.held("node-2", "mv")
         faults.fill("node-2", "/var/lib/etcd", leave=1 << 20)
+        faults.release("node-2", "mv")
         done = run.finish()
     assert told(done, "node-2", *FULL), done.out
     again = workspace.deploy(code=3)

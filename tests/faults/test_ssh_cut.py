@@ -85,9 +85,9 @@ def test_a_roll_whose_session_is_cut_in_the_middle_of_a_push_keeps_the_quorum(
     first = workspace.deploy()
     follower = next(member["name"] for member in first.cluster["members"] if member["role"] == "follower")
     change = ("--set", "etcd_snapshot_count=20000")
+    faults.hold(follower, "mv", f"*{MANIFEST}")
     with Watched(workspace, "deploy", *change) as run:
         run.step("step-started", "replace-manifest", follower)
-        faults.hold(follower, "mv", f"*{MANIFEST}")
         faults.held(follower, "mv")
         faults.signal_sessions(follower, "KILL")
         done = run.finish()

@@ -356,11 +356,16 @@ def test_its_endpoints_stay_while_a_member_of_the_inventory_is_still_to_come(pla
     assert plane.host(f"cat {MANIFEST}") == before
 
 
-def test_the_files_of_another_tool_are_only_read(plane: ControlPlane) -> None:
+def test_the_files_of_another_tool_stay_if_the_controller_has_none_for_them(plane: ControlPlane) -> None:
     plane.workspace.inventory(data={"etcd_preset": "kubeadm"}, hosts={"node-2": None, "node-3": None})
     nr = InitNornir(config_file=str(plane.workspace.directory / "config.yaml"), logging={"enabled": False})
     (cluster,), _ = clusters_in(nr.inventory)
+    checksums = "find /etc/kubernetes -type f -exec sha256sum {} + | sort"
+    before = plane.host(checksums)
     for task in (place_apiserver_files, write_apiserver_manifest, replace_etcd_servers):
         refused = nr.run(task=task, cluster=cluster)[NODE][0]
         nr.data.reset_failed_hosts()
-        assert "expected etcd_preset cfssl, found kubeadm" in str(refused.exception)
+        assert ("run `nornir-etcd certs` first" if task is place_apiserver_files else MANIFEST) in str(
+            refused.exception
+        )
+    assert plane.host(checksums) == before
