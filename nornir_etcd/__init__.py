@@ -1,9 +1,8 @@
 """Deploy, verify and operate etcd with Nornir.
 
-from nornir import InitNornir
-from nornir_etcd import deploy
+from nornir_etcd import deploy, load_workspace
 
-report = deploy(InitNornir(config_file="config.yaml"))
+report = deploy(load_workspace("~/etcd"))
 """
 
 from __future__ import annotations
@@ -19,10 +18,25 @@ if TYPE_CHECKING:
     from nornir_etcd.adoption.adopt import adopt
     from nornir_etcd.checks.kinds import Check, MemberState
     from nornir_etcd.checks.plugins import check
-    from nornir_etcd.report.model import Finding, Report
+    from nornir_etcd.report.model import (
+        BackupReport,
+        CertificateReport,
+        ClusterReport,
+        Finding,
+        MemberReport,
+        Outcome,
+        Report,
+        Severity,
+        StepReport,
+        StepStatus,
+    )
+    from nornir_etcd.report.news import news
     from nornir_etcd.report.outputs import output
+    from nornir_etcd.report.table import Table
     from nornir_etcd.run.interruption import RunInterrupted, interrupt
     from nornir_etcd.run.inventory import WholeInventory, clusters_in
+    from nornir_etcd.run.member_log import MemberLog, member_log
+    from nornir_etcd.run.nornir_config import load_workspace
     from nornir_etcd.runbooks.backup import backup
     from nornir_etcd.runbooks.certs import certs
     from nornir_etcd.runbooks.certs_renew import certs_renew
@@ -38,13 +52,23 @@ if TYPE_CHECKING:
     from nornir_etcd.runbooks.verify import verify
 
 __all__ = [
+    "BackupReport",
+    "CertificateReport",
     "Check",
+    "ClusterReport",
     "Finding",
     "InventoryError",
+    "MemberLog",
+    "MemberReport",
     "MemberState",
     "NornirEtcdError",
+    "Outcome",
     "Report",
     "RunInterrupted",
+    "Severity",
+    "StepReport",
+    "StepStatus",
+    "Table",
     "WholeInventory",
     "adopt",
     "backup",
@@ -56,9 +80,12 @@ __all__ = [
     "clusters_in",
     "deploy",
     "interrupt",
+    "load_workspace",
+    "member_log",
     "members_apply",
     "members_plan",
     "members_status",
+    "news",
     "output",
     "recover",
     "restore",
@@ -66,19 +93,23 @@ __all__ = [
     "verify",
 ]
 
-_HOMES = dict.fromkeys(__all__, "nornir_etcd.runbooks") | {
-    "Check": "nornir_etcd.checks.kinds",
-    "Finding": "nornir_etcd.report.model",
-    "MemberState": "nornir_etcd.checks.kinds",
-    "Report": "nornir_etcd.report.model",
-    "RunInterrupted": "nornir_etcd.run.interruption",
-    "WholeInventory": "nornir_etcd.run.inventory",
-    "adopt": "nornir_etcd.adoption.adopt",
-    "check": "nornir_etcd.checks.plugins",
-    "clusters_in": "nornir_etcd.run.inventory",
-    "interrupt": "nornir_etcd.run.interruption",
-    "output": "nornir_etcd.report.outputs",
+_MODULES = {
+    "adoption.adopt": ("adopt",),
+    "checks.kinds": ("Check", "MemberState"),
+    "checks.plugins": ("check",),
+    "report.model": (
+        *("BackupReport", "CertificateReport", "ClusterReport", "Finding", "MemberReport"),
+        *("Outcome", "Report", "Severity", "StepReport", "StepStatus"),
+    ),
+    "report.news": ("news",),
+    "report.outputs": ("output",),
+    "report.table": ("Table",),
+    "run.interruption": ("RunInterrupted", "interrupt"),
+    "run.inventory": ("WholeInventory", "clusters_in"),
+    "run.member_log": ("MemberLog", "member_log"),
+    "run.nornir_config": ("load_workspace",),
 }
+_HOMES = dict.fromkeys(__all__, "runbooks") | {name: module for module, names in _MODULES.items() for name in names}
 
 
 if not TYPE_CHECKING:  # a type checker uses only the names above
@@ -89,7 +120,7 @@ if not TYPE_CHECKING:  # a type checker uses only the names above
             return sys.modules[earlier]
         if name not in _HOMES:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        return getattr(import_module(_HOMES[name]), name)
+        return getattr(import_module(f"{__name__}.{_HOMES[name]}"), name)
 
 
 earlier_names.add_modules()

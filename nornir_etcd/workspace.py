@@ -11,6 +11,7 @@ from typing import NamedTuple
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.manifest import TEMPLATE, UNIT_TEMPLATE
+from nornir_etcd.settings.load import WORKSPACE
 from nornir_etcd.signers.private_files import GIT_IGNORE, IGNORE_ALL
 
 PARTS = ("config.yaml", "inventory", "notebooks", "runbooks", "schedule", "templates")
@@ -36,6 +37,11 @@ class Offer(NamedTuple):
     new: dict[str, bytes]
     updates: dict[str, bytes]
     kept: list[str]
+
+
+def workspace_folder(defaults: Mapping[str, object]) -> Path:
+    """Return the folder of the workspace whose inventory has these default variables."""
+    return Path(str(defaults.get(WORKSPACE) or Path.cwd()))
 
 
 def templates(workspace: Path | None = None) -> dict[str, str]:

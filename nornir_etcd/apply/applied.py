@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.report.model import StepReport, StepStatus
+from nornir_etcd.report.model import BackupReport, StepReport, StepStatus
 
 
 @dataclass
@@ -16,11 +16,13 @@ class Applied:
     images: dict[str, frozenset[str]] = field(default_factory=dict)  # digests of the expected image, by host
     stopped: bool = False  # by the operator, between two members
     notes: tuple[str, ...] = ()  # other results of the steps for the operator
+    backup: BackupReport | None = None  # the one that a step has saved
 
     def add(self, later: Applied) -> None:
         """Add the outcome of a later plan in the same run."""
         self.steps += later.steps
         self.notes += later.notes
+        self.backup = later.backup or self.backup
         self.stopped = self.stopped or later.stopped
 
     def add_details(self, reason: str, number: int = -1) -> None:

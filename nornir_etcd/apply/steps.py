@@ -141,6 +141,7 @@ def on_hosts(context: Context, wave: Sequence[Step], observation: ClusterObserva
                 applied.images[name] = result
             elif action is Action.SAVE_BACKUP:
                 applied.notes += result.lines
+                applied.backup = result.report
             elif action is Action.WRITE_AGAIN:
                 applied.notes += tuple(result)
         diff = next((subtask.diff for subtask in results[name] if subtask.diff), "")

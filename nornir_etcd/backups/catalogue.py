@@ -12,7 +12,7 @@ from pydantic import ValidationError
 from nornir_etcd.backups.files import ABANDONED
 from nornir_etcd.backups.manifest import Backup, Manifest, Proof
 from nornir_etcd.backups.store import Store
-from nornir_etcd.exceptions import BackupDamaged
+from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.settings.defaults import Settings
 
 _AHEAD = timedelta(minutes=5)
@@ -25,10 +25,14 @@ class Newest(NamedTuple):
     Attributes:
         begun: when the newest one was begun; None if there is none.
         proof: of the newest one that was restored successfully; None if there is none.
+        path: path or URL of the newest one's archive; empty if its manifest cannot be read.
+        size: bytes of that archive.
     """
 
     begun: datetime | None = None
     proof: Proof | None = None
+    path: str = ""
+    size: int | None = None
 
 
 class Keep(NamedTuple):
@@ -101,7 +105,7 @@ def save_proof(store: Store, backup: Backup, proof: Proof) -> None:
 
 
 def newest(store: Store, cluster: str) -> Newest:
-    """Return how old the backups of a cluster are. Reads one list and one small file.
+    """Return how old the backups of a cluster are. Reads one list and two small files.
 
     Raises:
         BackupError: the store does not work.
@@ -112,7 +116,11 @@ def newest(store: Store, cluster: str) -> Newest:
     latest = datetime.now(timezone.utc) + _AHEAD
     complete = tuple(backup for backup in complete if backup.time <= latest) or complete[:1]
     proven = [backup for backup in _backups_with(".proof", files) if backup in complete]
-    return Newest(complete[-1].time if complete else None, proof_of(store, proven[-1]) if proven else None)
+    ages = Newest(complete[-1].time if complete else None, proof_of(store, proven[-1]) if proven else None)
+    with suppress(BackupError):  # `backup check` reports a damaged manifest
+        if complete and (manifest := manifest_of(store, complete[-1])).archive:
+            return ages._replace(path=manifest.path_in(store.place), size=manifest.archive.size)
+    return ages
 
 
 def prune_backups(store: Store, cluster: str, keep: Keep, *, dry_run: bool = False) -> Iterator[str]:

@@ -128,6 +128,10 @@ class Manifest(_Part):
         """What the alarms mean for a restore, one line each."""
         return tuple(f"saved under the alarm {kind}{_REMEDIES.get(kind, '')}" for kind in self.alarms)
 
+    def path_in(self, place: str) -> str:
+        """Return the path or URL of its archive in a store."""
+        return f"{place}/{self.cluster}/{self.archive.name}" if self.archive else place
+
     def to_bytes(self) -> bytes:
         """Return its file: JSON that ends with the SHA-256 of everything before."""
         text = json.dumps(self.model_dump(mode="json"), indent=1, sort_keys=True)

@@ -105,10 +105,10 @@ def _workspace(directory: Path) -> Path | None:
 def _has_cluster(config: Path, connections: Mapping[str, Connection]) -> bool:
     """Whether a workspace has the cluster of these hosts. Otherwise they get one of their own, as in any project."""
     from nornir_etcd.adoption.additions import has_member
-    from nornir_etcd.cli.nornir_config import init_nornir
+    from nornir_etcd.run.nornir_config import init_nornir
 
     with suppress(NornirEtcdError):
-        return has_member(init_nornir(config), connections)
+        return has_member(init_nornir(config, prompts.warn), connections)
     return False
 
 
@@ -117,9 +117,10 @@ def _add(
 ) -> None:
     """Show the members that a workspace lacks, and add them if the user confirms it."""
     from nornir_etcd.adoption.additions import append_hosts, find_additions
-    from nornir_etcd.cli.nornir_config import FILES, init_nornir, workspace_of
+    from nornir_etcd.run.inventory_files import FILES
+    from nornir_etcd.run.nornir_config import init_nornir, workspace_of
 
-    nr = init_nornir(config)
+    nr = init_nornir(config, prompts.warn)
     inventory = nr.config.inventory
     if inventory.plugin != "SimpleInventory":
         expected = "expected the inventory in files of SimpleInventory, to add hosts to it"

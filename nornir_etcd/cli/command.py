@@ -133,14 +133,16 @@ def run_as_script(runbook: Callable[..., Report]) -> None:
 
 def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, values: Mapping[str, Any]) -> int:
     """Run a runbook, write and print its report, and return the exit code."""
+    from nornir_etcd.cli import last_run
     from nornir_etcd.run.interruption import RunInterrupted
     from nornir_etcd.workspace import working_in
 
     is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks")
     only_reads = values.get("dry_run") or (is_shipped and "dry_run" not in signature(runbook).parameters)
     logging.lastResort = logging.NullHandler()  # messages from Nornir and paramiko belong only in the log
-    style, interrupted = session.exit_style, False
+    style, interrupted, last_report = session.exit_style, False, None
     try:
+        last_report = session.only_changes and last_run.checked(session.only_changes)
         check_command_options(session, values)
         with locked(session.lock) if session.lock else nullcontext():
             with session.nornir(UNCHANGED if only_reads else CONTINUES) as nr:
@@ -153,15 +155,19 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
             on_interrupt("the run was complete, but its report is not")
             if session.config != CommonOptions().config:
                 report = _with_config(report, session.config)
+            if interrupted:  # its report shows nothing about the clusters
+                session = session._replace(only_changes=None)
             code = _finish(session, report)  # before another run may write the same files
         return _print_failure(style, INTERRUPTED, f"interrupted; {CONTINUES}") if interrupted else code
+    except LockHeld as error:
+        return _print_failure(style, NOT_CHECKED, str(error))
     except NornirEtcdError as error:
-        code = NOT_CHECKED if isinstance(error, LockHeld) else USAGE
-        return _print_failure(style, code, *str(error).split("\n"))
+        lines = str(error).split("\n")
     except Exception as error:  # a bug: one line here, the traceback in the log
         logger.exception("the run ended early")
-        line = f"internal error: {type(error).__name__}: {' '.join(str(error).split())}; see the log"
-        return _print_failure(style, USAGE, line)
+        lines = [f"internal error: {type(error).__name__}: {' '.join(str(error).split())}; see the log"]
+    is_known = last_report and not last_run.is_new_failure(last_report, runbook.__name__, lines)
+    return USAGE if is_known and style != "nagios" and not prompts.is_there() else _print_failure(style, USAGE, *lines)
 
 
 def _with_config(report: Report, config: Path) -> Report:
@@ -175,6 +181,7 @@ def _with_config(report: Report, config: Path) -> Report:
 
 def _finish(session: CommonOptions, report: Report) -> int:
     """Write and print the report, and return the exit code."""
+    from nornir_etcd.cli import last_run
     from nornir_etcd.report.console import print_report
     from nornir_etcd.report.exit_codes import exit_code, status_line
     from nornir_etcd.report.model import Severity
@@ -187,7 +194,15 @@ def _finish(session: CommonOptions, report: Report) -> int:
         code = _print_failure(session.exit_style, USAGE, *failures)
     elif session.exit_style == "nagios":
         prompts.say(status_line(code, verdict(report)[1]))
-    if code or not session.quiet or report.count(Severity.WARNING):
+    has_problems = bool(code or report.count(Severity.WARNING))
+    if session.only_changes:
+        with last_run.news_since(session.only_changes, report) as news:
+            for line in news:
+                prompts.say(line)
+            if news and has_problems:
+                prompts.say("")
+                print_report(report, verbose=session.verbose)
+    elif has_problems or not session.quiet:
         print_report(report, verbose=session.verbose)
     return code
 

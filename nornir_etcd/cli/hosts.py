@@ -14,7 +14,7 @@ import typer
 
 from nornir_etcd.cli.interrupt import answerable, held
 from nornir_etcd.cli.options import ConfigOption, split_names
-from nornir_etcd.cli.prompts import errors_reported, refuse, say
+from nornir_etcd.cli.prompts import errors_reported, refuse, say, warn
 from nornir_etcd.exceptions import HostKeyChanged, InventoryError, NornirEtcdError
 from nornir_etcd.report.exit_codes import USAGE
 
@@ -40,7 +40,7 @@ app = typer.Typer(help="Prepare hosts.", no_args_is_help=True, rich_markup_mode=
 
 @app.callback()
 def _hosts() -> None:
-    """Prepare hosts."""  # Prepare hosts.
+    """Prepare hosts."""
 
 
 @app.command()
@@ -59,13 +59,13 @@ def trust(
 
 
 def _trust(config: Path, names: Sequence[str], *, confirmed: bool) -> int:
-    from nornir_etcd.cli.nornir_config import init_nornir, workspace_of
     from nornir_etcd.run.inventory import clusters_in
+    from nornir_etcd.run.nornir_config import init_nornir, workspace_of
     from nornir_etcd.ssh.host_keys import fetch_keys
     from nornir_etcd.ssh.known_hosts import add_host_keys, compare_host_keys, parse_known_hosts, read_known_hosts
     from nornir_etcd.ssh.options import merged_options
 
-    nr = init_nornir(config)
+    nr = init_nornir(config, warn)
     with suppress(InventoryError):  # a mistake in the variables does not matter here
         clusters_in(nr.inventory)  # makes Git ignore the secrets of an older workspace
     hosts = _selected(nr, names)

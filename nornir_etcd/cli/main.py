@@ -177,11 +177,11 @@ def _offer(directory: Path, *, confirmed: bool) -> None:
 
 
 def _lay_out_to_verify(directory: Path, config: Path) -> None:
-    from nornir_etcd.cli.nornir_config import init_nornir
     from nornir_etcd.run import verifier
+    from nornir_etcd.run.nornir_config import init_nornir
     from nornir_etcd.workspace import working_in
 
-    nr = init_nornir(config)
+    nr = init_nornir(config, prompts.warn)
     with working_in(config.parent):
         files, outside = verifier.files_of(Path(config.name), nr)
     with held():

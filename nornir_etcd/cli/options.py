@@ -32,7 +32,7 @@ SettingsOption = Annotated[
 """Options of commands that run no runbook."""
 _Answer = TypeVar("_Answer")
 NEEDS = {"filters": "hosts", "ask_ca_passphrase": "dry_run"} | dict.fromkeys(
-    ("endpoints", "cacert", "cert", "key", "lock", "quiet"), "ssh"
+    ("endpoints", "cacert", "cert", "key", "lock", "quiet", "only_changes"), "ssh"
 )
 """The argument that a runbook must have for an option of `Session`. All runbooks have the others."""
 ALSO = {("members_plan", "ask_ca_passphrase")}
@@ -63,12 +63,24 @@ class CommonOptions(NamedTuple):
     ask_ca_passphrase: Annotated[bool, Option("Ask for the passphrase of the CA private key.")] = False
     exit_style: Annotated[ExitStyle, Option("Exit codes. nagios: 0 ok, 1 warning, 2 critical, 3 unknown.")] = "default"
     quiet: Annotated[bool, Option("Print nothing if there is nothing to report.")] = False
+    only_changes: Annotated[
+        Path | None,
+        Option(
+            "Print only if a problem is new, different or gone since the last run, whose report this file keeps.",
+            "FILE",
+        ),
+    ] = None
     verbose: Annotated[bool, Option("Show all findings, diffs and task results.", name="-v")] = False
+
+    @property
+    def is_quiet(self) -> bool:
+        """Whether any output is a reason for a mail."""
+        return self.quiet or self.only_changes is not None
 
     @property
     def draws(self) -> bool:
         """Whether task results may be printed. They may not if the first line must be the status line."""
-        return self.exit_style == "default" and not self.quiet
+        return self.exit_style == "default" and not self.is_quiet
 
     @contextmanager
     def nornir(self, then: str = UNCHANGED) -> "Iterator[Nornir]":
@@ -93,9 +105,9 @@ class CommonOptions(NamedTuple):
             from nornir_etcd.cli.endpoints import nornir_for
 
             return nornir_for(split_names(self.endpoints), cacert=self.cacert, cert=self.cert, key=self.key)
-        from nornir_etcd.cli.nornir_config import init_nornir
+        from nornir_etcd.run.nornir_config import init_nornir
 
-        nr = init_nornir(self.config, (lambda _: None) if self.quiet else prompts.warn)
+        nr = init_nornir(self.config, (lambda _: None) if self.is_quiet else prompts.warn)
         if self.ask_sudo_password:
             prompts.ask_sudo_password(nr)
         if self.ask_ca_passphrase:
@@ -106,7 +118,7 @@ class CommonOptions(NamedTuple):
         """Return the folder to which the paths in the inventory are relative."""
         if self.endpoints:
             return Path()
-        from nornir_etcd.cli.nornir_config import workspace_of
+        from nornir_etcd.run.nornir_config import workspace_of
 
         return workspace_of(self.config)
 
@@ -275,10 +287,10 @@ def read_inventory(config: Path, settings: list[str] | None) -> "tuple[Nornir, t
     Raises:
         InventoryError: with every problem in the inventory.
     """
-    from nornir_etcd.cli.nornir_config import init_nornir
     from nornir_etcd.run.inventory import clusters_in
+    from nornir_etcd.run.nornir_config import init_nornir
 
-    nr = init_nornir(config)
+    nr = init_nornir(config, prompts.warn)
     return nr, clusters_in(nr.inventory, dict(split_pairs("--set", settings)))[0]
 
 

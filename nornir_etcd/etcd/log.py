@@ -114,7 +114,7 @@ def initial_check(lines: Sequence[str]) -> dict[int, frozenset[str]] | None:
     if not any(INCONSISTENT in message for message in fatal_messages(lines)):
         return None
     peers = defaultdict[int, set[str]](set)
-    for entry in map(_zap_fields, lines):
+    for entry in map(zap_fields, lines):
         number, urls = entry.get("remote-peer-hash"), entry.get("remote-peer-endpoints")
         if entry.get("msg") == _DIFFERS and isinstance(number, int) and isinstance(urls, list):
             peers[number] |= set(map(_text_or_empty, urls))
@@ -129,7 +129,7 @@ def unnamed_addresses(lines: Iterable[str]) -> dict[str, set[str]]:
     """
     addresses = defaultdict[str, set[str]](set)
     for line in lines:
-        entry = _zap_fields(line)
+        entry = zap_fields(line)
         if _text_or_empty(entry.get("msg")).startswith(_REJECTED):
             names, address = entry.get("dns-names"), _text_or_empty(entry.get("remote-addr"))
             name = _text_or_empty(names[0]) if isinstance(names, list) and names else ""
@@ -143,6 +143,11 @@ def unnamed_addresses(lines: Iterable[str]) -> dict[str, set[str]]:
     return dict(addresses)
 
 
+def begins_dump(line: str) -> bool:
+    """Whether a line is followed by many others that have no format: the stacks of a panic, or the usage."""
+    return bool(re.match(_PANIC, line) or re.match(_USAGE, line))
+
+
 def quoted_message(message: str) -> str:
     """Return a log message for quoting: in one line, and shortened."""
     text = " ".join(message.split())
@@ -151,7 +156,7 @@ def quoted_message(message: str) -> str:
 
 def _exit_message(line: str) -> str:
     """Return the message if the line is one with which a process exits; otherwise empty."""
-    entry = _zap_fields(line)
+    entry = zap_fields(line)
     if entry.get("level") in {"panic", "fatal"}:
         return ": ".join(filter(None, (_text_or_empty(entry.get("msg")), _text_or_empty(entry.get("error")))))
     fatal = re.match(_PANIC, line) or re.match(_CAPNSLOG, line)
@@ -162,11 +167,11 @@ def _flag_error(line: str) -> str:
     """Return the message if the line shows a flag that etcd does not accept; otherwise empty."""
     if usage := re.match(_USAGE, line):
         return usage[0]
-    entry = _zap_fields(line)
+    entry = zap_fields(line)
     return _text_or_empty(entry.get("error")) if entry.get("msg") == _FLAGS else ""
 
 
-def _zap_fields(line: str) -> dict[str, Any]:
+def zap_fields(line: str) -> dict[str, Any]:
     """Return the fields of a line in zap's JSON format; empty for other lines."""
     if not line.startswith("{"):
         return {}

@@ -15,6 +15,7 @@ from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 if TYPE_CHECKING:
+    from nornir_etcd.etcd.log_entries import LogEntry
     from nornir_etcd.etcd.raft_log import RaftLog
     from nornir_etcd.model.apiserver import ApiServer
     from nornir_etcd.runtimes.container import Container
@@ -251,7 +252,18 @@ class ClusterObservation:
     unlisted: dict[int, EndpointObservation] = field(default_factory=dict)
     # The log of an etcd that has data but does not run, by host name; only read to find damaged data.
     crash_logs: dict[str, Maybe[tuple[str, ...]]] = field(default_factory=dict, repr=False)
+    # The entries about lost peers and alarms in each member's log, by host name; only read to date a problem.
+    milestones: dict[str, tuple[LogEntry, ...]] = field(default_factory=dict, repr=False)
     # Whether a member's v2 API store is free of custom data, by host name; only checked for an upgrade to 3.6.
     v2_clean: dict[str, Maybe[bool]] = field(default_factory=dict)
     # The end of the raft log on each disk that is left, by host name; only read to recover from a lost quorum.
     disks: dict[str, Maybe[Disk]] = field(default_factory=dict)
+
+    @property
+    def witnesses(self) -> dict[str, str]:
+        """The IDs of the running containers by host name, if a member does not answer or there is an alarm."""
+        ends = self.endpoints.values()
+        is_silent = any(isinstance(endpoint.status, Unknown) or endpoint.peer_port is not True for endpoint in ends)
+        has_alarm = any(not isinstance(endpoint.alarms, Unknown) and endpoint.alarms for endpoint in ends)
+        containers = {name: host.container for name, host in self.hosts.items() if is_silent or has_alarm}
+        return {name: container.id for name, container in containers.items() if container and container.running}

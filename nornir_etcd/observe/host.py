@@ -19,6 +19,7 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.connect import maybe
 from nornir_etcd.observe.scripts.preflight import clock_offset
 from nornir_etcd.observe.scripts.survey import READ_CLOCK, Survey
+from nornir_etcd.report.text import harmless
 from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
@@ -53,7 +54,7 @@ def observe_host(task: Task, cluster: Cluster, *, host_details: bool = False) ->
     try:
         done = _survey(task, survey.script(), "look at the host")
     except NornirEtcdError as error:
-        logger.warning("%s", error)
+        logger.warning("%s", harmless(str(error)))
         refusal = error if isinstance(error, (AuthenticationFailed, HostKeyUnknown)) else None
         unread = HostObservation(member.name, Unknown(str(error)), refusal, refuses_ssh=isinstance(error, HostRefused))
         return Result(task.host, result=unread, severity_level=logging.DEBUG)

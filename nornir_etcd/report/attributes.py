@@ -96,7 +96,7 @@ def _column(member: MemberReport) -> dict[str, Cell]:
         "container state": Cell(state, "ok" if state == "running" else "critical"),
         "restarts": _number(member.restarts),
         "certificate": certificate_cell(member),
-        "database": _database(member),
+        "database": database_cell(member),
         "database in use": _number(member.db_size_in_use, figures.size),
         "raft term": _number(member.raft_term),
         "raft index": _number(member.raft_index),
@@ -128,7 +128,7 @@ def _signed_duration(seconds: float) -> str:
     return f"{'+' if seconds > 0 else ''}{figures.duration(seconds)}"
 
 
-def _database(member: MemberReport) -> Cell:
+def database_cell(member: MemberReport) -> Cell:
     """Return the size of the database, and its part of the quota."""
     if member.db_size is None or not member.db_quota:
         return _number(member.db_size, figures.size)

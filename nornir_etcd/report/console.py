@@ -20,6 +20,8 @@ from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.model import ClusterReport, Report, Severity, StepReport
 from nornir_etcd.report.problems import Problem, diff_hosts, headline, member_names, problems
 from nornir_etcd.report.summary import run_name, summary, wrong
+from nornir_etcd.report.table import Table as Rows
+from nornir_etcd.report.tables import cell_text
 from nornir_etcd.report.text import harmless
 
 STYLES = {
@@ -99,14 +101,14 @@ def _harmless(value: object, *, keep_lines: bool = False) -> object:
 
 def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> RenderableType:
     with_certificates = verbose or report.runbook == "certs status"
-    word, cause = headline(cluster)
+    (word, cause), now = headline(cluster), report.finished_at
     remaining = problems(cluster, include_ok=verbose)
     blocks: list[list[RenderableType]] = []
     in_heading = bool(remaining) and remaining[0].text == cause
     if in_heading:
-        blocks.append(_details(remaining.pop(0), verbose=verbose))
+        blocks.append(_details(remaining.pop(0), now, verbose=verbose))
     blocks.append([Text(f"✗ {reason}", style="red") for reason in wrong(cluster) if reason != cause])
-    blocks += [_problem(problem, verbose=verbose) for problem in remaining if problem.counts]
+    blocks += [_problem(problem, now, verbose=verbose) for problem in remaining if problem.counts]
     blocks.append([TableView(*member_table(cluster.members), SPARE)])
     if cluster.plan:
         full = verbose or report.dry_run
@@ -114,7 +116,7 @@ def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> Render
     blocks.append([Text(f"· {note}", style="dim") for note in cluster.notes])
     minor = [problem for problem in remaining if not problem.counts and problem.severity is not Severity.OK]
     if verbose:
-        blocks += [_problem(problem, verbose=True) for problem in minor]
+        blocks += [_problem(problem, now, verbose=True) for problem in minor]
     else:  # advice can wait for a cluster without problems
         blocks.append([_one_line(problem) for problem in minor if problem.waiver or not in_heading])
     if ok := [[", ".join(problem.codes), problem.text] for problem in remaining if problem.severity is Severity.OK]:
@@ -122,7 +124,7 @@ def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> Render
     if verbose and cluster.mesh:
         blocks.append([TableView(*mesh_table(cluster))])
     if with_certificates and cluster.owned:
-        blocks.append([TableView(*certificate_table(cluster, report.finished_at), SPARE_FACTS)])
+        blocks.append([TableView(*certificate_table(cluster, now), SPARE_FACTS)])
     if cluster.authority and (with_certificates or cluster.authority.phase != "settled"):
         blocks.append([Text(authority_line(cluster.authority))])
     heading = Text.assemble((cluster.name, "bold"), " ", (word.upper(), STYLES[word]), f": {cause}")
@@ -134,10 +136,10 @@ def _indented(part: RenderableType) -> Padding:
     return Padding(part, (0, 0, 0, 2), expand=False)
 
 
-def _problem(problem: Problem, *, verbose: bool) -> list[RenderableType]:
+def _problem(problem: Problem, now: datetime, *, verbose: bool) -> list[RenderableType]:
     word = "waived" if problem.waiver else problem.severity.value
     text = Text.assemble((word.upper(), STYLES[word]), f" {problem.text}", style="dim" if problem.waiver else "")
-    return [text, *map(_indented, _details(problem, verbose=verbose))]
+    return [text, *map(_indented, _details(problem, now, verbose=verbose))]
 
 
 def _one_line(problem: Problem) -> RenderableType:
@@ -146,8 +148,8 @@ def _one_line(problem: Problem) -> RenderableType:
     return Text(f"{text} (check {', '.join(problem.codes)})", style="dim")
 
 
-def _details(problem: Problem, *, verbose: bool) -> list[RenderableType]:
-    """Return what to do about a problem, its checks, and what follows from it."""
+def _details(problem: Problem, now: datetime, *, verbose: bool) -> list[RenderableType]:
+    """Return when a problem began, what to do about it, its checks, and what follows from it."""
     codes = ", ".join(problem.codes)
     remedies = [Text(f"→ {remedy} ", style="cyan") for remedy in problem.remedies]
     if remedies:
@@ -161,7 +163,8 @@ def _details(problem: Problem, *, verbose: bool) -> list[RenderableType]:
         if len({finding.message for finding in problem.findings}) > 1:
             lines += [f"  {finding.subject}: {finding.message}" for finding in problem.findings]
         lines += [f"  {finding.subject} {finding.code}: {finding.message}" for finding in problem.follows]
-    return [*remedies, *(Text(line, style="dim") for line in lines)]
+    begun = [Text(figures.since(problem.since, now))] if problem.since else []
+    return [*begun, *remedies, *(Text(line, style="dim") for line in lines)]
 
 
 class TableView(NamedTuple):
@@ -186,6 +189,19 @@ class TableView(NamedTuple):
             if Measurement.get(console, unlimited, table).maximum <= options.max_width:
                 break
         yield table
+
+
+def table_view(table: Rows) -> RenderableType:
+    """Return the main columns of a table, for a rich console."""
+    rows = [[cell_text(column, row[column]) for column in table.shown] for row in table]
+    return Group(Text(harmless(table.title), style="bold"), *([TableView(table.shown, rows)] if rows else []))
+
+
+def table_text(table: Rows) -> str:
+    """Return the main columns of a table as text, with a line for each row."""
+    text = io.StringIO()
+    Console(file=text, width=LOG_WIDTH, color_system=None, force_jupyter=False).print(table_view(table))
+    return "\n".join(line.rstrip() for line in text.getvalue().splitlines())
 
 
 def _plan(cluster: ClusterReport, *, full: bool) -> RenderableType:

@@ -1,11 +1,13 @@
 """Compares two reports: what got better or worse, and what is new or no longer there. Pure: no I/O."""
 
 import json
+import re
 from collections import Counter
 from collections.abc import Iterator
 from typing import Literal, NamedTuple
 
 from nornir_etcd.report.model import ClusterReport, Finding, MemberReport, Outcome, Report
+from nornir_etcd.report.problems import FIGURE
 from nornir_etcd.report.text import harmless
 
 Direction = Literal["worse", "better", "new", "gone", "changed"]
@@ -56,7 +58,7 @@ def got_worse(changes: list[Difference]) -> bool:
 
 def to_text(changes: list[Difference]) -> str:
     """Return the differences as lines. The last line has the totals."""
-    lines = [harmless(" ".join(_line(change).split())) for change in changes]
+    lines = [to_line(change) for change in changes]
     totals = Counter(change.direction for change in changes)
     lines.append(" · ".join(f"{totals[direction]} {direction}" for direction in DIRECTIONS))
     return "\n".join(lines) + "\n"
@@ -68,11 +70,12 @@ def differences_to_json(changes: list[Difference]) -> str:
     return json.dumps(document, indent=2, ensure_ascii=False) + "\n"
 
 
-def _line(change: Difference) -> str:
+def to_line(change: Difference) -> str:
+    """Return a difference as one line."""
     subject = "" if change.cluster == change.subject else f" {change.subject}"
     values = f"{change.before or '-'} → {change.after or '-'}"
     line = f"{change.direction}: {change.cluster}{subject} {change.code}: {values}"
-    return f"{line}: {change.message}" if change.message else line
+    return harmless(" ".join((f"{line}: {change.message}" if change.message else line).split()))
 
 
 def _cluster(name: str, before: ClusterReport | None, after: ClusterReport | None) -> Iterator[Difference]:
@@ -85,8 +88,11 @@ def _cluster(name: str, before: ClusterReport | None, after: ClusterReport | Non
     counts = [Counter((finding.subject, finding.code) for finding in group) for group in findings]
     repeated = {key for key, count in (counts[0] | counts[1]).items() if count > 1}
     old, new = ({_key(finding, repeated): finding for finding in group} for group in findings)
+    # A finding has not ended if it could not be checked.
+    unchecked = {(finding.subject, finding.code) for finding in clusters[1].findings if finding.cause}
     for key in old | new:
-        yield from _finding(name, old.get(key), new.get(key))
+        if key in new or not (key[:2] in unchecked or clusters[1].error):
+            yield from _finding(name, old.get(key), new.get(key))
     rows, later_rows = ({member.name: member for member in cluster.members} for cluster in clusters)
     for member in rows | later_rows:
         yield from _member(name, member, rows.get(member), later_rows.get(member))
@@ -94,7 +100,7 @@ def _cluster(name: str, before: ClusterReport | None, after: ClusterReport | Non
 
 def _key(finding: Finding, repeated: set[tuple[str, str]]) -> tuple[str, str, str]:
     is_repeated = (finding.subject, finding.code) in repeated
-    return finding.subject, finding.code, finding.message if is_repeated else ""
+    return finding.subject, finding.code, re.sub(rf"{FIGURE}|\d+ days?", "", finding.message) if is_repeated else ""
 
 
 def _outcome(name: str, before: ClusterReport | None, after: ClusterReport | None) -> Iterator[Difference]:
@@ -113,6 +119,8 @@ def _finding(cluster: str, before: Finding | None, after: Finding | None) -> Ite
     latest = after or before
     if latest and old != new and (direction := _direction(old, new)):
         yield Difference(direction, cluster, latest.subject, latest.code, old, new, latest.message)
+    elif before and after and old == new != WAIVED and before.evidence.get("alarm") != after.evidence.get("alarm"):
+        yield Difference("new", cluster, after.subject, after.code, "", new, after.message)
 
 
 def _state(finding: Finding | None) -> str:

@@ -37,6 +37,14 @@ def percentile(quantile: Quantile) -> str:
     return f"up to {duration(quantile.seconds)} {share} of {quantile.samples} {span}"
 
 
+def since(begun: datetime, now: datetime | None = None) -> str:
+    """Return when something began, and how long before a report: since 2026-12-24 03:02:11 UTC (12 min 5 s)."""
+    seconds = epoch(now) - epoch(begun) if now else -1
+    if seconds < 0:  # the host's clock may be ahead
+        return f"since {moment(begun)}"
+    return f"since {moment(begun)} ({plural(int(seconds // DAY), 'day') if seconds >= 2 * DAY else duration(seconds)})"
+
+
 def plural(count: int, noun: str, nouns: str = "") -> str:
     """Return a number with a noun: 1 day, 2 days.
 

@@ -2,7 +2,8 @@
 
 import base64
 import hashlib
-from collections.abc import Iterable, Sequence
+import re
+from collections.abc import Sequence
 from functools import cache
 from importlib.resources import files
 from typing import NamedTuple
@@ -12,6 +13,8 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from nornir_etcd.report import attributes, figures, problems, summary
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.model import ClusterReport, Finding, Report, StepReport
+from nornir_etcd.report.table import Table
+from nornir_etcd.report.tables import cell_text
 from nornir_etcd.report.text import harmless
 
 SYMBOLS = {
@@ -30,10 +33,14 @@ LOOKS = {
     "warning": "warning",
     "unknown": "unknown",
     "skipped": "dim",
+    **dict.fromkeys(("error", "dpanic", "panic", "fatal"), "critical"),
+    "warn": "warning",
 }
-"""Styles for severities, and for the results of clusters, steps and connections."""
+"""Styles for severities, for levels in a log, and for the results of clusters, steps and connections."""
 MANY = 4
 """If there are more clusters than this, those without problems are collapsed."""
+LONG = 15
+"""A table in a notebook with more rows than this gets a filter."""
 LEAST_WIDTH = 0.8
 """Percent. So even the shortest step is visible in the timeline."""
 
@@ -45,7 +52,7 @@ def to_html(report: Report) -> str:
     hashes. All text from the report is escaped. Control characters and characters that change the text direction are
     made visible.
     """
-    style, script = _page_part("page.css"), _page_part("page.js")
+    style, script = _page_part("page.css"), _page_part("tables.js") + _page_part("page.js")
     policy = (
         f"default-src 'none'; style-src '{_hash(style)}'; script-src '{_hash(script)}'; img-src data:; "
         "base-uri 'none'; form-action 'none'"
@@ -66,22 +73,23 @@ def page_environment() -> Environment:
         lstrip_blocks=True,
     )
     templates.globals |= {"attributes": attributes, "figures": figures, "problems": problems, "summary": summary}
-    functions = (authority_line, is_calm, ordered_problems, severity_counts, timeline)
+    functions = (authority_line, cell_text, is_calm, problems.ordered_problems, remedy_parts, severity_counts, timeline)
     templates.globals |= {function.__name__: function for function in functions}
-    templates.globals |= {"LOOKS": LOOKS, "SYMBOLS": SYMBOLS, "MANY": MANY}
-    templates.tests["unreached"] = summary.unreached
+    templates.globals |= {"LOOKS": LOOKS, "SYMBOLS": SYMBOLS, "MANY": MANY, "LONG": LONG}
+    templates.tests |= {"unreached": summary.unreached, "calm": is_calm}
     return templates
 
 
-def ordered_problems(clusters: Iterable[ClusterReport]) -> list[tuple[ClusterReport, problems.Problem]]:
-    """Return all problems with their clusters, the most urgent first, and what is ok."""
-    pairs = [(cluster, problem) for cluster in clusters for problem in problems.problems(cluster, include_ok=True)]
-    return sorted(pairs, key=lambda pair: summary.urgency(pair[1].findings[0]))
-
-
-def severity_counts(part: Report | ClusterReport) -> dict[str, int]:
+def severity_counts(*parts: Report | ClusterReport) -> dict[str, int]:
     """Return the number of findings of each severity, without waived ones."""
-    return {severity.value: part.count(severity) for severity in summary.WORST_FIRST}
+    return {severity.value: sum(part.count(severity) for part in parts) for severity in summary.WORST_FIRST}
+
+
+def remedy_parts(remedy: str) -> list[tuple[str, list[str]]]:
+    """Return each text of a remedy with the commands in backticks after it. Without quotes, each may have a line."""
+    parts = re.split(r"`([^`]+)`", remedy)
+    commands = [[text] if re.search("['\"]", text) else text.split("; ") for text in parts[1::2]]
+    return list(zip(parts[::2], [*commands, []], strict=True))
 
 
 def is_calm(cluster: ClusterReport) -> bool:
@@ -120,16 +128,19 @@ def timeline(plan: Sequence[StepReport]) -> tuple[str, list[Bar | None]]:
 def draw_in_notebooks() -> None:
     """Let IPython display reports and their parts. The model itself is independent of IPython."""
     for part in (Report, ClusterReport, StepReport, Finding):
-        part._repr_html_ = _cell  # type: ignore[union-attr]
+        part._repr_html_ = to_cell  # type: ignore[union-attr]
 
 
-def _cell(part: Report | ClusterReport | StepReport | Finding) -> str:
-    """Return a part of a report as HTML with its own style and without scripts.
+def to_cell(part: Report | ClusterReport | StepReport | Finding | Table) -> str:
+    """Return a part of a report as HTML with its own style: first what is wrong, and the rest collapsed.
 
-    In a cluster, finished steps and findings that are ok are collapsed.
+    Its script only sorts and filters. Notebooks that are not trusted do not run it, and show the same tables.
     """
-    cell = page_environment().get_template("cell.html.j2")
-    return cell.render(kind=type(part).__name__, part=part, style=_page_part("cell.css"))
+    cell, kind = (
+        page_environment().get_template("cell.html.j2"),
+        "Table" if isinstance(part, Table) else type(part).__name__,
+    )
+    return cell.render(kind=kind, part=part, style=_page_part("cell.css"), script=_page_part("tables.js"))
 
 
 def _finalize(value: object) -> object:

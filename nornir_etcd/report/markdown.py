@@ -8,6 +8,7 @@ from nornir_etcd.report.attributes import member_table
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.console import certificate_table, mesh_table
 from nornir_etcd.report.exit_codes import EXIT_CODES
+from nornir_etcd.report.figures import since
 from nornir_etcd.report.model import ClusterReport, Report, Severity, StepReport
 from nornir_etcd.report.problems import Problem, diff_hosts, headline, problems
 from nornir_etcd.report.summary import run_name, summary_line, wrong
@@ -101,6 +102,8 @@ def _problem(problem: Problem) -> list[str]:
     if problem.waiver is not None:
         severity = f"~~{severity}~~ waived"
         text = f"{text} — {escape(problem.waiver.words)}"
+    if problem.since:
+        text = f"{text}, {since(problem.since)}"
     if problem.follows:
         text = f"{text} ({problem.consequences})"
     return [severity, text, escape("; ".join(problem.remedies)), escape(", ".join(problem.codes))]

@@ -12,6 +12,8 @@ from typing import Annotated, Literal
 
 from pydantic import BaseModel, ConfigDict, Field
 
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.table import Table
 from nornir_etcd.report.text import harmless
 
 SCHEMA_VERSION: Literal["1"] = "1"
@@ -91,11 +93,17 @@ class Finding(_Part):
     remedy: Annotated[str, Field(description="What the operator can do; empty if nothing is needed")] = ""
     waiver: Annotated[Waiver | None, Field(description="Set if the finding is waived and no longer counts")] = None
     cause: Annotated[Cause | None, Field(description="Set if the finding follows from another one")] = None
+    since: Annotated[datetime | None, Field(description="When it began, if the members' logs show it")] = None
 
     @property
     def counts(self) -> bool:
         """Whether it is neither waived nor explained by another finding."""
         return self.waiver is None and self.cause is None
+
+    @property
+    def raised_on(self) -> str:
+        """For an alarm, whose subject is the cluster: the host of the member that has raised it; otherwise empty."""
+        return self.evidence.get("host", "") if self.code == "cluster.alarm" else ""
 
     def __repr__(self) -> str:
         return harmless(f"<Finding {self.severity} {self.code} {self.subject}: {self.message}>")
@@ -195,9 +203,12 @@ class Link(_Part):
 
 
 class BackupReport(_Part):
-    """The newest backups of a cluster."""
+    """The newest backup of a cluster: the one that the run has saved, or the one that verify found in the store."""
 
-    newest_at: Annotated[datetime, Field(description="When the newest backup was begun")]
+    newest_at: Annotated[datetime, Field(description="When it was begun")]
+    id: Annotated[str, Field(description="Its ID, as restore takes it")] = ""
+    path: Annotated[str, Field(description="Path or URL of its archive; empty if its manifest is unreadable")] = ""
+    size: Annotated[int | None, Field(description="Bytes of its archive")] = None
     proven_at: Annotated[datetime | None, Field(description="When a backup was last restored by a rehearsal")] = None
     restore_seconds: Annotated[float | None, Field(description="How long that rehearsal took")] = None
 
@@ -212,6 +223,7 @@ class ClusterReport(_Part):
     refusals: Annotated[list[str], Field(description="Why nothing, or not everything, was done")] = []
     notes: list[str] = []
     findings: list[Finding] = []
+    hidden: Annotated[list[Finding], Field(description="Findings below min_severity; only metrics use them")] = []
     certificates: Annotated[list[CertificateReport], Field(description="The controller's own, with their CA")] = []
     authority: Annotated[AuthorityReport | None, Field(description="Null if no CA is known")] = None
     mesh: Annotated[list[Link], Field(description="Peer ports, from the controller and from every member")] = []
@@ -222,6 +234,12 @@ class ClusterReport(_Part):
     def stopped(self) -> bool:
         """Whether a step failed or was refused, or the cluster could not be processed."""
         return self.outcome in (Outcome.FAILED, Outcome.REFUSED)
+
+    @property
+    def changed(self) -> bool:
+        """Whether any host was changed, or a member was removed. Backups and files on the controller do not count."""
+        leaving = (step for step in self.plan if step.action in (Action.REMOVE_MEMBER, Action.CLEAR_MEMBER))
+        return any(member.changed for member in self.members) or any(step.status is StepStatus.DONE for step in leaving)
 
     def count(self, severity: Severity) -> int:
         """Return the number of findings with this severity that count."""
@@ -288,8 +306,14 @@ class Report(_Part):
 
     @property
     def changed(self) -> bool:
-        """Whether any host was changed. If not, nothing had to be, or the run was refused: see `exit_code`."""
-        return any(member.changed for member in self.members)
+        """Whether any host was changed. A backup changes none, and neither does a refused run: see `exit_code`."""
+        return any(cluster.changed for cluster in self.clusters)
+
+    @property
+    def causes(self) -> list[Finding]:
+        """What is wrong, the most urgent first: without advice, what is waived, and what only follows from these."""
+        causes: list[Finding] = resolve_name("nornir_etcd.report.problems:causes")(self)
+        return causes
 
     @property
     def exit_code(self) -> int:
@@ -309,12 +333,24 @@ class Report(_Part):
 
     @property
     def headline(self) -> str:
-        """The state of the worst cluster, and its cause, in one line."""
+        """The state of the worst cluster and its cause, in one line. Without problems, it names all clusters."""
         word, text = resolve_name("nornir_etcd.report.problems:verdict")(self)
         return f"{word.upper()} {text}"
 
     def __repr__(self) -> str:
         return f"<Report {self.runbook}: {self.headline}>"
+
+    def table(self, name: Literal["members", "findings", "certificates", "plan"]) -> Table:
+        """Return a part of the report as rows of plain values, for `pandas.DataFrame`, rich, `csv` or a notebook.
+
+        Args:
+            name: the part.
+
+        Raises:
+            InventoryError: there is no such table.
+        """
+        table: Table = resolve_name("nornir_etcd.report.tables:table_of")(self, name)
+        return table
 
     def print(self, *, verbose: bool = False) -> None:
         """Print the report as the command line does.

@@ -84,15 +84,15 @@ def save_report(report: Report, path: Path) -> None:
         raise NornirEtcdError(str(path), expected="a file that can be written", found=error)
 
 
-def check_outputs(paths: Sequence[Path]) -> None:
-    """Check before the run whether a report can be written.
+def check_outputs(paths: Sequence[Path], name: str = "output") -> None:
+    """Check before the run whether a report can be written to the paths in the argument with this name.
 
     Raises:
         InventoryError: with every path that cannot be used.
     """
     problems = [problem for path in paths if (problem := _problem(path))]
     if problems:
-        raise InventoryError(*(f"{argument('output')}: {problem}" for problem in problems))
+        raise InventoryError(*(f"{argument(name)}: {problem}" for problem in problems))
 
 
 def write_outputs(paths: Sequence[Path], report: Report) -> Iterator[str]:

@@ -5,11 +5,13 @@ A problem is a finding with everything that follows from it. The same finding of
 
 import re
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from datetime import datetime
 from typing import NamedTuple
 
-from nornir_etcd.report.figures import plural
-from nornir_etcd.report.model import Cause, ClusterReport, Finding, Outcome, Report, Severity, Waiver
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.figures import epoch, plural
+from nornir_etcd.report.model import Cause, ClusterReport, Finding, Outcome, Report, Severity, StepStatus, Waiver
 from nornir_etcd.report.summary import healthy, is_stated, urgency, wrong
 
 MARGIN = "cluster.quorum"
@@ -18,6 +20,8 @@ SPLIT = "cluster.split"
 """Always comes first: while two clusters run, other findings may be about the wrong one."""
 URGENCY = ("failed", "refused", "critical", "unknown", "warning", "changed", "planned", "unchanged", "ok")
 """The words of `headline`, the most urgent first."""
+MOST_NAMES = 4
+"""A headline counts more clusters than this instead of naming them."""
 FIGURE = r"\d[\d.]* ([KMG]iB|m?s\b|%)|\bof \d+|^\d+"
 """Figures differ from member to member, although the finding is the same."""
 
@@ -33,6 +37,7 @@ class Problem(NamedTuple):
         waiver: set if it is waived.
         findings: the findings.
         follows: the findings that follow from them.
+        margin: what follows for the quorum, which the text includes.
     """
 
     severity: Severity
@@ -42,11 +47,17 @@ class Problem(NamedTuple):
     waiver: Waiver | None
     findings: tuple[Finding, ...]
     follows: tuple[Finding, ...]
+    margin: tuple[Finding, ...]
 
     @property
     def counts(self) -> bool:
         """Whether the operator should act."""
         return self.waiver is None and self.severity not in (Severity.ADVICE, Severity.OK)
+
+    @property
+    def since(self) -> datetime | None:
+        """When it began; None if that is unknown."""
+        return min((finding.since for finding in self.findings if finding.since), key=epoch, default=None)
 
     @property
     def evidence(self) -> list[tuple[str, dict[str, str]]]:
@@ -110,7 +121,8 @@ def _refuses(problem: Problem, cluster: ClusterReport) -> bool:
 def single_problem(finding: Finding) -> Problem:
     """Return a finding as a problem without consequences, for the page of a report."""
     another = f"not {finding.subject}"  # the subject is shown, even if it is a cluster
-    return _problem([finding], [], ClusterReport(name=another, outcome=Outcome.CHECKED, members=[]))
+    name = finding.subject if finding.raised_on else another
+    return _problem([finding], [], ClusterReport(name=name, outcome=Outcome.CHECKED, members=[]))
 
 
 def headline(cluster: ClusterReport) -> tuple[str, str]:
@@ -127,17 +139,49 @@ def headline(cluster: ClusterReport) -> tuple[str, str]:
     if worst is not None and worst.counts:
         return worst.severity.value, worst.text
     word = "ok" if cluster.outcome is Outcome.CHECKED else cluster.outcome.value
-    steps = f"{plural(len(cluster.plan), 'step')} planned, " if cluster.outcome is Outcome.PLANNED else ""
-    return word, f"{steps}{healthy(cluster)} of {plural(len(cluster.members), 'member')} healthy"
+    return word, _calm([cluster])
 
 
 def verdict(report: Report) -> tuple[str, str]:
-    """Return the headline of the worst cluster, with its name, and how many others have problems."""
+    """Return the headline of the worst cluster, and how many others have problems; without problems, that of all."""
     headlines = [(cluster.name, *headline(cluster)) for cluster in report.clusters]
     name, word, text = min(headlines, key=lambda line: URGENCY.index(line[1]), default=("", "ok", "no cluster"))
-    count = sum(URGENCY.index(word) < URGENCY.index("changed") for _, word, _ in headlines) - 1
-    also = f"; {plural(count, 'other cluster')} with problems" if count > 0 else ""
-    return word, f"{name}: {text}{also}"
+    count = sum(URGENCY.index(word) < URGENCY.index("changed") for _, word, _ in headlines)
+    if count or len(headlines) <= 1:
+        also = f"; {plural(count - 1, 'other cluster')} with problems" if count > 1 else ""
+        return word, f"{name}: {text}{also}"
+    alike = [name for name, state, _ in headlines if state == word]
+    unchanged = [name for name, state, _ in headlines if state != word]
+    also = f"; {_cluster_names(unchanged)} unchanged" if unchanged else ""
+    return word, f"{_cluster_names(alike)}: {_calm([part for part in report.clusters if part.name in alike])}{also}"
+
+
+def _cluster_names(names: Sequence[str]) -> str:
+    return ", ".join(names) if len(names) <= MOST_NAMES else plural(len(names), "cluster")
+
+
+def _calm(clusters: Sequence[ClusterReport]) -> str:
+    """Return what there is to report about clusters without problems."""
+    steps = [step for cluster in clusters for step in cluster.plan]
+    planned = sum(step.status is StepStatus.PLANNED for step in steps)
+    done = f"{plural(planned, 'step')} planned, " if planned else ""
+    if steps and all((step.action, step.status) == (Action.SAVE_BACKUP, StepStatus.DONE) for step in steps):
+        done = f"{plural(len(steps), 'backup')} saved, no host changed, "
+    members = sum(len(cluster.members) for cluster in clusters)
+    return f"{done}{sum(map(healthy, clusters))} of {plural(members, 'member')} healthy"
+
+
+def ordered_problems(clusters: Iterable[ClusterReport]) -> list[tuple[ClusterReport, Problem]]:
+    """Return all problems with their clusters, the most urgent first, and what is ok."""
+    pairs = [(cluster, problem) for cluster in clusters for problem in problems(cluster, include_ok=True)]
+    return sorted(pairs, key=lambda pair: urgency(pair[1].findings[0]))
+
+
+def causes(report: Report) -> list[Finding]:
+    """Return the findings on which the operator should act, the most urgent first."""
+    return [
+        finding for _, problem in ordered_problems(report.clusters) if problem.counts for finding in problem.findings
+    ]
 
 
 def member_names(names: Sequence[str], cluster: ClusterReport) -> str:
@@ -160,7 +204,7 @@ def _key(finding: Finding | Cause) -> tuple[str, str]:
 
 def _message(finding: Finding) -> str:
     """Return the message without the name of the member, which is shown anyway."""
-    return finding.message.removeprefix(f"{finding.subject}: ")
+    return finding.message.removeprefix(finding.raised_on or f"{finding.subject}: ")
 
 
 def _problem(findings: Sequence[Finding], follows: Sequence[Finding], cluster: ClusterReport) -> Problem:
@@ -175,6 +219,7 @@ def _problem(findings: Sequence[Finding], follows: Sequence[Finding], cluster: C
         findings[0].waiver,
         tuple(findings),
         tuple(finding for finding in follows if finding.code != MARGIN),
+        tuple(margin),
     )
 
 
@@ -182,8 +227,8 @@ def _sentence(findings: Sequence[Finding], cluster: ClusterReport) -> str:
     """Return the message of these findings, with the members that it is about."""
     message, subjects = _message(findings[0]), list(dict.fromkeys(finding.subject for finding in findings))
     members = member_names(subjects, cluster)
-    if subjects == [cluster.name]:
-        return message
+    if subjects == [cluster.name]:  # a full database raises the same alarm on several members
+        return ", ".join(sorted(finding.raised_on for finding in findings if finding.raised_on)) + message
     if len(set(map(_message, findings))) > 1:
         return f"{members}, for example {findings[0].subject}: {message}"
     if not findings[0].plural_verb:

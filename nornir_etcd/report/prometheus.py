@@ -31,11 +31,12 @@ def to_prometheus(report: Report) -> str:
 
     A waived finding is only in `nornir_etcd_findings_waived` and `nornir_etcd_finding_waived`. A finding that follows
     from another one has no sample, so that one fault raises one alert. If several findings have the same code and
-    subject, the worst one is used.
+    subject, the worst one is used. Findings below min_severity have samples too: alerts have their own thresholds.
     """
     registry = CollectorRegistry(auto_describe=False)
     gauges: dict[str, Gauge] = {}
-    for cluster in report.clusters:
+    for shown in report.clusters:
+        cluster = shown.model_copy(update={"findings": [*shown.findings, *shown.hidden]})
         for name, meaning, value, cluster_labels in _samples(report, cluster):
             if value is not None:
                 labels = {"cluster": cluster.name, **cluster_labels}

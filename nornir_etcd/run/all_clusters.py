@@ -1,15 +1,13 @@
 """Runs a runbook on all clusters in parallel. If one fails, the others continue."""
 
 import logging
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import contextmanager
 from datetime import datetime, timezone
 from importlib.metadata import version
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
-from nornir.core.state import GlobalState
 
 from nornir_etcd.checks import KINDS, VERIFY_KINDS, waivers
 from nornir_etcd.checks.selection import select
@@ -21,12 +19,13 @@ from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome, Report, Severity
 from nornir_etcd.run.checks_list import added_kinds
 from nornir_etcd.run.interruption import RunInterrupted, interrupt, interruptible
-from nornir_etcd.run.inventory import check_selection, clusters_in, whole_inventory
+from nornir_etcd.run.inventory import check_selection, clusters_in, host_names, whole_inventory
+from nornir_etcd.run.isolation import isolated
 from nornir_etcd.run.mistakes import check_access, common_refusal
 from nornir_etcd.run.one_cluster import run_cluster
 from nornir_etcd.run.runbook import Options, Run, Runbook
 from nornir_etcd.unknown import NOT_ASKED
-from nornir_etcd.workspace import templates
+from nornir_etcd.workspace import templates, workspace_folder
 
 logger = logging.getLogger(__name__)
 
@@ -70,15 +69,15 @@ def _run_clusters(runbook: Runbook, nr: Nornir, options: Options, interrupted: C
     inventory = whole_inventory(nr)
     clusters, warnings = clusters_in(inventory, options.overrides)
     members = {member.name for cluster in clusters for member in cluster.hosts}
-    hosts = _listed(
-        [name for name in nr.inventory.hosts if name in members] if options.hosts is None else options.hosts
-    )
+    every_member = (name for name in nr.inventory.hosts if name in members)
+    hosts = host_names(every_member if options.hosts is None else options.hosts)
     check_selection(inventory, hosts)
     dry_run = bool(nr.data.dry_run) if options.dry_run is None else options.dry_run
     # A progress display is a processor. It counts the steps of the plan, which it cannot see in Nornir's tasks.
     listeners = (getattr(processor, "show_event", None) for processor in nr.processors)
     options = options._replace(events=to_all(options.events, *listeners))
-    run = Run(runbook, options, frozenset(hosts), dry_run, templates(), selection, {}, interrupted)
+    texts = templates(workspace_folder(inventory.defaults.data))
+    run = Run(runbook, options, frozenset(hosts), dry_run, texts, selection, {}, interrupted)
     selected = [cluster for cluster in clusters if any(host.name in run.scope for host in cluster.hosts)]
     members_by_host = {inventory.hosts[member.name]: member for cluster in selected for member in _read(cluster, run)}
     check_access(members_by_host, nr.config, ssh=options.ssh and all(cluster.declared for cluster in selected))
@@ -142,7 +141,8 @@ def _run_cluster(nr: Nornir, inventory: Inventory, cluster: Cluster, run: Run) -
         if run.interrupted():  # it has waited for other clusters
             report = _failed(cluster, f"{cluster.name}: not started: the run was interrupted")
         else:
-            with _limited_to(cluster, nr, inventory, run) as limited:
+            hosts = [inventory.hosts[member.name] for member in _read(cluster, run)]
+            with isolated(nr, hosts, dry_run=run.dry_run) as limited:
                 report = run_cluster(limited, cluster, run)
     except NornirEtcdError as error:
         report = _failed(cluster, str(error))
@@ -161,21 +161,3 @@ def _failed(cluster: Cluster, reason: str) -> ClusterReport:
 def _read(cluster: Cluster, run: Run) -> tuple[Member, ...]:
     """Return the members whose hosts the run reads. Hosts that leave the cluster matter only if membership does."""
     return cluster.hosts if run.runbook.unlisted else cluster.members
-
-
-@contextmanager
-def _limited_to(cluster: Cluster, nr: Nornir, inventory: Inventory, run: Run) -> Iterator[Nornir]:
-    """Yield a Nornir object with the hosts of one cluster and a separate state.
-
-    Failed hosts are not shared with the caller's Nornir object. Connections that the run opens are closed at its end;
-    the caller's stay open.
-    """
-    hosts = {member.name: inventory.hosts[member.name] for member in _read(cluster, run)}
-    before = {name: set(host.connections) for name, host in hosts.items()}
-    limited = Inventory(hosts=hosts, groups=inventory.groups, defaults=inventory.defaults)  # type: ignore[arg-type]  # a dict is what Hosts is
-    try:
-        yield Nornir(limited, nr.config, GlobalState(dry_run=run.dry_run), nr.processors, nr.runner)
-    finally:
-        for name, host in hosts.items():
-            for connection in set(host.connections) - before[name]:
-                host.close_connection(connection)

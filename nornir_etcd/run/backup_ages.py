@@ -6,6 +6,7 @@ from queue import Empty, SimpleQueue
 from threading import Thread
 
 from nornir_etcd.backups.catalogue import Newest
+from nornir_etcd.backups.manifest import Backup
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.figures import duration
@@ -48,9 +49,14 @@ def backup_report(newest: Maybe[Newest] | None) -> BackupReport | None:
     """Return what the report shows of the backups."""
     if newest is None or isinstance(newest, Unknown) or newest.begun is None:
         return None
-    if newest.proof is None:
-        return BackupReport(newest_at=newest.begun)
-    return BackupReport(newest_at=newest.begun, proven_at=newest.proof.at, restore_seconds=newest.proof.seconds)
+    return BackupReport(
+        newest_at=newest.begun,
+        id=Backup("", newest.begun).id,
+        path=newest.path,
+        size=newest.size,
+        proven_at=newest.proof.at if newest.proof else None,
+        restore_seconds=newest.proof.seconds if newest.proof else None,
+    )
 
 
 def backup_line(report: BackupReport, now: datetime) -> str:

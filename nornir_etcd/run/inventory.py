@@ -1,12 +1,13 @@
 """Converts Nornir's inventory to clusters."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from nornir.core import Nornir
-from nornir.core.inventory import Inventory
+from nornir.core.inventory import Host, Inventory
 from nornir.init_nornir import load_inventory
 
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, load_pem_file
@@ -14,15 +15,29 @@ from nornir_etcd.exceptions import InventoryError, PkiError, argument, one_line
 from nornir_etcd.model.cluster import Cluster, endpoint_cluster, load_clusters
 from nornir_etcd.observe.connect import variables_of
 from nornir_etcd.pki.certificate import only_certificates
+from nornir_etcd.run import log
 from nornir_etcd.signers.private_files import SNAPSHOTS, ignore
 from nornir_etcd.signers.store import store_of
+from nornir_etcd.workspace import workspace_folder
 
 GROUP = "etcd"
 """Hosts in this group are members."""
 
 
-class WholeInventory(Inventory):
-    """An inventory that is known to be complete, so it is not loaded again. A filtered copy is not one.
+class _KnownInventory(Inventory):
+    """An inventory whose filtered copies know all hosts."""
+
+    unfiltered: Inventory | None = None
+
+    def filter(self, *rules: Any, **values: Any) -> Inventory:
+        """Return some of the hosts, as Nornir does."""
+        part = _KnownInventory(super().filter(*rules, **values).hosts, self.groups, self.defaults)
+        part.unfiltered = self if self.unfiltered is None else self.unfiltered
+        return part
+
+
+class WholeInventory(_KnownInventory):
+    """An inventory that is known to be complete, so it is not loaded again, not even after a filter.
 
     Use it for an inventory created in memory: `nr.inventory = WholeInventory(hosts, groups, defaults)`.
     """
@@ -47,7 +62,7 @@ def whole_inventory(nr: Nornir) -> Inventory:
     if isinstance(nr.inventory, WholeInventory):
         return nr.inventory
     try:
-        loaded = load_inventory(nr.config)
+        loaded = getattr(nr.inventory, "unfiltered", None) or load_inventory(nr.config)
     except Exception as error:  # an inventory plugin may raise anything
         raise InventoryError(
             "expected to load the inventory again, because a Nornir filter may have removed hosts, found "
@@ -68,6 +83,7 @@ def clusters_in(
     Raises:
         InventoryError: with every problem in the inventory.
     """
+    log.shorten_our_tasks()  # every runbook, and every task that gets a cluster, begins here
     if isinstance(inventory, EndpointInventory):
         # Here, a member's name is its address and port, which an inventory does not allow as a host name.
         hosts = []
@@ -80,22 +96,22 @@ def clusters_in(
     clusters, warnings = load_clusters(members, overrides or {})
     for cluster in clusters:
         with suppress(PkiError):  # a user who may not write there only reads the workspace
-            _ignore_secrets(cluster)
+            _ignore_secrets(cluster, workspace_folder(inventory.defaults.data))
     return tuple(replace(cluster, ca=_trusted_ca(inventory, cluster)) for cluster in clusters), warnings
 
 
-def _ignore_secrets(cluster: Cluster) -> None:
+def _ignore_secrets(cluster: Cluster, workspace: Path) -> None:
     """Add the rules that workspaces of 927b9dc lack. Otherwise `git add` takes the CA's key, and snapshots."""
     settings = cluster.members[0].settings
     ignore(Path(settings.generate_certs_dir))
-    for folder in (Path(settings.etcd_backup_store), Path("snapshots", cluster.name)):
-        if _in_workspace(folder.absolute()) and any(folder.glob(SNAPSHOTS)):
+    for folder in (Path(settings.etcd_backup_store), workspace / "snapshots" / cluster.name):
+        if _in_workspace(folder.absolute(), workspace) and any(folder.glob(SNAPSHOTS)):
             ignore(folder, f"{SNAPSHOTS}\n".encode())
 
 
-def _in_workspace(folder: Path) -> bool:
+def _in_workspace(folder: Path, root: Path) -> bool:
     """Whether a folder is in the workspace itself, and not on a drive, which might not answer."""
-    root, mounts = Path.cwd(), ""
+    mounts = ""
     with suppress(OSError):  # macOS has no list of mounts
         mounts = Path("/proc/self/mountinfo").read_text(encoding="utf-8", errors="surrogateescape")
     inside = [path for path in (folder, *folder.parents) if path != root and path.is_relative_to(root)]
@@ -113,6 +129,26 @@ def _trusted_ca(inventory: Inventory, cluster: Cluster) -> bytes | None:
     with suppress(PkiError):
         return load_pem_file("", str(named_ca(inventory, cluster) or store_of(cluster).cacert()), only_certificates)
     return None
+
+
+def host_names(hosts: object, name: str = "hosts") -> list[str]:
+    """Return the names of hosts: one or several, each a name or a host of Nornir; or those of a Nornir object.
+
+    Args:
+        hosts: what the user has passed.
+        name: the argument, for errors.
+
+    Raises:
+        InventoryError: it is something else.
+    """
+    if isinstance(hosts, Nornir):
+        hosts = hosts.inventory.hosts
+    is_several = isinstance(hosts, Iterable) and not isinstance(hosts, str | bytes | Host)  # a host iterates its data
+    names = [host.name if isinstance(host, Host) else host for host in (hosts if is_several else [hosts])]  # type: ignore[attr-defined]  # as just tested
+    if wrong := [type(host).__name__ for host in names if not isinstance(host, str)]:
+        expected = "a host's name, a host of Nornir, an iterable of these, or a Nornir object"
+        raise InventoryError(f"{argument(name)}: expected {expected}, found {wrong[0]}")
+    return list(dict.fromkeys(map(str, names)))
 
 
 def check_selection(inventory: Inventory, hosts: Collection[str]) -> None:

@@ -139,6 +139,10 @@ def look_at(nr: Nornir, cluster: Cluster, run: Run, *, deep: bool, host_details:
         from nornir_etcd.observe.containers import observe_crash_logs  # noqa: PLC0415 - only if a member is down
 
         observation = replace(observation, crash_logs=observe_crash_logs(nr, cluster, observation))
+    if deep and not runbook.changes and observation.witnesses:
+        from nornir_etcd.observe.logs import observe_milestones  # noqa: PLC0415 - only if there is trouble
+
+        observation = replace(observation, milestones=observe_milestones(nr, cluster, observation))
     if deep and ssh and len(cluster.members) > 1:
         observation = observe_handshakes(nr, cluster, store, observation)
     desired = desired_state(with_host_details(cluster, observation), run, content, observation)

@@ -11,6 +11,7 @@ from nornir_etcd.checks.causes import explained
 from nornir_etcd.checks.data import backups
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus
+from nornir_etcd.checks.onset import with_onset
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster
@@ -67,6 +68,7 @@ def cluster_report(progress: Progress, findings: list[Finding]) -> ClusterReport
     """
     look, now = progress.look, datetime.now(tz=timezone.utc)
     cluster, observation = look.cluster, look.observation
+    selected, shows = _selected_findings(look, [*progress.preflight, *findings], now), look.run.selection.shows
     return ClusterReport(
         name=cluster.name,
         outcome=_outcome(progress),
@@ -78,8 +80,9 @@ def cluster_report(progress: Progress, findings: list[Finding]) -> ClusterReport
         plan=progress.applied.steps,
         refusals=list(progress.plan.refusals),
         notes=[_without_reasons(note, observation) for note in _notes(progress)],
-        findings=_selected_findings(look, [*progress.preflight, *findings], now),
-        backup=backup_report(look.backups),
+        findings=[finding for finding in selected if shows(finding)],
+        hidden=[finding for finding in selected if not shows(finding)],
+        backup=progress.applied.backup or backup_report(look.backups),
         mesh=mesh(cluster, observation) if cluster.declared else [],  # the peer ports of endpoints are unknown
     )
 
@@ -106,9 +109,9 @@ def _selected_findings(look: Look, findings: list[Finding], now: datetime) -> li
     explained_by = [finding.cause for finding in findings if finding.cause and not finding.waiver]
     causes = {(cause.code, cause.subject) for cause in explained_by}
     return [
-        finding
+        with_onset(finding, look.state)
         for finding in findings
-        if selection.shows(finding) and (selection.selects(finding.code) or (finding.code, finding.subject) in causes)
+        if selection.selects(finding.code) or (finding.code, finding.subject) in causes
     ]
 
 

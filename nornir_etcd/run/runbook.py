@@ -97,7 +97,7 @@ class Options(NamedTuple):
     """The options of a run. A runbook sets those that it supports.
 
     Attributes:
-        hosts: the hosts that may change; the whole inventory if None.
+        hosts: the hosts that may change, see `host_names`; the whole inventory if None.
         overrides: variables that override the inventory.
         dry_run: plan only; if None, as Nornir is configured.
         events: called at every stage of the run.
@@ -116,7 +116,7 @@ class Options(NamedTuple):
         pause: asks whether to continue, before each member except the first is stopped.
     """
 
-    hosts: str | Collection[str] | None = None
+    hosts: object = None
     overrides: Mapping[str, str] | None = None
     dry_run: bool | None = None
     events: Events | None = None

@@ -3,12 +3,16 @@
 An argument is described once, in its annotation: for `help()`, notebooks and `--help`.
 """
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from inspect import cleandoc, signature
 from pathlib import Path
-from typing import Annotated, Any, NamedTuple, TypeVar, get_args
+from typing import TYPE_CHECKING, Annotated, Any, NamedTuple, TypeVar, get_args
 
 from nornir_etcd.report.events import Events
+
+if TYPE_CHECKING:
+    from nornir.core import Nornir
+    from nornir.core.inventory import Host
 
 _RESULT = """Returns:
     The report. It includes errors on hosts, which are not raised.
@@ -38,8 +42,13 @@ class Option(NamedTuple):
 
 
 Hosts = Annotated[
-    Collection[str] | None,
-    Option("Select hosts by name.", "NAME,...", kind=str, python="The hosts to select, by name. None: all."),
+    "str | Host | Iterable[str | Host] | Nornir | None",
+    Option(
+        "Select hosts by name.",
+        "NAME,...",
+        kind=str,
+        python="The hosts to select: a name, a host of Nornir, an iterable of these, or a filtered Nornir. None: all.",
+    ),
 ]
 Overrides = Annotated[
     Mapping[str, str] | None,
@@ -103,6 +112,7 @@ def runbook(function: _Runbook) -> _Runbook:
         if option:
             lines.append(f"    {name}: {option.python or option.text}")
             annotation = get_args(annotation)[0]
+            annotation = getattr(annotation, "__forward_arg__", annotation)  # `--help` does not import Nornir
         parameters.append(parameter.replace(annotation=annotation))
     function.__signature__ = shown.replace(parameters=parameters)  # type: ignore[attr-defined]  # help() reads it
     function.__doc__ = "\n".join([cleandoc(function.__doc__ or ""), "", *lines, "", _RESULT])

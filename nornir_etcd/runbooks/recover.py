@@ -1,12 +1,13 @@
 """`recover`: rebuild a cluster that has lost its quorum."""
 
-from collections.abc import Collection
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Annotated
 
 from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides, runbook
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
+    from nornir.core.inventory import Host
 
     from nornir_etcd.report.model import Report
 
@@ -19,7 +20,8 @@ def recover(
     overrides: Overrides = None,
     dry_run: DryRun = None,
     lost: Annotated[
-        Collection[str], Option("These hosts are gone for good, or their disks must not be used.", "NAME,...", kind=str)
+        "str | Host | Iterable[str | Host]",
+        Option("These hosts are gone for good, or their disks must not be used.", "NAME,...", kind=str),
     ] = (),
     write_again: Annotated[bool, Option("Repeat writes that may not have been committed.")] = False,
     confirm: Confirm = None,
@@ -37,9 +39,13 @@ def recover(
     from nornir_etcd.checks import SUBJECTS
     from nornir_etcd.plan.desired import Recovery
     from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.run.inventory import host_names
     from nornir_etcd.run.runbook import ROUNDS, Confirmations, Options, Runbook
 
     rebuild = Runbook("recover", frozenset({"quorum"}), SUBJECTS, ROUNDS, unlisted=True)
-    recovery, confirmations = Recovery(frozenset(lost), write_again), Confirmations(True, confirm=confirm)
+    recovery, confirmations = (
+        Recovery(frozenset(host_names(lost, "lost")), write_again),
+        Confirmations(True, confirm=confirm),
+    )
     options = Options(hosts, overrides, dry_run, events, confirmations=confirmations, recovery=recovery)
     return run_clusters(rebuild, nr, options)

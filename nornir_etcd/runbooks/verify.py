@@ -27,7 +27,9 @@ def verify(
     ] = (),
     min_severity: Annotated[
         Literal["warning", "critical"] | None,
-        Option("Hide less severe findings, except unknown ones.", "warning|critical", kind=str | None),
+        Option(
+            "Hide less severe findings, except unknown ones. Metrics keep all.", "warning|critical", kind=str | None
+        ),
     ] = None,
     events: EventListener = None,
 ) -> "Report":

@@ -1,5 +1,6 @@
 """Converts the inventory's hosts to Settings, and reports all their problems."""
 
+import posixpath
 from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from functools import cache
@@ -11,6 +12,7 @@ from pydantic import ValidationError
 from nornir_etcd import earlier_names
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.settings import rules, values
+from nornir_etcd.settings.backups import S3
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.settings.layers import DEFAULTS, HostVariables, Variables, near_miss, nearest_hint
 from nornir_etcd.settings.problems import Unwanted, VariableProblem, problem_lines, shortened
@@ -18,6 +20,12 @@ from nornir_etcd.settings.problems import Unwanted, VariableProblem, problem_lin
 NAMES = tuple(Settings.model_fields)
 _INVENTORY_ALONE = ("etcd_sudo_password_env",)
 """Variables that are needed to connect to a host. They are read unchanged from Nornir's host."""
+WORKSPACE = "nornir_etcd_workspace"
+"""The key in the inventory's defaults with the folder of the workspace. Without it, that is the working directory."""
+_CONTROLLER_PATHS = (
+    *("generate_certs_dir", "cfssl_dir", "etcd_programs", "etcd_ca_passphrase_file"),
+    *("etcd_backup_store", "etcd_backup_identity"),
+)
 ROLE_DEFAULTS = {
     name: field.default
     for name, field in Settings.model_fields.items()
@@ -108,7 +116,15 @@ def _check_host(host: HostVariables, overrides: Mapping[str, str]) -> HostSettin
     advice = [problem(names[0], text) for names, text in rules.recommendations(settings) if faulty.isdisjoint(names)]
     problems = (*_host_problems(host), *starmap(problem, causes.items()), *broken, *_near_misses(host, variables))
     sources = {name: variables.source(name) for name in NAMES}
+    if WORKSPACE in variables:
+        settings = _in_folder(settings, str(variables.raw(WORKSPACE)))
     return HostSettings(settings, faulty, sources, problems, tuple(advice))
+
+
+def _in_folder(settings: Settings, folder: str) -> Settings:
+    """Return the settings with the controller's relative paths below a folder."""
+    paths = {name: path for name in _CONTROLLER_PATHS if (path := getattr(settings, name)) and not path.startswith(S3)}
+    return settings.model_copy(update={name: posixpath.join(folder, path) for name, path in paths.items()})
 
 
 def _host_problems(host: HostVariables) -> Iterable[VariableProblem]:

@@ -20,6 +20,7 @@ from netmiko.channel import SSHChannel
 from netmiko.linux.linux_ssh import LinuxSSH
 from nornir.core.configuration import Config
 from nornir.core.inventory import ConnectionOptions, Host
+from nornir.core.plugins.connections import ConnectionPlugin
 from nornir_netmiko.connections import CONNECTION_NAME as NETMIKO
 from nornir_netmiko.connections import Netmiko
 
@@ -37,6 +38,8 @@ CONNECTION_NAME = "etcd_ssh"
 
 _PAUSES = (0.5, 1.0, 2.0)  # seconds after a dropped connection
 _LOCKS: dict[int, threading.Lock] = {}
+
+_ANSWER_SECONDS = 2.0  # a slower session is replaced by a new one
 
 # Without a handler, paramiko's thread would print its tracebacks to stderr (logging.lastResort). The program's own
 # handlers still get them.
@@ -254,6 +257,21 @@ def connect(host: Host, config: Config) -> LeanLinux:
         if host.connections.get(NETMIKO) in {None, plugin}:
             host.connections[NETMIKO] = cast("Any", opened)
         return opened.connection
+
+
+def usable_session(host: Host) -> ConnectionPlugin | None:
+    """Return the host's SSH session, if it has one that still answers and that sudo has not refused.
+
+    A session looks alive until it is used, also if its host was switched off or has restarted since.
+    """
+    plugin = host.connections.get(CONNECTION_NAME)
+    if plugin is None or not plugin.connection.is_alive() or isinstance(plugin.connection.launcher, RemoteError):
+        return None
+    try:
+        plugin.connection.transport.open_session(timeout=_ANSWER_SECONDS).close()
+    except (paramiko.SSHException, OSError, EOFError):
+        return None
+    return plugin
 
 
 def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:

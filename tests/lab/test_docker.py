@@ -147,6 +147,7 @@ def test_what_stops_a_container_on_docker_is_told_from_its_log_and_an_image_from
     assert {node: workspace.containers()[node] for node in ("node-1", "node-3")} == {
         node: before[node] for node in ("node-1", "node-3")
     }
+    assert "ready to serve client requests" in [row["message"] for row in workspace.log("node-2")]
     assert workspace.deploy().cluster["outcome"] == "unchanged"
     assert workspace.verify().amiss == []
 

@@ -32,13 +32,14 @@ SAID = {
     "Renew certificates that expire soon": (0, "nothing was due"),
     "Change one cluster after the other": (0, "deploy (dry run): 3 of 3 members healthy, nothing to change"),
     "Interrupt a run": (0, "deploy: 3 of 3 members healthy, nothing changed"),
-    "Save a backup in your own script": (0, " keys in "),
+    "Save a backup": (0, ".tar.zst\n"),
+    "Use tables": (0, "node-1  10."),
     "Add your own tasks": (0, "leader, load "),
     "Read and write keys": (0, "<KeyValue '/example/greeting': 5 bytes, version 1, "),
     "Add your own check": (1, "acme.revisions"),
     "Add your own output format": (0, ""),
-    "Compare two reports": (0, ""),
-    "Work in a notebook": (0, ""),
+    "Report only what has changed": (0, ""),
+    "Work in a notebook": (0, "log of node-1: the last 15 messages in "),
 }
 """The exit code of each example, and what it prints."""
 
@@ -116,9 +117,5 @@ def test_the_own_format_has_every_finding(workspace: Workspace) -> None:
 
 
 def test_the_second_report_is_compared_with_the_first(workspace: Workspace) -> None:
-    assert run(workspace, "Compare two reports") == ""
-    assert run(workspace, "Compare two reports")
-
-
-def test_the_cell_of_a_notebook_runs(workspace: Workspace) -> None:
-    run(workspace, "Work in a notebook")
+    assert run(workspace, "Report only what has changed").startswith("CRITICAL example: all members: its certificate ")
+    assert "cert.expiring" not in run(workspace, "Report only what has changed")

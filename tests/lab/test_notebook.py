@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import html
 import re
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -11,8 +12,11 @@ import nbclient
 import nbformat
 import pytest
 
+from nornir_etcd.etcd.log_entries import PROBE_GAP
 from tests.kernel import kernel_config
-from tests.lab.workspace import MANIFEST, ONE_LEADER, Workspace
+from tests.lab.browser import Browser
+from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, Workspace
+from tests.unit.tools import need
 
 if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
@@ -33,58 +37,90 @@ def test_the_notebook_is_kept_without_outputs_and_changes_nothing_by_itself() ->
     source = "\n".join(cell.source for cell in code)
     assert "sure = False\n" in source
     assert re.findall(r"deploy\(.*", source) == [
-        "deploy(nr.with_processors([progress]), overrides=change, dry_run=True)",
-        "deploy(nr.with_processors([progress]), overrides=change, dry_run=not sure)",
+        "deploy(nr.with_processors([progress]), overrides=change, dry_run=not sure)"
     ]
 
 
+@pytest.fixture
+def workspace(fresh_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Workspace:
+    monkeypatch.setenv("ETCD_WORKSPACE", str(tmp_path))
+    return Workspace(fresh_lab, tmp_path)
+
+
+def shown_by(**values: str) -> tuple[dict[str, str], list[str]]:
+    """Run the notebook with other values for its variables; return the output of each cell, and the progress."""
+    notebook = load()
+    cells = {cell.id: cell for cell in notebook.cells if cell.cell_type == "code"}
+    for name, value in values.items():
+        cells["change"].source = re.sub(f"(?m)^{name} = .*", f"{name} = {value}", cells["change"].source)
+    drawn = execute(notebook)
+    assert not any(output.get("name") == "stderr" for cell in cells.values() for output in cell.outputs)
+    return {name: outputs(cell) for name, cell in cells.items()}, drawn
+
+
 @pytest.mark.lab
-def test_the_notebook_verifies_changes_and_verifies(
-    fresh_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    workspace = Workspace(fresh_lab, tmp_path)
+def test_the_notebook_plans_a_change_and_makes_it_only_if_sure(workspace: Workspace) -> None:
     workspace.inventory(data=ONE_LEADER)
     first = workspace.deploy()
     assert all(step["started_at"] and step["seconds"] for step in first.cluster["plan"])
-    before = workspace.containers()
-    monkeypatch.setenv("ETCD_WORKSPACE", str(tmp_path))
-    notebook = load()
-    execute(notebook)
-    (again,) = (outputs(cell) for cell in notebook.cells if cell.id == "again")
-    assert "3 of 3 members healthy" in again
-    assert "manifest.drift" not in again.partition("<summary>all details")[0], "the change was only planned"
+    before, change = workspace.containers(), '{"etcd_snapshot_count": "20000"}'
+    shown, _ = shown_by(change=change)
+    assert "3 of 3 members healthy" in shown["verify"]
+    diff = re.findall(r'<ins>\+ +- "--snapshot-count=20000"</ins>', html.unescape(shown["change"]))
+    assert len(diff) == 1, "once for all members"
+    assert "4 steps planned" in shown["change"], "three members, and another one leads before the leader stops"
+    assert "2 of 3 voters stay" in shown["change"]
+    assert "manifest.drift" not in shown["again"], "the change was only planned"
     assert workspace.containers() == before
 
-    notebook = load()
-    cells = {cell.id: cell for cell in notebook.cells}
-    cells["apply"].source = cells["apply"].source.replace("sure = False", "sure = True")
-    drawn = execute(notebook)
+    shown, drawn = shown_by(change=change, sure="True")
     assert any("of 3 hosts" in picture for picture in drawn)
     assert any("of 4 steps" in picture for picture in drawn)
-
-    shown = {name: outputs(cell) for name, cell in cells.items() if cell.cell_type == "code"}
-    assert not any(output["output_type"] == "stream" for cell in cells.values() for output in cell.get("outputs", []))
-    assert "node-1" in shown["start"]
-    for name in ("verify", "dry", "apply", "again"):
-        assert "3 of 3 members healthy" in shown[name], name
-        assert all(node.name in shown[name] for node in fresh_lab.nodes), name
-    assert "etcd verify" in shown["verify"]
-    assert re.search('class="badge (critical|unknown|warning|info|ok)"', shown["finding"])
-    assert shown["evidence"].startswith("{")
-    assert len(re.findall(r'<ins>\+ +- "--snapshot-count=20000"</ins>', html.unescape(shown["dry"]))) == 1, (
-        "once for all members"
-    )
-    assert "4 steps planned" in shown["dry"], "three members, and another one leads before the leader stops"
-    assert "replace-manifest" in shown["step"]
-    assert "2 of 3 voters stay" in shown["step"]
-    assert "4 steps done" in shown["apply"]
-    assert "manifest.drift" not in shown["again"].partition("<summary>all details")[0]
-
+    assert "4 steps done" in shown["change"]
+    assert "manifest.drift" not in shown["again"]
     after = workspace.containers()
     assert all(after.values())
     assert not set(before.values()) & set(after.values()), "every member runs anew"
-    assert "--snapshot-count=20000" in fresh_lab.run("node-1", f"cat {MANIFEST}").stdout
-    assert (tmp_path / "report.html").read_text(encoding="utf-8").startswith("<!doctype html>")
+    assert "--snapshot-count=20000" in workspace.lab.run("node-1", f"cat {MANIFEST}").stdout
+    assert (workspace.directory / "report.html").read_text(encoding="utf-8").startswith("<!doctype html>")
+
+
+@pytest.mark.lab
+def test_in_an_incident_it_shows_the_causes_since_when_what_to_do_and_the_log(workspace: Workspace) -> None:
+    workspace.inventory(data=ONE_LEADER | {"etcd_quota_backend_bytes": 4 * 2**20})
+    workspace.deploy()
+    (leader,) = (member["name"] for member in workspace.verify().cluster["members"] if member["role"] == "leader")
+    dead = max({"node-1", "node-2", "node-3"} - {leader})
+    begun = datetime.now(timezone.utc).replace(microsecond=0)
+    put = f"head -c 400000 /dev/urandom | base64 | {ETCDCTL} put /large"
+    workspace.lab.run(leader, f"for _ in $(seq 40); do {put} || exit 0; done; exit 1", timeout=120)
+    workspace.lab.kill(dead)
+    port = f"{workspace.lab.node(dead).address}:2380"
+    log = "crictl logs $(crictl ps -q --name '^etcd$') 2>&1 | sed -n '/alarm raised/,$p'"
+    for peer in {"node-1", "node-2", "node-3"} - {dead}:  # each probes its peers every 30 seconds
+        workspace.lab.run(peer, f"until {log} | grep -q 'prober detected.*{port}'; do sleep 1; done", timeout=90)
+
+    shown, _ = shown_by()
+    page = workspace.directory / "cells.html"
+    page.write_text(f"<!doctype html><meta charset=utf-8>{shown['verify']}{shown['log']}", encoding="utf-8")
+    with Browser(need("chromium", "chromium"), workspace.directory) as browser:
+        browser.look()
+        browser.open(page)
+        report, log = browser.run("[...document.querySelectorAll('.nornir-etcd')].map(cell => cell.innerText)")
+        assert browser.complaints == []
+    order = (
+        *("etcd verify at ", f"{dead} is down", "since ", "→ start the host"),
+        *("NOSPACE: database full", "since ", "etcdctl compact"),
+    )
+    assert re.search(".*".join(order), report, re.DOTALL), report
+    assert report.count("etcdctl compact") == 1, "once, however many members have raised the alarm"
+    assert "member.unhealthy" not in report, "what follows is collapsed"
+    assert len(report.split()) < 300
+    times = [datetime.fromisoformat(f"{text}+00:00") for text in re.findall(r"since (\S+ \S+) UTC", report)]
+    assert begun <= times[1] <= datetime.now(timezone.utc)
+    assert begun - timedelta(seconds=PROBE_GAP) <= times[0] <= datetime.now(timezone.utc)
+    assert re.match(rf"log of node-\d, a peer of {dead}: ", log)
+    assert port in log
 
 
 def execute(notebook: Any) -> list[str]:
@@ -105,4 +141,5 @@ def execute(notebook: Any) -> list[str]:
 def outputs(cell: Any) -> str:
     """Return what a cell displays in the end."""
     data = [output["data"] for output in cell.outputs if "data" in output]
-    return "\n".join(one.get("text/html", one["text/plain"]) for one in data)
+    printed = [output["text"] for output in cell.outputs if "text" in output]
+    return "\n".join([*printed, *(one.get("text/html", one["text/plain"]) for one in data)])

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.report.html import to_html
+from nornir_etcd.report.html import to_cell, to_html
 from tests.lab.browser import Browser
 from tests.unit.report import pages, samples
 from tests.unit.tools import need
@@ -252,3 +252,36 @@ def test_thousands_of_findings_are_worked_with_at_once(show: Show) -> None:
     assert numbers == sorted(numbers), "numbers in text too"
     assert len(numbers) > 100
     assert took < 10_000
+
+
+def test_each_output_of_a_notebook_filters_and_sorts_by_itself(browser: Browser, tmp_path: Path) -> None:
+    report, path = samples.findings_of_each_severity(), tmp_path / "cells.html"
+    cells = (to_cell(report), to_cell(report), to_cell(pages.everything().table("findings")))
+    path.write_text(
+        f"<!doctype html><meta charset=utf-8>{''.join(f'<section>{cell}</section>' for cell in cells)}", "utf-8"
+    )
+    browser.look()
+    browser.open(path)
+    first, second, table = (f"section:nth-of-type({number})" for number in (1, 2, 3))
+
+    def rows(section: str, column: int = 1) -> list[str]:
+        visible = f"[...document.querySelectorAll('{section} .filtered tbody tr')].filter(row => row.checkVisibility())"
+        return browser.run(f"{visible}.map(row => row.cells[{column}].textContent.trim())")
+
+    assert rows(first) == [], "collapsed"
+    for section in (first, second):
+        browser.click(f"{section} .all > summary")
+    problems = rows(first)
+    browser.click(f"{first} input[value=ok]")
+    assert len(rows(first)) > len(problems) > 1
+    browser.click(f"{first} .findings th:nth-of-type(2) button")
+    assert rows(first) == sorted(rows(first))
+    browser.click(f"{first} input[type=search]")
+    browser.type("nospace")
+    assert (rows(first), rows(second)) == (["cluster.alarm"], problems)
+    every_row = rows(table)
+    browser.click(f"{table} input[type=search]")
+    browser.type("critical")
+    assert 0 < len(rows(table)) < len(every_row)
+    assert browser.run("document.querySelectorAll('button button').length") == 0
+    assert (browser.complaints, browser.requests) == ([], [path.as_uri()])

@@ -74,6 +74,7 @@ def test_services_are_deployed_without_kubernetes_and_upgraded_under_load(worksp
     assert first.amiss == []
     assert [member["healthy"] for member in first.cluster["members"]] == [True, True, True]
     assert lab.run("node-2", f"{ETCDCTL} member list").stdout.count("started") == 3
+    assert "ready to serve client requests" in [row["message"] for row in workspace.log("node-1")]
     owned = "/etc/kubernetes/pki/etcd /etc/kubernetes/pki/etcd-key.pem /var/lib/etcd /var/lib/etcd/member"
     assert lab.run("node-1", f"stat -L -c '%a %U' {owned}").stdout == "700 etcd\n600 etcd\n700 etcd\n700 etcd\n"
     exposure = lab.run("node-1", "systemd-analyze security --no-pager etcd").stdout

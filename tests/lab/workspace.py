@@ -181,6 +181,13 @@ class Workspace:
         assert run.code == code, f"{run.out}\n{run.err}"
         return run
 
+    def log(self, node: str) -> list[dict[str, Any]]:
+        """All messages in a member's log, as a script gets them."""
+        script = f"print(json.dumps(member_log(load_workspace(), '{node}', last=2000), default=str))"
+        done = self.finish(self.launch(sys.executable, "-c", f"import json; from nornir_etcd import *; {script}"))
+        assert done.code == 0, done.err
+        return json.loads(done.out)
+
     def containers(self) -> dict[str, str]:
         """The ID of the running etcd container of each host; empty where there is none."""
         ask = "crictl ps -q --name '^etcd$' --state Running"

@@ -26,6 +26,7 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import KEY_MODE
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.report.figures import plural, size
+from nornir_etcd.report.model import BackupReport
 from nornir_etcd.settings import Settings
 from nornir_etcd.signers.content import CA_KEYS
 from nornir_etcd.ssh.tunnel import opened_tunnel
@@ -52,24 +53,39 @@ class SavedBackup(NamedTuple):
     removed: tuple[str, ...] = ()
 
     @property
+    def id(self) -> str:
+        """Its ID, as `restore` takes it."""
+        return self.manifest.backup.id
+
+    @property
     def path(self) -> str:
-        """The path or URL of its archive, with its size."""
-        archive = self.manifest.archive
-        return f"{self.place}/{self.manifest.cluster}/{archive.name} ({size(archive.size)})" if archive else self.place
+        """The path or URL of its archive."""
+        return self.manifest.path_in(self.place)
+
+    @property
+    def size(self) -> int:
+        """Bytes of its archive."""
+        return self.manifest.archive.size if self.manifest.archive else 0
+
+    @property
+    def report(self) -> BackupReport:
+        """What a report has of it."""
+        return BackupReport(newest_at=self.manifest.created_at, id=self.id, path=self.path, size=self.size)
 
     @property
     def diff(self) -> str:
         """The new archive, and the backups that were removed."""
-        return "".join((f"+ {self.path}\n", *(f"- {self.place}/{path}\n" for path in self.removed)))
+        return "".join((f"+ {self.path} ({size(self.size)})\n", *(f"- {self.place}/{path}\n" for path in self.removed)))
 
     @property
     def lines(self) -> tuple[str, ...]:
         """What to tell the operator."""
         saved, name = self.manifest, self.manifest.cluster
         older = ", ".join(sorted({PurePosixPath(path).name.partition(".")[0] for path in self.removed}))
-        restore = f"`nornir-etcd restore --hosts {saved.member} --backup {saved.backup.id}`"
+        archive = f"{self.path} ({size(self.size)})"
+        restore = f"`nornir-etcd restore --hosts {saved.member} --backup {self.id}`"
         return (
-            f"{name}: saved {plural(saved.keys, 'key')} at revision {saved.revision} in {self.path}",
+            f"{name}: saved {plural(saved.keys, 'key')} at revision {saved.revision} in {archive}",
             f"{name}: to restore it on all members, and lose all later writes, run {restore}",
             *((f"{name}: removed older backups: {older}",) if older else ()),
             *(f"{name}: {warning}" for warning in saved.warnings),

@@ -24,7 +24,7 @@ from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import Item, MakeDirectory, WriteFile
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
-from nornir_etcd.workspace import templates
+from nornir_etcd.workspace import templates, workspace_folder
 
 RESTART_DEADLINE = 60.0
 """Seconds to install etcd's programs and to ask systemd for a restart, which it does by itself then."""
@@ -126,7 +126,7 @@ def _expected_text(
     states: list[MemberState],
 ) -> str:
     """Return the member's expected text. Nornir renders the template of a static Pod that this program builds."""
-    trusted, texts = store_of(cluster).read().trusted, templates()
+    trusted, texts = store_of(cluster).read().trusted, templates(workspace_folder(task.host.defaults.data))
     if member.paths.is_service or member.paths.foreign:
         return expected_text(member, cluster, templates=texts, trusted=trusted, first_start=first_start, members=states)
     rendered = task.run(

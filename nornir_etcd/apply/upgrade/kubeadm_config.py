@@ -10,6 +10,7 @@ from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.kubeadm_config import KEY, NAME, with_image_tag
 from nornir_etcd.model.manifest import manifest_diff
+from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.connect import maybe
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import shell_call
@@ -29,10 +30,10 @@ def observe_kubeadm_config(nr: Nornir, cluster: Cluster) -> Maybe[str]:
     """
     name = cluster.members[0].name
 
-    def read(task: Task) -> Result:
-        return Result(task.host, result=maybe(lambda: _read_config_map(task, cluster)))
+    def read(task: Task, cluster: Cluster) -> Maybe[dict[str, Any]]:
+        return maybe(lambda: _read_config_map(task, cluster))
 
-    config_map: Maybe[dict[str, Any]] = nr.filter(name=name).run(task=read)[name][0].result
+    config_map = run_on_hosts(nr, read, hosts=[name], cluster=cluster)[name]
     return config_map if isinstance(config_map, Unknown) else str(config_map["data"][KEY])
 
 

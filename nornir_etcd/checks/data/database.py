@@ -152,7 +152,12 @@ def _alarms(check: Check) -> Iterator[Finding]:
         if check.state.live is not None and alarm.member_id not in listed:
             remedy = "run `nornir-etcd members apply`: it disarms the alarms of removed members"
         evidence = {"member": hexadecimal(alarm.member_id), "alarm": alarm.kind}
-        yield check.critical(f"{_name(check, alarm.member_id)} raised the alarm {alarm.kind}", remedy, **evidence)
+        if member := check.state.by_id.get(alarm.member_id):
+            evidence["host"] = member.name
+        fault = f"{member.name if member else _name(check, alarm.member_id)} raised the alarm {alarm.kind}"
+        if alarm.kind == "NOSPACE":
+            fault += ": database full, writes fail" if maintenance.full_at(check.state) else ": writes fail"
+        yield check.critical(fault, remedy, **evidence)
 
 
 def _name(check: Check, member_id: int) -> str:

@@ -13,7 +13,7 @@ CRITICAL_PERCENT = 95
 def alarm_remedy(kind: str, state: ClusterState) -> str:
     """Return what helps against an alarm of this kind."""
     if kind == "NOSPACE":
-        revision = _full_at(state)
+        revision = full_at(state)
         free_space = (f"etcdctl compact {revision}", DEFRAGMENT) if revision else ()
         return on_a_host(state, *free_space, "etcdctl alarm disarm")
     from nornir_etcd.plan.members.corruption import damages  # noqa: PLC0415 - only for this alarm
@@ -23,7 +23,7 @@ def alarm_remedy(kind: str, state: ClusterState) -> str:
     return f"find out which member has wrong data, and replace it; do not restart the others ({CORRUPTION})"
 
 
-def _full_at(state: ClusterState) -> int:
+def full_at(state: ClusterState) -> int:
     """Return the newest revision if a database is full; 0 if the quota was raised since, or space was freed."""
     revision = 0
     for member in state.members:

@@ -184,7 +184,7 @@ def test_an_alarm_names_its_member_also_where_the_list_is_not_known() -> None:
     world = deployed()
     for name in world.names:
         endpoint(world, name, members=Unknown("shut"), alarms=(Alarm(world.entry(world[2]).id, "NOSPACE"),))
-    assert findings(world)["cluster.alarm", CLUSTER].message == "master-2 raised the alarm NOSPACE"
+    assert findings(world)["cluster.alarm", CLUSTER].message == "master-2 raised the alarm NOSPACE: writes fail"
 
 
 def test_data_that_an_interrupted_restore_needs_is_not_called_foreign() -> None:

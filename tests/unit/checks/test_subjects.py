@@ -239,7 +239,8 @@ def test_an_alarm_is_critical_and_names_its_member(kind: str) -> None:
     world = deployed()
     world.alarms = (Alarm(world.entry(world[2]).id, kind),)
     one = findings(world)["cluster.alarm", "example"]
-    assert (one.severity, one.message) == (CRITICAL, f"master-2 raised the alarm {kind}")
+    effect = ": writes fail" if kind == "NOSPACE" else ""
+    assert (one.severity, one.message) == (CRITICAL, f"master-2 raised the alarm {kind}{effect}")
     assert one.remedy
 
 
@@ -247,7 +248,7 @@ def test_an_alarm_of_a_member_that_is_not_listed_is_told_by_its_id() -> None:
     world = deployed()
     world.alarms = (Alarm(0xABC, "NOSPACE"),)
     one = findings(world)["cluster.alarm", "example"]
-    assert one.message == "abc raised the alarm NOSPACE"
+    assert one.message == "abc raised the alarm NOSPACE: writes fail"
     assert "members apply" in one.remedy, "the member was removed"
 
 

@@ -134,7 +134,7 @@ BAD_FILES = {
         "config.yaml: Nornir cannot use it: [Errno 2] No such file or directory: ",
     ),
 }
-"""A selection: tests/unit/cli/test_nornir_config.py has them all."""
+"""A selection: tests/unit/run/test_nornir_config.py has them all."""
 
 
 @pytest.mark.parametrize(("name", "content", "said"), BAD_FILES.values(), ids=BAD_FILES)

@@ -264,3 +264,55 @@ def test_a_scheduled_job_that_is_quiet_is_not_told_of_a_missing_file_at_each_run
     (workspace / "config.yaml").write_text(named, encoding="utf-8")
     assert "missing.yaml" in verify(workspace, "--check", "cluster.size").err
     assert verify(workspace, "--check", "cluster.size", "--quiet").err == ""
+
+
+ONLY_CHANGES = ("--only-changes", "last.json", "--output", "etcd.prom")
+
+
+@pytest.mark.costly
+def test_only_changes_are_printed_while_exit_code_and_metrics_show_the_present(workspace: Path) -> None:
+    good, bad = samples.second_deploy(), samples.findings_of_each_severity()
+    assert faked(workspace, good, *ONLY_CHANGES) == Done(0, "", "")
+    first = faked(workspace, bad, *ONLY_CHANGES)
+    assert (first.code, first.out.splitlines()[0]) == (1, bad.headline)
+    assert "→ " in first.out.partition("\n\n")[2], "the report follows, with its remedies"
+    (workspace / "etcd.prom").unlink()
+    assert faked(workspace, bad, *ONLY_CHANGES) == Done(1, "", "")
+    assert 'code="cluster.alarm"' in (workspace / "etcd.prom").read_text(encoding="utf-8")
+    well = faked(workspace, good, *ONLY_CHANGES)
+    assert (well.code, well.out.splitlines()[0]) == (0, good.headline)
+    assert faked(workspace, good, *ONLY_CHANGES) == Done(0, "", "")
+
+
+def test_an_error_that_prevents_the_run_is_printed_once_and_so_is_its_end(workspace: Path) -> None:
+    words = (*ONLY_CHANGES, "--check", "cluster.size", "--min-severity", "critical")
+    assert verify(workspace, *words) == Done(0, "", "")
+    (workspace / "hosts.yaml").write_text("- node-1\n", encoding="utf-8")
+    assert verify(workspace, *words) == Done(2, "", "error: hosts.yaml: expected a mapping, found a list\n")
+    assert verify(workspace, *words) == Done(2, "", "")
+    (workspace / "hosts.yaml").write_text("node-1\n", encoding="utf-8")
+    assert verify(workspace, *words).err == "error: hosts.yaml: expected a mapping, found text\n"
+    (workspace / "hosts.yaml").write_text(HOST, encoding="utf-8")
+    assert "\nthe run works again; before: hosts.yaml: " in verify(workspace, *words).out
+    assert verify(workspace, *words) == Done(0, "", "")
+
+
+@pytest.mark.parametrize("content", [b"", b"{", b"[]", b"\xff\x00", b'{"schema_version": "2"}'])
+def test_without_a_readable_last_report_every_problem_is_new(workspace: Path, content: bytes) -> None:
+    (workspace / "last.json").write_bytes(content)
+    assert verify(workspace, *ONLY_CHANGES).out.startswith("CRITICAL example: no quorum: ")
+    assert verify(workspace, *ONLY_CHANGES) == Done(1, "", "")
+
+
+@pytest.mark.parametrize("path", ["last.txt", "nowhere/last.json", "/dev/stdout"])
+def test_a_file_that_cannot_keep_the_report_is_refused_before_the_run(workspace: Path, path: str) -> None:
+    done = verify(workspace, "--only-changes", path)
+    assert (done.code, done.out) == (2, "")
+    assert done.err.startswith("error: --only-changes: expected a file ")
+
+
+def test_a_run_that_finds_the_lock_held_leaves_the_last_report(workspace: Path) -> None:
+    with (workspace / "run.lock").open("w") as stream:
+        fcntl.flock(stream, fcntl.LOCK_EX)
+        assert verify(workspace, "--lock", "run.lock", *ONLY_CHANGES).code == 4
+    assert not (workspace / "last.json").exists()

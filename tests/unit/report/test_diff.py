@@ -10,6 +10,7 @@ import pytest
 from nornir_etcd.report.diff import Difference, differences, differences_to_json, got_worse, to_text
 from nornir_etcd.report.document import to_json as written
 from nornir_etcd.report.model import Cause, ClusterReport, Finding, MemberReport, Outcome, Report, Severity, Waiver
+from nornir_etcd.report.news import news
 from tests.unit.program import PROGRAM, run
 from tests.unit.report import samples
 
@@ -186,3 +187,37 @@ def test_what_is_no_report_is_a_fault_of_usage(tmp_path: Path, words: tuple[str,
     assert (done.code, done.out) == (2, "")
     assert said in done.err
     assert "Traceback" not in done.err
+
+
+def test_a_finding_that_could_not_be_checked_is_not_gone() -> None:
+    down = samples.finding("host.unreachable", CRITICAL, "master-1", "is down")
+    unread = found(UNKNOWN)[0].model_copy(update={"cause": Cause(code=down.code, subject=down.subject)})
+    assert [one.code for one in differences(cluster(*found(WARNING)), cluster(down, unread))] == [down.code]
+    ended = cluster(outcome=Outcome.FAILED, error="no store")
+    assert [one.code for one in differences(cluster(*found(WARNING)), ended)] == ["outcome"]
+
+
+def test_an_alarm_in_place_of_another_one_is_new() -> None:
+    alarm = samples.finding("cluster.alarm", CRITICAL, "example", "raised")
+    space, corrupt = (alarm.model_copy(update={"evidence": {"alarm": kind}}) for kind in ("NOSPACE", "CORRUPT"))
+    assert [one.direction for one in differences(cluster(space), cluster(corrupt))] == ["new"]
+
+
+def test_other_figures_a_new_leader_and_advice_are_no_news() -> None:
+    def report(days: int, role: str, advice: Severity) -> Report:
+        expiring = [found(WARNING, f"{name} expires on 2027-01-09 ({days} days)")[0] for name in ("client", "peer")]
+        slow = samples.finding("member.slow", WARNING, "master-1", f"a read took {days}00 ms")
+        member = samples.member("master-1", "10.88.0.11", role=role)
+        return cluster(*expiring, slow, samples.finding("ca.shared", advice, "example", "m"), members=(member,))
+
+    assert news(report(15, "leader", Severity.ADVICE), report(14, "follower", OK)) == []
+
+
+def test_news_begin_with_the_headline_also_when_all_is_well_again() -> None:
+    good, bad = cluster(*found(OK, "valid")), cluster(*found(WARNING, "expires"))
+    assert (news(None, good), news(None, bad)[0]) == ([], "WARNING example: master-1: expires")
+    assert news(bad, good) == [
+        "OK example: 0 of 0 members healthy",
+        f"since {bad.started_at:%Y-%m-%d %H:%M:%S} UTC:",
+        "  better: example master-1 cert.expiring: warning → ok: valid",
+    ]

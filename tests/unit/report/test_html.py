@@ -10,6 +10,7 @@ import unicodedata
 from datetime import date, datetime, timedelta, timezone
 from functools import cache
 from html.parser import HTMLParser
+from importlib.resources import files
 from typing import Any
 
 import pytest
@@ -22,6 +23,7 @@ from nornir_etcd.report.attributes import CRITICAL_DAYS, QUOTA_PERCENT, RENEW_DA
 from nornir_etcd.report.html import LEAST_WIDTH, draw_in_notebooks, timeline, to_html
 from nornir_etcd.report.model import ClusterReport, Link, MemberReport, Outcome, Report, Severity, Waiver
 from nornir_etcd.report.summary import summary_line
+from nornir_etcd.report.tables import TABLES
 from nornir_etcd.report.text import harmless
 from nornir_etcd.settings import Settings
 from tests.effort import examples
@@ -130,7 +132,7 @@ def test_every_fact_is_on_the_page(sample: samples.Maker) -> None:
         for finding in cluster.findings:
             rest = finding.message.partition(" ")[2]
             message = rest if finding.plural_verb else finding.message  # several members have its plural
-            assert all(told(one) for one in (finding.code, finding.subject, message, finding.remedy))
+            assert all(told(one) for one in (finding.code, finding.subject, message, *finding.remedy.split("`")))
             assert finding.waiver is None or told(finding.waiver.reason)
             assert all(told(name) for name in finding.evidence)
     assert all(told(warning) for warning in report.warnings)
@@ -170,7 +172,7 @@ def test_hostile_text_stays_text(draw: Any) -> None:
 def test_any_text_comes_back_as_it_was_or_written_out(words: str) -> None:
     found = samples.finding("a.code", Severity.WARNING, words, "message")
     text = found._repr_html_()
-    cell = re.search("<p>(.*?): message</p>", text, re.DOTALL)
+    cell = re.search('<p class="what">(.*?): message</p>', text, re.DOTALL)
     assert cell
     assert html.unescape(cell[1]) == clean(words)
     Read(text)
@@ -383,16 +385,18 @@ def parts(report: Report) -> list[str]:
     clusters = report.clusters
     steps = [step for cluster in clusters for step in cluster.plan]
     findings = [finding for cluster in clusters for finding in cluster.findings]
-    return [one._repr_html_() for one in (report, *clusters, *steps[:20], *findings[:20])]
+    tables = map(report.table, TABLES)
+    return [one._repr_html_() for one in (report, *tables, *clusters, *steps[:20], *findings[:20])]
 
 
 @pytest.mark.costly
 @EVERY
-def test_a_notebook_gets_whole_fragments_that_run_nothing_and_style_nothing_else(sample: samples.Maker) -> None:
+def test_a_notebook_gets_whole_fragments_that_run_only_our_script_and_style_nothing_else(sample: samples.Maker) -> None:
     for text in parts(sample()):
         page = Read(text)
         assert page.tags[0] == ("div", {"class": "nornir-etcd"})
-        assert not page.all("script")
+        assert len(page.all("script")) == 1
+        assert page.raw["script"] == (files("nornir_etcd.report") / "page/tables.js").read_text(encoding="utf-8")
         style = re.sub(r"/\*.*?\*/", "", page.raw["style"], flags=re.DOTALL)
         assert all(rule.strip().startswith(".nornir-etcd") for rule in re.findall(r"([^{}]+)\{", style))
         assert not any("id" in given_ or "style" in given_ for _, given_ in page.tags)

@@ -11,7 +11,8 @@ from nornir.core.inventory import Defaults, Group, Groups, Host, Hosts, ParentGr
 from nornir.core.state import GlobalState
 from nornir.plugins.runners import SerialRunner
 
-from nornir_etcd import InventoryError, WholeInventory, verify
+from nornir_etcd import InventoryError, WholeInventory, member_log, verify
+from nornir_etcd.run.isolation import isolated
 
 
 @pytest.fixture
@@ -30,8 +31,63 @@ def test_one_host_and_one_pattern_may_be_a_string(nr: Nornir) -> None:
 
 
 @pytest.mark.parametrize(
+    "hosts",
+    [
+        lambda nr: nr.inventory.hosts["m1"],
+        lambda nr: nr.inventory.hosts,
+        lambda nr: nr.inventory.hosts.values(),
+        lambda nr: (name for name in nr.inventory.hosts),
+        lambda nr: [nr.inventory.hosts["m1"], "m1"],
+        lambda nr: nr.inventory.children_of_group("etcd"),
+        lambda nr: nr.filter(name="m1"),
+    ],
+)
+def test_hosts_are_names_or_hosts_of_nornir_in_any_iterable(nr: Nornir, hosts: Any) -> None:
+    assert [member.name for member in verify(nr, hosts=hosts(nr), ssh=False).members] == ["m1"]
+
+
+def test_a_configuration_that_raises_errors_still_gives_a_report(nr: Nornir) -> None:
+    def fail(_task: object) -> None:
+        raise ValueError
+
+    nr.config.core.raise_on_error = True
+    with isolated(nr, nr.inventory.hosts.values()) as alone:
+        assert alone.run(task=fail).failed
+    assert nr.config.core.raise_on_error
+    assert not nr.data.failed_hosts
+
+
+def test_a_less_severe_finding_is_hidden_but_has_its_metric(nr: Nornir, tmp_path: Any) -> None:
+    report = verify(nr, check="cluster.size", min_severity="critical")
+    assert report.findings == []
+    report.save(tmp_path / "hidden.prom")
+    verify(nr, check="cluster.size").save(tmp_path / "all.prom")
+    hidden, every = (
+        [line for line in (tmp_path / name).read_text().splitlines() if line.startswith("nornir_etcd_finding")]
+        for name in ("hidden.prom", "all.prom")
+    )
+    assert hidden == every
+    assert any('code="cluster.size"' in line for line in hidden)
+
+
+def test_the_log_of_a_host_that_does_not_answer_is_one_line(nr: Nornir) -> None:
+    log = member_log(nr, nr.inventory.hosts["m1"])
+    assert (log, log.member, log.lines) == ([], "m1", [])
+    assert log.error.startswith("m1: no SSH session with 127.0.0.1:1: ")
+    assert str(log) == log.error
+    with pytest.raises(InventoryError, match=r"^member: expected one of m1, found example$"):
+        member_log(nr, "example")
+    with pytest.raises(InventoryError, match=r"^last: expected a number above 0, found 0$"):
+        member_log(nr, "m1", last=0)
+
+
+@pytest.mark.parametrize(
     ("arguments", "said"),
     [
+        ({"hosts": 1}, "hosts: expected a host's name, a host of Nornir, an iterable of these, or a Nornir object, "),
+        ({"hosts": [["m1"]]}, "hosts: expected a host's name, "),
+        ({"hosts": b"m1"}, "hosts: expected a host's name, "),
+        ({"hosts": iter(())}, "the selection matches no host "),
         ({"hosts": "m9"}, "hosts: m9 is not in the group etcd; it contains m1"),
         ({"check": "crt"}, "check: no check has the code 'crt'; "),
         ({"skip": ["crt"]}, "skip: no check has the code 'crt'; "),

@@ -432,7 +432,7 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
     """Return a function that upgrades the cluster in memory, with locks and a controller's folder that are fakes."""
     store, saved = (
         SimpleNamespace(read=lambda: ground.world.store, controller_files=lambda _: {}),
-        SimpleNamespace(lines=()),
+        SimpleNamespace(lines=(), report=None),
     )
     for module in (looks, one_cluster):
         monkeypatch.setattr(module, "store_of", lambda _: store)

@@ -5,12 +5,15 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from nornir import InitNornir
 from nornir.core import Nornir
 from nornir.core.inventory import Defaults, Groups, Host, Hosts
 
-from nornir_etcd.cli.nornir_config import init_nornir
+from nornir_etcd import clusters_in, load_workspace, verify
+from nornir_etcd.cli import prompts
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.run.inventory import WholeInventory, whole_inventory
+from nornir_etcd.run.nornir_config import init_nornir
 from tests.unit.program import PROGRAM, run
 
 HOSTS = "node-1: {hostname: 192.0.2.11, groups: [etcd]}\n"
@@ -195,7 +198,9 @@ def test_a_missing_file_is_named_with_the_similar_one(workspace: Path, capsys: p
     assert faults() == ("defaults.yaml: expected the file of defaults_file, found none; nearest is defaults.yml",)
     (workspace / "defaults.yml").unlink()
     remedy = "create it, or remove defaults_file from the configuration"
-    init_nornir(Path("config.yaml"))
+    with pytest.warns(UserWarning, match=remedy):
+        load_workspace()
+    init_nornir(Path("config.yaml"), prompts.warn)
     assert (
         capsys.readouterr().err == f"warning: defaults.yaml: expected the file of defaults_file, found none; {remedy}\n"
     )
@@ -212,16 +217,20 @@ def test_files_that_the_configuration_does_not_set_may_be_missing(workspace: Pat
     assert list(init_nornir(Path("config.yaml")).inventory.hosts) == ["node-1"]
 
 
-def test_an_inventory_is_loaded_again_only_where_some_of_it_was_filtered_out(workspace: Path) -> None:
+def test_a_filtered_workspace_knows_all_its_hosts_without_its_files(workspace: Path) -> None:
     (workspace / "hosts.yaml").write_text("node-1: {}\nnode-2: {}\n", encoding="utf-8")
     nr = init_nornir(Path("config.yaml"))
     assert whole_inventory(nr) is nr.inventory
-    assert list(whole_inventory(nr.filter(name="node-2")).hosts) == ["node-1", "node-2"]
+    (workspace / "hosts.yaml").unlink()
+    assert list(whole_inventory(nr.filter(name="node-2").filter(filter_func=lambda _: True)).hosts) == [
+        "node-1",
+        "node-2",
+    ]
 
 
 def test_a_filtered_nornir_whose_inventory_cannot_be_loaded_again_is_refused(workspace: Path) -> None:
     (workspace / "hosts.yaml").write_text("node-1: {}\nnode-2: {}\n", encoding="utf-8")
-    filtered = init_nornir(Path("config.yaml")).filter(name="node-2")
+    filtered = InitNornir(config_file="config.yaml").filter(name="node-2")
     (workspace / "hosts.yaml").unlink()
     with pytest.raises(InventoryError, match=r"to load the inventory again.*hosts\.yaml.*WholeInventory"):
         whole_inventory(filtered)
@@ -255,3 +264,57 @@ def test_paths_in_a_configuration_are_relative_to_it_and_those_of_options_to_the
     (workspace / "hosts.yaml").write_text("node-1: []\n")
     done = run(PROGRAM, "verify", *words, cwd=elsewhere)
     assert done.err == "error: ../hosts.yaml: node-1: expected a mapping, found a list\n"
+
+
+def test_a_filtered_nornir_of_the_user_is_loaded_again(workspace: Path) -> None:
+    (workspace / "hosts.yaml").write_text("node-1: {}\nnode-2: {}\n", encoding="utf-8")
+    assert list(whole_inventory(InitNornir(config_file="config.yaml").filter(name="node-2")).hosts) == [
+        "node-1",
+        "node-2",
+    ]
+
+
+@pytest.mark.parametrize("path", ["{folder}", "{folder}/config.yaml", "~/{name}", "."])
+def test_a_loaded_workspace_works_from_another_one(
+    workspace: Path, path: str, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    other = tmp_path_factory.mktemp("other")
+    for name, content in {"config.yaml": CONFIG, "hosts.yaml": HOSTS.replace("node-1", "other-1")}.items():
+        (other / name).write_text(content, encoding="utf-8")
+    (workspace / "hosts.yaml").write_text("node-1: {hostname: 127.0.0.1, port: 1, groups: [etcd]}\n")
+    (workspace / "groups.yaml").write_text(
+        "etcd:\n  connection_options: {netmiko: {extras: {alt_key_file: known_hosts}}}\n"
+        "  data: {generate_certs_dir: '{{ deploy_name }}/pki', etcd_programs: bin, etcd_snapshot_dir: kept}\n"
+    )
+    (workspace / "known_hosts").touch()
+    (workspace / "templates").mkdir()
+    (workspace / "templates" / "etcd.yaml.j2").write_text("{{ nothing }}\n")
+    monkeypatch.setenv("HOME", str(workspace.parent))
+    monkeypatch.chdir(workspace if path == "." else other)
+    nr = load_workspace(path.format(folder=workspace, name=workspace.name))
+    assert Path.cwd() == (workspace if path == "." else other)
+    monkeypatch.chdir(other)
+
+    (cluster,), _ = clusters_in(nr.inventory, {"etcd_backup_identity": "age.key"})
+    settings = cluster.members[0].settings
+    paths = ("generate_certs_dir", "cfssl_dir", "etcd_programs", "etcd_backup_store", "etcd_backup_identity")
+    assert [getattr(settings, name) for name in paths] == [
+        f"{workspace}/{name}" for name in ("example/pki", "example/pki/cfssl", "bin", "kept", "age.key")
+    ]
+    (report,) = verify(nr.filter(name="node-1")).clusters
+    assert [member.name for member in report.members] == ["node-1"]
+    assert "nothing" in report.error, "the workspace's own template is used, and refused"
+    assert sorted(path.name for path in other.iterdir()) == ["config.yaml", "hosts.yaml"]
+
+
+def test_absolute_paths_and_a_bucket_stay_as_they_are(workspace: Path) -> None:
+    overrides = {"generate_certs_dir": "/srv/pki", "etcd_backup_store": "s3://bucket/etcd"}
+    settings = clusters_in(load_workspace(workspace).inventory, overrides)[0][0].members[0].settings
+    assert {name: getattr(settings, name) for name in overrides} == overrides
+
+
+def test_a_folder_that_is_no_workspace_is_named(tmp_path: Path) -> None:
+    with pytest.raises(
+        InventoryError, match=f"^{tmp_path}/config.yaml: expected Nornir's configuration, found no file"
+    ):
+        load_workspace(tmp_path)

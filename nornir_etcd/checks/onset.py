@@ -1,0 +1,33 @@
+"""Since when is a member gone, or an alarm raised? The logs of the members show it. Pure: no I/O."""
+
+from nornir_etcd.etcd.log_entries import lost_at, raised_at
+from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.report.model import Finding, Severity
+from nornir_etcd.unknown import Unknown
+
+GONE = ("host.unreachable", "container.down", "peer.unreachable")
+"""Codes that, if critical, mean that the other members have lost this one."""
+
+
+def with_onset(finding: Finding, state: ClusterState) -> Finding:
+    """Return a finding with the time at which it began, if that is known."""
+    logs, hosts = state.observation.milestones, state.observation.hosts
+    if not logs or finding.severity is not Severity.CRITICAL:
+        return finding
+    since = None
+    if finding.code == "cluster.alarm":
+        since = max(filter(None, (raised_at(log, finding.evidence["alarm"]) for log in logs.values())), default=None)
+    elif finding.code in GONE:
+        peer = _member_id(state.member(finding.subject), state)
+        since = min(filter(None, (lost_at(log, peer, hosts[name].clock) for name, log in logs.items())), default=None)
+    return finding.model_copy(update={"since": since})
+
+
+def _member_id(member: MemberState, state: ClusterState) -> str:
+    """Return the ID of a member that does not answer. Without a quorum, the others still have their own lists."""
+    lists = (endpoint.members for endpoint in state.observation.endpoints.values())
+    listed = (info for answer in lists if not isinstance(answer, Unknown) for info in answer.members)
+    entry = member.entry or next((info for info in listed if member.peer_url in info.peer_urls), None)
+    return hexadecimal(entry.id) if entry else ""

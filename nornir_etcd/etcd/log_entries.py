@@ -1,0 +1,128 @@
+"""Reads etcd's log as entries with time, level and message, and finds when trouble began. Pure: no I/O."""
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from datetime import datetime
+from typing import Any, NamedTuple
+
+from nornir_etcd.etcd.log import begins_dump, zap_fields
+
+LOST, REACHED = "peer became inactive", "peer became active"
+"""Logged once when a member loses a peer, and when it reaches it (server/etcdserver/api/rafthttp/peer_status.go)."""
+PROBED = "prober detected unhealthy status"
+"""Logged within 30 s after a peer has failed, and then every 5 s (probing_status.go there). If a host loses its power,
+this is the first sign: with 3.5.16, the leader lost the peer after 63 s, and a follower after 165 s."""
+PROBE_GAP = 15
+"""Seconds without a failed probe that separate two failures."""
+RAISED = "alarm raised"
+"""Logged by every member for the first alarm of a kind (Alarm in server/etcdserver/apply.go of 3.5)."""
+
+_NOISE = ("level", "ts", "caller", "logger", "msg", "stacktrace")
+_TIME = r"(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:\.\d+)?(Z|[+-]\d\d:?\d\d)?"
+_CONSOLE = rf"(?P<ts>{_TIME})\t(?P<level>\w+)\t(?:[^\t]*\t){{0,2}}?(?P<msg>[^\t]*)(?:\t(?P<fields>\{{.*))?"
+"""--log-format=console: time, level, the logger's name and the caller if there are any, message, fields."""
+_CAPNSLOG = rf"(?P<ts>{_TIME}) (?P<level>[CEWNIDT]) \| (?P<msg>.*)"
+_LEVELS = {"C": "fatal", "E": "error", "W": "warn", "N": "info", "I": "info", "D": "debug", "T": "debug"}
+
+
+class LogEntry(NamedTuple):
+    """A message in a log. Lines in another format, such as a panic, only have a message."""
+
+    message: str
+    time: datetime | None = None  # in whole seconds, by the host's clock
+    level: str = ""
+    fields: Mapping[str, Any] = {}
+
+    @property
+    def error(self) -> str:
+        """Its error; empty if it has none."""
+        return str(self.fields.get("error", ""))
+
+    @property
+    def details(self) -> str:
+        """Its fields as text."""
+        values = self.fields.items()
+        return " ".join(f"{name}={value if isinstance(value, str) else json.dumps(value)}" for name, value in values)
+
+
+def entries(lines: Iterable[str]) -> Iterator[LogEntry]:
+    """Yield the entries of a log. The stacks after a panic, and the usage after a wrong flag, are left out."""
+    in_dump = False
+    for line in lines:
+        if entry := _entry(line):
+            in_dump = False
+            yield entry
+        elif begins_dump(line):
+            in_dump = True
+            yield LogEntry(line, level="fatal")
+        elif line.strip() and not in_dump:
+            yield LogEntry(line)
+
+
+def folded(log: Iterable[LogEntry]) -> list[tuple[LogEntry, int]]:
+    """Return the last entry with each message and error, and how many there are, in the order of the log.
+
+    While a peer is down, a leader logs the same message ten times a second.
+    """
+    counted: dict[tuple[str, str, str], tuple[LogEntry, int]] = {}
+    for entry in log:
+        key = entry.level, entry.message, re.sub(r"\d+", "", entry.error)  # ports and durations differ each time
+        _, count = counted.pop(key, (entry, 0))
+        counted[key] = entry, count + 1
+    return list(counted.values())
+
+
+def lost_at(log: Sequence[LogEntry], member_id: str, now: float) -> datetime | None:
+    """Return when a member first noticed that a peer is gone; None if its log does not show it.
+
+    Args:
+        log: the member's log.
+        member_id: the peer's ID.
+        now: the time on the member's host, in seconds since the epoch.
+    """
+    changes = _about(log, (LOST, REACHED), "peer-id", member_id)
+    if not changes:  # the peer was gone before the log begins, or the member has not noticed it yet
+        return None
+    is_lost = changes[-1].message.startswith(LOST)
+    reached = [entry.time for entry in changes if entry.time and entry.message.startswith(REACHED)]
+    since = changes[-1].time if is_lost else None
+    for probe in reversed(_about(log, (PROBED,), "remote-peer-id", member_id)):
+        later = since.timestamp() if since else now
+        if (
+            probe.time
+            and 0 <= later - probe.time.timestamp() <= PROBE_GAP
+            and not (reached and probe.time < reached[-1])
+        ):
+            since = probe.time
+    return since
+
+
+def raised_at(log: Sequence[LogEntry], alarm: str) -> datetime | None:
+    """Return when an alarm of this kind was last raised; None if a member's log does not show it."""
+    return next((entry.time for entry in reversed(_about(log, (RAISED,), "alarm", alarm))), None)
+
+
+def _about(log: Iterable[LogEntry], messages: tuple[str, ...], field: str, value: str) -> list[LogEntry]:
+    return [entry for entry in log if entry.message.startswith(messages) and entry.fields.get(field) == value]
+
+
+def _entry(line: str) -> LogEntry | None:
+    """Return the entry in a line; None if it has none of etcd's formats."""
+    fields = zap_fields(line)
+    if not fields and (match := re.fullmatch(_CONSOLE, line) or re.fullmatch(_CAPNSLOG, line)):
+        parts = match.groupdict()
+        fields = zap_fields(parts.pop("fields", None) or "") | parts
+    if not isinstance(message := fields.get("msg"), str):
+        return None
+    level, details = str(fields.get("level", "")), {name: fields[name] for name in fields if name not in _NOISE}
+    return LogEntry(message, _time(str(fields.get("ts"))), _LEVELS.get(level, level), details)
+
+
+def _time(text: str) -> datetime | None:
+    """Return the time of an entry. 3.4's own format has no time zone; a container's is UTC."""
+    with suppress(ValueError):
+        if match := re.fullmatch(_TIME, text):
+            return datetime.strptime(f"{match[1]} {match[2]}{match[3] or 'Z'}", "%Y-%m-%d %H:%M:%S%z")
+    return None

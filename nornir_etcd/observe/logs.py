@@ -1,0 +1,68 @@
+"""Reads the logs of members: their last lines, and the few entries that show when trouble began."""
+
+from nornir.core import Nornir
+from nornir.core.task import Task
+
+from nornir_etcd.etcd.log_entries import LOST, PROBED, RAISED, REACHED, LogEntry, entries
+from nornir_etcd.exceptions import CommandFailed
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.observation import ClusterObservation, HostObservation
+from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.connect import maybe
+from nornir_etcd.observe.containers import DEADLINE, LINES, lines_of
+from nornir_etcd.observe.host import observe_host
+from nornir_etcd.runtimes import runtime_of
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.unknown import Maybe, Unknown
+
+SEARCHED = 100_000
+"""Lines that the host searches. While a peer is down, a leader writes that many in less than three hours, and a
+follower in about a day."""
+
+
+def observe_milestones(
+    nr: Nornir, cluster: Cluster, observation: ClusterObservation
+) -> dict[str, tuple[LogEntry, ...]]:
+    """Return the entries about lost peers and raised alarms in the log of each witness: one round trip to each."""
+    running = observation.witnesses
+    return run_on_hosts(nr, _read_milestones, lambda *_: (), running, cluster=cluster, containers=running)
+
+
+def _read_milestones(task: Task, cluster: Cluster, containers: dict[str, str]) -> tuple[LogEntry, ...]:
+    log = runtime_of(cluster.member(task.host.name).settings).last_lines(containers[task.host.name], SEARCHED)
+    search = load_scripts("observe/milestones.sh", lost=LOST, reached=REACHED, probed=PROBED, raised=RAISED)
+    lines = _lines(task, f"{search}\n{log} | milestones")
+    return () if isinstance(lines, Unknown) else tuple(entries(lines))
+
+
+def read_last_lines(task: Task, cluster: Cluster) -> Maybe[list[str]]:
+    """Return the last lines in the log of the host's newest etcd, whether it runs or not.
+
+    Args:
+        task: the Nornir task.
+        cluster: the host's cluster.
+    """
+    host: HostObservation = observe_host(task, cluster).result
+    if isinstance(unread := host.error or host.containers, Unknown):
+        return unread
+    member = cluster.member(task.host.name)
+    runtime = runtime_of(member.settings)
+    if host.container is None:
+        log = runtime.log_command("") if member.settings.etcd_deploy_mode == "systemd" else "journalctl --unit=kubelet"
+        expected, remedy = "an etcd that runs or has run", f"read `{log}` there"
+        return Unknown(str(CommandFailed("no log", host=member.name, expected=expected, found="none", remedy=remedy)))
+    return _lines(task, runtime.last_lines(host.container.id, LINES))
+
+
+def _lines(task: Task, script: str) -> Maybe[list[str]]:
+    done = maybe(
+        lambda: run_script(task.host, task.nornir.config, script, deadline=DEADLINE, check=False, purpose="log of etcd")
+    )
+    if isinstance(done, Unknown):
+        return done
+    lines = lines_of(done)
+    if done.exit_status:
+        reason = "".join(lines[-1:]) or f"exit code {done.exit_status}"
+        return Unknown(f"{task.host.name}: the log of etcd cannot be read: {reason}")
+    return lines

@@ -1,0 +1,100 @@
+"""The parts of a report as tables of plain values. Pure: no I/O."""
+
+from collections.abc import Callable, Iterator, Sequence
+from datetime import datetime
+from enum import Enum
+from typing import Any, NamedTuple
+
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.report import figures
+from nornir_etcd.report.model import CertificateReport, MemberReport, Report, StepReport
+from nornir_etcd.report.problems import ordered_problems
+from nornir_etcd.report.table import Table
+from nornir_etcd.report.text import harmless
+
+_BYTES = ("db_size", "db_size_in_use", "db_quota")
+
+
+def _members(report: Report) -> Iterator[dict[str, Any]]:
+    return ({"cluster": cluster.name, **dict(member)} for cluster in report.clusters for member in cluster.members)
+
+
+def _findings(report: Report) -> Iterator[dict[str, Any]]:
+    """Yield the most urgent first, each cause before what follows from it."""
+    for cluster, problem in ordered_problems(report.clusters):
+        for finding in (*problem.findings, *problem.margin, *problem.follows):
+            cause = finding.cause and f"{finding.cause.code} {finding.cause.subject}"
+            texts = {"cause": cause or "", "waiver": finding.waiver.words if finding.waiver else ""}
+            yield {"cluster": cluster.name, **dict(finding), **texts, "counts": finding.counts}
+
+
+def _certificates(report: Report) -> Iterator[dict[str, Any]]:
+    for cluster in report.clusters:
+        for owner, certificate in cluster.owned:
+            days = figures.days_until(certificate.not_after, report.finished_at)
+            yield {"cluster": cluster.name, "owner": owner, **dict(certificate), "days_left": days}
+
+
+def _plan(report: Report) -> Iterator[dict[str, Any]]:
+    return ({"cluster": cluster.name, **dict(step)} for cluster in report.clusters for step in cluster.plan)
+
+
+class _Layout(NamedTuple):
+    """The rows of a table, its columns after the cluster, and its main columns."""
+
+    rows: Callable[[Report], Iterator[dict[str, Any]]]
+    columns: Sequence[str]
+    shown: Sequence[str]
+
+
+TABLES = {
+    "members": _Layout(
+        _members,
+        [name for name in MemberReport.model_fields if name != "certificates"],
+        ("name", "address", "healthy", "role", "version", "db_size", "db_quota", "alarms"),
+    ),
+    "findings": _Layout(
+        _findings,
+        ("severity", "code", "subject", "message", "remedy", "since", "cause", "waiver", "counts"),
+        ("severity", "code", "subject", "message"),
+    ),
+    "certificates": _Layout(
+        _certificates,
+        ("owner", *CertificateReport.model_fields, "days_left"),
+        ("owner", "place", "subject", "not_after", "days_left"),
+    ),
+    "plan": _Layout(
+        _plan,
+        [name for name in StepReport.model_fields if name != "log"],
+        ("status", "action", "host", "reason", "seconds"),
+    ),
+}
+
+
+def table_of(report: Report, name: str) -> Table:
+    """Return a table of a report, see `Report.table`."""
+    if name not in TABLES:
+        raise InventoryError(f"table: expected one of {', '.join(TABLES)}, found {name!r}")
+    rows, columns, shown = TABLES[name]
+    columns, several = ["cluster", *columns], ["cluster"] if len(report.clusters) > 1 else []
+    plain = ([_plain(row[column]) for column in columns] for row in rows(report))
+    return Table(f"{name} at {figures.moment(report.finished_at)}", columns, plain, [*several, *shown])
+
+
+def _plain(value: object) -> object:
+    if isinstance(value, list):
+        return ", ".join(map(str, value))
+    return value.value if isinstance(value, Enum) else value
+
+
+def cell_text(column: str, value: object) -> str:
+    """Return a value of a table for readers, in one line."""
+    if isinstance(value, datetime):
+        return figures.moment(value)
+    if isinstance(value, bool):
+        return "yes" if value else "no"
+    if isinstance(value, int) and column in _BYTES:
+        return figures.size(value)
+    if isinstance(value, float):
+        return figures.duration(value)  # all are seconds
+    return "-" if value is None else harmless(" ".join(str(value).split()))

@@ -1,0 +1,110 @@
+"""Loads Nornir from a workspace, whatever the working directory is."""
+
+import os
+import warnings
+from collections.abc import Callable
+from pathlib import Path
+
+from nornir import InitNornir
+from nornir.core import Nornir
+from nornir.core.configuration import Config, InventoryConfig
+from nornir.core.inventory import Defaults, Host
+
+from nornir_etcd import textfile
+from nornir_etcd.exceptions import OPTIONS, InventoryError, one_line
+from nornir_etcd.run import log
+from nornir_etcd.run.inventory import WholeInventory
+from nornir_etcd.run.inventory_files import FILES, check_files
+from nornir_etcd.settings.load import WORKSPACE
+from nornir_etcd.workspace import working_in
+
+EXTRAS = {"netmiko": ("key_file", "alt_key_file", "ssh_config_file", "session_log"), "etcd": ("cacert", "cert", "key")}
+"""Connection options with paths on the controller, by connection."""
+
+
+def load_workspace(path: str | os.PathLike[str] = ".") -> Nornir:
+    """Return Nornir for a workspace, as `--config` loads it. It works from any directory, also after a `chdir`.
+
+    Paths in the configuration, in the inventory and in `overrides` are relative to the workspace, and its templates
+    are used. Inventory plugins expect to run in that folder, so it is the working directory during this call.
+
+    Args:
+        path: the workspace's folder, or its configuration file. It may begin with `~`.
+
+    Raises:
+        InventoryError: the configuration or the inventory cannot be read; with every problem in its files.
+    """
+    config = Path(path).expanduser()
+    config = config / "config.yaml" if config.is_dir() else config
+    nr = init_nornir(config)
+    _anchor_paths(nr, workspace_of(config).resolve())
+    return nr
+
+
+def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Nornir:
+    """Return Nornir as described by a configuration file. In the workspace itself, paths stay relative.
+
+    Args:
+        path: the file, as for `InitNornir(config_file=...)`.
+        warn: called with each problem that is no error.
+
+    Raises:
+        InventoryError: the configuration or the inventory cannot be read; with every problem in its files.
+    """
+    if not path.is_file():
+        remedy = "; pass its path with --config" if OPTIONS else "; pass the folder that `nornir-etcd init` created"
+        raise InventoryError(
+            f"{path}: expected Nornir's configuration, found no file{textfile.nearest(path) or remedy}"
+        )
+    content = textfile.read_yaml(path)
+    if not isinstance(content, dict):
+        raise InventoryError(f"{path}: expected a mapping with Nornir's configuration, found something else or nothing")
+    folder = workspace_of(path)
+    try:
+        config = InventoryConfig(**content.get("inventory", {}))
+        if config.plugin == "SimpleInventory":
+            check_files(config.options, folder, warn)
+        with working_in(folder):
+            nr = InitNornir(**{name: part for name, part in content.items() if name in Config.__slots__})
+    except (InventoryError, UserWarning):
+        raise  # has one line for each problem; a program may turn warnings into errors
+    except Exception as error:  # a Nornir plugin may raise anything at its start
+        raise InventoryError(f"{path}: Nornir cannot use it: {one_line(error)}") from error
+    log.make_readable(nr.config.logging.loggers)
+    nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
+    if (absolute := folder.resolve()) != Path.cwd():  # the user sees these paths in messages and reports
+        _anchor_paths(nr, absolute)
+    return nr
+
+
+def workspace_of(config: Path) -> Path:
+    """Return the folder to which the paths in a configuration file are relative: the one that has the file.
+
+    With 927b9dc this was the working directory. It still is for `--config conf/config.yaml`, if only the working
+    directory has the inventory. It never is for the configuration of another workspace: if the inventory of that one is
+    missing, a run must not change the hosts of this one.
+    """
+    try:
+        options = textfile.read_yaml(config)["inventory"]["options"]
+        files = [Path(str(options[name])).expanduser() for name in (*FILES, "inventory") if name in options]
+    except (InventoryError, KeyError, TypeError):  # an inventory plugin without files
+        return config.parent
+    beside = any((config.parent / file).exists() for file in files)
+    of_another = Path("config.yaml").exists() and not config.resolve().is_relative_to(Path.cwd())
+    return config.parent if beside or of_another or not any(file.exists() for file in files) else Path()
+
+
+def _anchor_paths(nr: Nornir, folder: Path) -> None:
+    """Make relative paths refer to a folder instead of the working directory."""
+
+    def anchored(path: object) -> object:
+        return str(folder / path) if isinstance(path, str) and path and not path.startswith("~") else path
+
+    inventory = nr.inventory
+    inventory.defaults.data[WORKSPACE] = str(folder)  # for variables, which may be templates
+    levels: list[Host | Defaults] = [*inventory.hosts.values(), *inventory.groups.values(), inventory.defaults]
+    for level in levels:
+        for kind, names in EXTRAS.items():
+            if (options := level.connection_options.get(kind)) and (extras := options.extras):
+                options.extras = extras | {name: anchored(extras[name]) for name in names if name in extras}
+    nr.config.ssh.config_file = anchored(nr.config.ssh.config_file)  # type: ignore[assignment]  # it stays text
