@@ -62,7 +62,7 @@ check: setup
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(BIN)/mypy
-	$(BIN)/shellcheck .ci/* $$(find nornir_etcd -name '*.sh' -o -name '*.bash')
+	$(BIN)/shellcheck .ci/* schedule/systemd/nornir-etcd-mail $$(find nornir_etcd -name '*.sh' -o -name '*.bash')
 
 format: setup
 	$(BIN)/ruff format .

@@ -35,7 +35,7 @@ PAGE = ROOT / "docs" / "schedule.md"
 INSTALLED = "/opt/nornir-etcd/bin/nornir-etcd"
 WORKSPACE = "/var/lib/nornir-etcd"
 COLLECTED = "/var/lib/prometheus/node-exporter"
-OTHERS = {"--system", "--home-dir", "--no-cache-dir", "--shell", "--now", "--from-file", "--collector"}
+OTHERS = {"--no-cache-dir", "--now", "--from-file", "--collector"}
 """Options of the other programs that the page names."""
 EXPOSURE = 20
 """Tenths of systemd's exposure level, of 100; below 50 it calls a service ok."""
@@ -55,11 +55,16 @@ def loaded(path: Path) -> Any:
 # systemd
 
 
+def here(unit_text: str) -> str:
+    """A unit with programs that exist on this machine."""
+    return unit_text.replace(f"{INSTALLED}-mail", "/bin/sh").replace(INSTALLED, PROGRAM)
+
+
 def verified(folder: Path, *, service: str | None = None) -> tuple[int, str]:
     """What systemd says of the units, the program being where it is here."""
     analyze = need("systemd-analyze", "systemd")
     text = service or SERVICE.read_text(encoding="utf-8")
-    (folder / SERVICE.name).write_text(text.replace(INSTALLED, PROGRAM), encoding="utf-8")
+    (folder / SERVICE.name).write_text(here(text), encoding="utf-8")
     timer = SERVICE.with_suffix(".timer")
     (folder / timer.name).write_text(timer.read_text(encoding="utf-8"), encoding="utf-8")
     return tool(analyze, "verify", f"./{SERVICE.name}", f"./{timer.name}", cwd=folder)
@@ -99,8 +104,10 @@ def test_the_service_fails_where_nothing_could_be_checked_and_not_for_warnings()
 def test_the_service_may_write_where_it_writes() -> None:
     service = unit(SERVICE)["Service"]
     argv = shlex.split(service["ExecStart"])
-    written = {str(Path(path).parent) for option, path in pairwise(argv) if option in {"--output", "--lock"}}
-    assert written == {WORKSPACE, COLLECTED}
+    written = {
+        str(Path(path).parent) for option, path in pairwise(argv) if option in {"--output", "--lock", "--only-changes"}
+    }
+    assert written == {".", COLLECTED}
     assert f"/var/lib/{service['StateDirectory']}" == service["WorkingDirectory"] == WORKSPACE
     assert service["ReadWritePaths"].removeprefix("-") == COLLECTED
 
@@ -113,7 +120,7 @@ def test_the_timer_starts_the_service() -> None:
 def test_the_backup_is_a_service_of_the_same_kind(tmp_path: Path) -> None:
     service, timer = (UNITS / f"nornir-etcd-backup.{kind}" for kind in ("service", "timer"))
     text = service.read_text(encoding="utf-8")
-    (tmp_path / service.name).write_text(text.replace(INSTALLED, PROGRAM), encoding="utf-8")
+    (tmp_path / service.name).write_text(here(text), encoding="utf-8")
     (tmp_path / timer.name).write_text(timer.read_text(encoding="utf-8"), encoding="utf-8")
     analyze = need("systemd-analyze", "systemd")
     assert tool(analyze, "verify", f"./{service.name}", f"./{timer.name}", cwd=tmp_path) == (0, "")
@@ -394,6 +401,6 @@ def test_the_page_names_files_that_there_are() -> None:
     text = PAGE.read_text(encoding="utf-8")
     for path in sorted(path for path in SCHEDULE.rglob("*") if path.is_file()):
         assert str(path.relative_to(ROOT)) in text
-    commands = (("verify",), ("init",), ("backup", "check"))
+    commands = (("verify",), ("init",), ("backup", "check"), ("restore",))
     known = [options(run(PROGRAM, *words, "--help", cwd=ROOT).out) for words in commands]
     assert options(text) <= OTHERS.union(*known)

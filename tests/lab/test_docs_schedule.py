@@ -1,0 +1,147 @@
+"""docs/schedule.md, typed on a host with systemd: by root, and by an operator whose key has a passphrase."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+import sys
+import sysconfig
+from email import message_from_bytes, policy
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import pytest
+import yaml
+
+from tests.lab.workspace import OF_ANY_LAB
+from tests.unit.program import ROOT
+
+if TYPE_CHECKING:
+    from email.message import EmailMessage
+
+    from nornir_etcd.lab import Lab
+
+pytestmark = pytest.mark.lab
+
+PAGE = (ROOT / "docs" / "schedule.md").read_text(encoding="utf-8")
+BLOCKS = {
+    title: re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
+    for title, text in re.findall(r"^## ([^\n]+)\n(.*?)(?=^## |\Z)", PAGE, re.DOTALL | re.MULTILINE)
+}
+CONTROLLER, MEMBER = "node-1", "node-2"
+PROGRAM = "/opt/nornir-etcd/bin/nornir-etcd"
+METRICS = "/var/lib/prometheus/node-exporter/etcd.prom"
+MAILBOX = '#!/bin/sh\nmkdir -p /var/tmp/mail; { echo "From: $(id -un)"; cat; } >/var/tmp/mail/$(date +%s%N)\n'
+"""A mail server would deliver to the machine's /var/mail, which the hosts share."""
+
+
+class Operator:
+    """A user on the controller, with a workspace for a cluster of one member."""
+
+    def __init__(self, lab: Lab, user: str) -> None:
+        self.lab, self.user = lab, user
+        self._install()
+        lab.node(CONTROLLER).write("/usr/local/sbin/sendmail", MAILBOX, 0o755)
+        rule = f"{user} ALL=(ALL) NOPASSWD: ALL"
+        lab.run(CONTROLLER, f"id {user} || useradd -m {user}; echo '{rule}' >/etc/sudoers.d/operator")
+        self.type(f"rm -rf ~/etcd ~/.ssh/id_ed25519; mkdir -p -m 700 ~/.ssh; {PROGRAM} init ~/etcd", "~")
+        self.write("~/.ssh/id_ed25519", lab.key_file.read_text())
+        self.write("known_hosts", lab.known_hosts.read_text())
+        self.write("inventory/hosts.yaml", f"{MEMBER}: {{hostname: {lab.node(MEMBER).address}, groups: [etcd]}}")
+        self.type(f"sed -i 's/etcd_version: .*/etcd_version: {lab.versions[1]}/' inventory/groups.yaml")
+        self.set()
+        self.type("nornir-etcd deploy")
+
+    def _install(self) -> None:
+        """Do what the page's venv and pip do. The host reaches no package index, so it gets those of the tests."""
+        mounts = {"/opt/packages": sysconfig.get_path("purelib"), "/opt/source": ROOT}
+        lines = [f"mkdir {target} && mount --bind {source} {target}" for target, source in mounts.items()]
+        lines += [f"chmod o+x {folder}" for folder in Path(sys.base_prefix).parents if folder == Path("/root")]
+        lines += [f"{Path(sys.executable).resolve()} -m venv --without-pip /opt/nornir-etcd"]
+        self.lab.run(CONTROLLER, " && ".join(lines))
+        node, packages = self.lab.node(CONTROLLER), f"python{sysconfig.get_python_version()}/site-packages"
+        node.write(f"/opt/nornir-etcd/lib/{packages}/tests.pth", "\n".join(mounts))
+        node.write(PROGRAM, "#!/opt/nornir-etcd/bin/python\nfrom nornir_etcd.cli.__main__ import main\nmain()\n", 0o755)
+
+    def type(self, commands: str, folder: str = "~/etcd") -> str:
+        """Run commands in the workspace, and return their output. The first one that fails fails the test."""
+        script = f"PATH=$PATH:/opt/nornir-etcd/bin\ncd {folder}\n{commands}"
+        done = self.lab.run(
+            CONTROLLER, f"sudo -H -u {self.user} bash -ec {shlex.quote(script)}", check=False, timeout=180
+        )
+        journal = self.lab.run(CONTROLLER, "journalctl -u 'nornir-etcd-*' || true").stdout if done.returncode else ""
+        assert done.returncode == 0, f"{done.stdout}\n{done.stderr}\n{journal}"
+        return done.stdout
+
+    def write(self, path: str, text: str) -> None:
+        self.type(f"umask 077; printf '%s\\n' {shlex.quote(text)} >{path}")
+
+    def set(self, **variables: object) -> None:
+        """Set variables. What depends on the machine's load is waived, so that it sends no mail."""
+        waivers = [{"code": code, "reason": "a lab"} for code in sorted(OF_ANY_LAB)]
+        self.write("inventory/defaults.yaml", yaml.safe_dump({"data": {"etcd_waivers": waivers, **variables}}))
+
+    def prepare(self) -> str:
+        """Return the first commands of the page, without the two that `_install` replaces."""
+        venv, pip, *others = BLOCKS["Prepare"][0].splitlines()
+        assert venv.endswith("-m venv /opt/nornir-etcd")
+        assert " /opt/nornir-etcd/bin/pip install " in pip
+        return "\n".join(others)
+
+    def mails_of(self, job: str) -> list[EmailMessage]:
+        """Run a service once, and return the mails since the last call."""
+        self.lab.run(CONTROLLER, f"systemctl start nornir-etcd-{job}", check=False, timeout=180)
+        paths = sorted((self.lab.root(CONTROLLER) / "var/tmp/mail").glob("*"))
+        mails = [message_from_bytes(path.read_bytes(), policy=policy.default) for path in paths]
+        self.lab.run(CONTROLLER, "rm -rf /var/tmp/mail")
+        return mails
+
+
+def test_an_operator_gets_backups_in_the_workspace_metrics_and_one_mail_for_each_change(systemd_lab: Lab) -> None:
+    operator = Operator(systemd_lab, "ops")
+    operator.type("ssh-keygen -q -p -N secret -f ~/.ssh/id_ed25519")
+    with pytest.raises(AssertionError, match="it is encrypted and no passphrase is set"):
+        operator.type(operator.prepare())
+    create, _copy = BLOCKS["Prepare"][1].splitlines()
+    public = operator.type(f"{create} >/dev/null\ncat ~/.ssh/nornir-etcd.pub")
+    systemd_lab.run(MEMBER, f"printf '\\n%s' {shlex.quote(public)} >>/root/.ssh/authorized_keys")
+    operator.type("sed -i 's|key_file: ~/.ssh/id_ed25519|key_file: ~/.ssh/nornir-etcd|' inventory/groups.yaml")
+    operator.type(operator.prepare())
+    operator.set(etcd_ca_warning_days=4000)
+    operator.type(*BLOCKS["With systemd"])
+    operator.type("sudo systemctl stop nornir-etcd-verify.timer nornir-etcd-backup.timer")  # the test starts each run
+
+    (mail,) = operator.mails_of("verify")
+    assert (mail["From"], mail["To"]) == ("ops", "root")
+    assert mail["Subject"].startswith("etcd: WARNING example: ")
+    assert "→ " in mail.get_content()
+    assert "nornir_etcd_backup_proven_timestamp_seconds{" in operator.type(f"cat {METRICS}")
+    (saved,) = json.loads(operator.type("nornir-etcd backup list --format json"))
+    assert f"{saved['id']}" in operator.type(*BLOCKS["Back up every night"]).partition("\n\n")[2], "in the plan"
+
+    operator.set()
+    (mail,) = operator.mails_of("verify")
+    assert mail["Subject"] == "etcd: OK example: 1 of 1 member healthy"
+    systemd_lab.kill(MEMBER)
+    (mail,) = operator.mails_of("verify")
+    assert mail["Subject"].startswith("etcd: CRITICAL example: ")
+    assert operator.mails_of("verify") == []
+    assert operator.type("systemctl is-failed nornir-etcd-verify") == "failed\n"
+    (mail,) = operator.mails_of("backup")
+    assert mail["Subject"] == "etcd: the backup has failed: exit-code"
+
+
+@pytest.mark.long
+def test_root_gets_the_same_from_systemd_without_a_mail_server_and_from_cron(systemd_lab: Lab) -> None:
+    root = Operator(systemd_lab, "root")
+    root.type("rm /usr/local/sbin/sendmail")
+    root.set(etcd_ca_warning_days=4000)
+    root.type(root.prepare() + "\n" + BLOCKS["With systemd"][0] + BLOCKS["Back up every night"][0])
+    assert "no mail to root: expected the program sendmail" in root.type("journalctl -u nornir-etcd-verify")
+
+    root.type("mkdir -p /etc/cron.d\n" + BLOCKS["With cron"][0])
+    for job in ("verify", "backup"):
+        *_, user, command = root.type(f"tail -n 1 /etc/cron.d/nornir-etcd-{job}").split(" ", 6)
+        assert (user, root.type(f"env -i HOME=/root sh -c {shlex.quote(command)} 2>&1", "/")) == ("root", "")
+    assert len(json.loads(root.type("nornir-etcd backup list --format json"))) == 2
