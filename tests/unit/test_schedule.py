@@ -35,7 +35,7 @@ PAGE = ROOT / "docs" / "schedule.md"
 INSTALLED = "/opt/nornir-etcd/bin/nornir-etcd"
 WORKSPACE = "/var/lib/nornir-etcd"
 COLLECTED = "/var/lib/prometheus/node-exporter"
-OTHERS = {"--no-cache-dir", "--now", "--from-file", "--collector"}
+OTHERS = {"--no-cache-dir", "--now", "--failed", "--from-file", "--collector"}
 """Options of the other programs that the page names."""
 EXPOSURE = 20
 """Tenths of systemd's exposure level, of 100; below 50 it calls a service ok."""
