@@ -227,6 +227,8 @@ def _watch_limit(run: _Run) -> Iterator[None]:
         if run.remaining <= 0:
             run.transport.close()  # the next command opens a new session instead of waiting for this one
             raise run.expired() from cause
+        if isinstance(cause, EOFError):  # a write has failed, but the session looks alive until a read fails too
+            run.transport.close()
         raise _connection_lost(run.purpose, str(cause) or type(cause).__name__) from cause
     finally:
         watchdog.cancel()

@@ -11,6 +11,7 @@ import pytest
 
 from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.ssh import transfer
+from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.transfer import RemoteFile, download, read_part
 
 if TYPE_CHECKING:
@@ -50,6 +51,19 @@ def test_a_large_file_arrives_whole_though_its_session_breaks(
         if not number:
             sshd.cut()
     assert digest.hexdigest() == file.sha256
+    assert sshd.handshakes == 2
+
+
+def test_a_session_that_cannot_send_is_not_tried_again(
+    host: Host, sshd: Server, config: Config, file: RemoteFile, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """On a busy machine, a write notices the end of a connection before paramiko's thread does."""
+
+    def closed(_data: bytes) -> None:
+        raise EOFError
+
+    monkeypatch.setattr(connect(host, config).transport.packetizer, "write_all", closed)
+    assert read_part(host, config, file.path, 0, 5, purpose="copy") == Path(file.path).read_bytes()[:5]
     assert sshd.handshakes == 2
 
 
