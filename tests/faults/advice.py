@@ -17,7 +17,8 @@ if TYPE_CHECKING:
 
 COMMAND = r"(?:on (\S+), run )?`([^`]+)`"
 """A command in a remedy, and the host that it is for; without a host it is one of ours, typed in the workspace."""
-SETTING = r"set (\w+) to (\S+) in the inventory"
+SETTING = r"(?:set (\w+) to (\S+)|raise (\w+)) in the inventory"
+"""A variable with its new value, or one to raise, which is doubled."""
 CONFIRMED = {"restore": ["--confirm", "example"], "recover": ["--confirm", "example"]}
 """The answer to the question that a command asks on a terminal."""
 MOST = 6
@@ -57,7 +58,8 @@ def follow(workspace: Workspace, run: Run) -> list[str]:
         if setting := re.search(SETTING, remedy):
             groups = workspace.directory / "groups.yaml"
             content = yaml.safe_load(groups.read_text())
-            content["etcd"]["data"][setting[1]] = setting[2]
+            data = content["etcd"]["data"]
+            data[setting[1] or setting[3]] = setting[2] or 2 * int(data[setting[3]])
             groups.write_text(yaml.safe_dump(content))
         if host:
             workspace.lab.run(host, command, timeout=60)
