@@ -46,7 +46,7 @@ def _make_readable(handler: logging.Handler) -> None:
 
 
 def shorten_our_tasks() -> None:
-    """Shorten what Nornir logs about this package's tasks, whoever has configured the log. Other lines stay."""
+    """Shorten what Nornir logs about this package's tasks, however the log is configured. Other lines stay."""
     for name in ("nornir.core", "nornir.core.task"):
         logging.getLogger(name).addFilter(_readable_if_ours)  # only once
 

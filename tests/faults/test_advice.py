@@ -26,10 +26,11 @@ def verify_after(cluster: Workspace, damage: str) -> Run:
     """Let node-3 start after a command that does harm, and verify when it has crashed twice."""
     cluster.lab.run("node-3", f"mv {MANIFEST} /root/etcd.yaml")
     cluster.await_stop("node-3")
+    log = cluster.lab.root("node-3") / "var/log/kubelet.log"
+    pauses = log.read_text().count("CrashLoopBackOff")
     cluster.lab.run("node-3", f"{damage}; mv /root/etcd.yaml {MANIFEST}")
-    crashed = "crictl ps -a -o json --name '^etcd$' | tr -d ' ' | grep -c '\"attempt\":[1-9]'"
-    wait_for(lambda: not cluster.lab.run("node-3", crashed, check=False).returncode, "it has crashed twice", 60)
-    wait_for(lambda: not cluster.containers()["node-3"], "it is down", 60)
+    # The first restart comes at once. The number of a container's attempt also counts earlier starts.
+    wait_for(lambda: log.read_text().count("CrashLoopBackOff") > pauses, "it has crashed twice", 60)
     run = cluster.run("verify")
     assert run.code == 1, run.out
     return run
