@@ -11,6 +11,7 @@ import sys
 import time
 from dataclasses import dataclass
 from datetime import datetime
+from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -41,7 +42,15 @@ class Line:
 
 
 def place(  # noqa: PLR0913 - what its manifest says
-    lab: Lab, node: str, *, cafile: str, certfile: str, keyfile: str, pki: str = PKI, servers: str = OWN
+    lab: Lab,
+    node: str,
+    *,
+    cafile: str = f"{PKI}/ca.pem",
+    certfile: str = f"{PKI}/etcd.pem",
+    keyfile: str = f"{PKI}/etcd-key.pem",
+    pki: str = PKI,
+    servers: str = OWN,
+    lingers: int = 2,
 ) -> None:
     """Let an API server run on a host, or run with other files: its manifest is replaced by a rename.
 
@@ -52,7 +61,8 @@ def place(  # noqa: PLR0913 - what its manifest says
         certfile: with which it is a client of etcd.
         keyfile: of that.
         pki: the host's folder that its container sees as /etc/kubernetes/pki.
-        servers: its endpoints; it uses the first of them.
+        servers: its endpoints.
+        lingers: seconds that it needs to end; a real one takes 60.
     """
     root = lab.root(node)
     folder = root / FOLDER[1:]
@@ -66,6 +76,7 @@ def place(  # noqa: PLR0913 - what its manifest says
         "etcd-certfile": certfile,
         "etcd-keyfile": keyfile,
         "etcd-servers": servers,
+        "request-timeout": f"{lingers}s",
         "secure-port": "6443",
     }
     staged = folder / "manifest"
@@ -156,6 +167,21 @@ def counter(lab: Lab, node: str) -> int:
         word, _, rest = line.text.partition(" ")
         number = 0 if word == "started" else int(rest.split()[0]) if word == "wrote" else number
     return number
+
+
+def longest_pause(lab: Lab, node: str, since: float) -> float:
+    """Give the most seconds without an acknowledged write, from a time since the epoch until now."""
+    now, wrote = time.time(), [line.time for line in log(lab, node) if line.text.startswith("wrote ")]
+    times = [since, *(one for one in wrote if one > since), now]
+    return max(later - earlier for earlier, later in pairwise(times))
+
+
+def await_mirrors(lab: Lab, node: str) -> None:
+    """Wait until it writes, and the host's kubelet has created the mirror Pods of etcd and of itself."""
+    end = time.monotonic() + 60
+    while sum(line.text.startswith("answered POST") for line in log(lab, node)) < 2 or not alive(lab, node):
+        assert time.monotonic() < end, f"{node}: no mirror Pods"
+        time.sleep(0.2)
 
 
 def alive(lab: Lab, node: str) -> bool:

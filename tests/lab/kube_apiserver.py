@@ -4,10 +4,14 @@ It behaves as the real one where a change of etcd or of its certificates is felt
 pkg/storage/storagebackend/factory/etcd3.go, and TLSInfo of etcd's client/pkg/transport):
 - the CAs of --etcd-cafile are read once, when it starts; without that file it does not start;
 - certificate and key are read for each new connection; one that lasts is kept, here for 2 s;
+- its port is open from the start, but answers only once it has reached etcd;
 - it ends where it has not reached etcd 20 s after its start; later it goes on trying.
+- it uses the endpoints of --etcd-servers in turn, and skips those that are down;
+- a write for a client, such as the kubelet's for a mirror Pod, waits for etcd for 34 s (requestTimeoutUpperBound);
+- on SIGTERM it closes its port, and ends only after --request-timeout, as it does with open watches;
 - /readyz on --secure-port (HTTPS) tells whether etcd answers it.
 Every 200 ms it writes a counter to /registry/stand-in/ADVERTISE-ADDRESS. What it does stands on its standard error, as
-`apiserver.py` beside this file reads it. Other flags are taken and not looked at; there is no API.
+`apiserver.py` beside this file reads it. Other flags are taken and not looked at; mirror Pods are all its API.
 """
 
 from __future__ import annotations
@@ -22,8 +26,8 @@ import ssl
 import sys
 import threading
 import time
+from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import grpc
 from cryptography import x509
@@ -32,12 +36,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 from etcd3.etcdrpc import rpc_pb2
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 INTERVAL = 0.2  # seconds between two writes
 KEPT = 2.0  # seconds that a connection is kept
 TIMEOUT = 5.0  # seconds for a write
+REQUEST_TIMEOUT = 34.0  # seconds for a client's write
 DIAL_TIMEOUT = 20.0  # seconds in which etcd must have answered first
 CERT_DIRECTORY = Path("/var/run/kubernetes")  # default of --cert-dir
 
@@ -59,54 +61,82 @@ class Storage:
     def __init__(self, options: argparse.Namespace) -> None:
         self._options = options
         self._cas = Path(options.etcd_cafile).read_bytes()
-        self._channel: grpc.Channel | None = None
-        self._made = 0.0
+        self._targets = [url.removeprefix("https://") for url in options.etcd_servers.split(",")]
+        self._channels: dict[str, tuple[grpc.Channel, float]] = {}  # each with when it was made
+        self._lock = threading.Lock()
         self.answered = 0.0
         say(f"started cafile={options.etcd_cafile} sha256={digest(self._cas)}")
 
     def write(self, key: str, value: str) -> int:
-        """Put a key; return the revision."""
-        fresh = self._channel is None or time.monotonic() - self._made > KEPT
-        if fresh:
-            self._connect()
-        assert self._channel is not None
-        put = self._channel.unary_unary(
+        """Put a key through the next endpoint that is up; return the revision."""
+        with self._lock:
+            self._targets.append(self._targets.pop(0))
+            for target in self._targets[:-1]:
+                try:
+                    return self._write_to(target, key, value)
+                except grpc.RpcError as error:  # noqa: PERF203 - the next one
+                    if error.code() is not grpc.StatusCode.UNAVAILABLE:
+                        raise
+            return self._write_to(self._targets[-1], key, value)
+
+    def _write_to(self, target: str, key: str, value: str) -> int:
+        channel, made = self._channels.pop(target, (None, 0.0))
+        shown = b""
+        if channel is None or time.monotonic() - made > KEPT:
+            if channel is not None:
+                channel.close()
+            shown, private = Path(self._options.etcd_certfile).read_bytes(), Path(self._options.etcd_keyfile)
+            credentials = grpc.ssl_channel_credentials(self._cas, private.read_bytes(), shown)
+            options = [("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1)]
+            channel, made = grpc.secure_channel(target, credentials, options), time.monotonic()
+        put = channel.unary_unary(
             "/etcdserverpb.KV/Put",
             request_serializer=rpc_pb2.PutRequest.SerializeToString,
             response_deserializer=rpc_pb2.PutResponse.FromString,
         )
-        answer = put(rpc_pb2.PutRequest(key=key.encode(), value=value.encode()), timeout=TIMEOUT)
-        if fresh:
-            say(f"connected certificate sha256={self._certificate}")
+        try:
+            answer = put(rpc_pb2.PutRequest(key=key.encode(), value=value.encode()), timeout=TIMEOUT)
+        except grpc.RpcError:
+            channel.close()
+            raise
+        self._channels[target] = channel, made
+        if shown:
+            say(f"connected certificate sha256={digest(shown)}")
         self.answered = time.monotonic()
         return int(answer.header.revision)
 
-    def _connect(self) -> None:
-        self.disconnect()
-        key, certificate = (Path(self._options.etcd_keyfile), Path(self._options.etcd_certfile))
-        shown = certificate.read_bytes()
-        self._certificate = digest(shown)
-        target = self._options.etcd_servers.partition(",")[0].removeprefix("https://")
-        credentials = grpc.ssl_channel_credentials(self._cas, key.read_bytes(), shown)
-        options = [("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1)]
-        self._channel = grpc.secure_channel(target, credentials, options)
-        self._made = time.monotonic()
-
-    def disconnect(self) -> None:
-        """Let the connection go."""
-        if self._channel is not None:
-            self._channel.close()
-        self._channel = None
+    def write_patiently(self, key: str) -> bool:
+        """Put a key for a client; return whether etcd has answered in time."""
+        end = time.monotonic() + REQUEST_TIMEOUT
+        while time.monotonic() < end:
+            with suppress(grpc.RpcError, OSError):
+                return bool(self.write(key, ""))
+            time.sleep(INTERVAL)
+        return False
 
 
-def serve(port: int, is_ready: Callable[[], bool]) -> None:
-    """Answer /readyz in a thread of its own, with a certificate of its own as the real one makes where it has none."""
+def listen(port: int, storage: Storage) -> http.server.HTTPServer:
+    """Open its port, with a certificate of its own as the real one makes where it has none."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
         timeout = 5
 
         def do_GET(self) -> None:
-            self.send_response(200 if self.path == "/readyz" and is_ready() else 500)
+            is_ready = 0 < time.monotonic() - storage.answered < KEPT
+            self.send_response(200 if self.path == "/readyz" and is_ready else 500)
+            self.end_headers()
+
+        def do_POST(self) -> None:
+            self.rfile.read(int(self.headers["Content-Length"]))
+            self._write(201)
+
+        def do_DELETE(self) -> None:
+            self._write(200)
+
+        def _write(self, status: int) -> None:
+            status = status if storage.write_patiently(f"/registry/stand-in{self.path}") else 504
+            say(f"answered {self.command} {self.path}: {status}")
+            self.send_response(status)
             self.end_headers()
 
         def log_message(self, *_: object) -> None:
@@ -128,34 +158,44 @@ def serve(port: int, is_ready: Callable[[], bool]) -> None:
     context.load_cert_chain(own)
     server = http.server.ThreadingHTTPServer(("", port), Handler)
     server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return server
 
 
 def main() -> None:
     """Write until told to stop."""
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))  # PID 1 would not notice
+    ending = threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: ending.set())
     parser = argparse.ArgumentParser(prog="kube-apiserver", allow_abbrev=False)
     for name in ("advertise-address", "etcd-cafile", "etcd-certfile", "etcd-keyfile", "etcd-servers"):
         parser.add_argument(f"--{name}", required=True)
     parser.add_argument("--secure-port", type=int, default=6443)
+    parser.add_argument("--request-timeout", default="60s")
     options, _ = parser.parse_known_args()
     try:
         storage = Storage(options)
     except OSError as error:
         sys.exit(f"cannot start: {error}")
-    serve(options.secure_port, lambda: 0 < time.monotonic() - storage.answered < KEPT)
+    server = listen(options.secure_port, storage)
+    serving = threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True)
     began = time.monotonic()
-    for number in itertools.count(1):
+    for number in itertools.takewhile(lambda _: not ending.is_set(), itertools.count(1)):
         try:
             revision = storage.write(f"/registry/stand-in/{options.advertise_address}", str(number))
+            if serving.ident is None:
+                serving.start()
             say(f"wrote {number} revision={revision}")
         except (grpc.RpcError, OSError) as error:
-            storage.disconnect()
             reason = f"{error.code().name} {error.details()}" if isinstance(error, grpc.RpcError) else str(error)
             say(f"failed {number}: {reason}")
             if not storage.answered and time.monotonic() - began > DIAL_TIMEOUT:
                 sys.exit(f"cannot start: etcd did not answer within {DIAL_TIMEOUT:g} s: {reason}")
         time.sleep(INTERVAL)
+    if serving.ident is None:
+        return
+    server.shutdown()
+    server.server_close()
+    say("ending")
+    time.sleep(float(options.request_timeout.removesuffix("s")))
 
 
 if __name__ == "__main__":

@@ -95,7 +95,6 @@ def test_its_certificate_is_read_for_each_connection_and_its_ca_at_a_start_alone
     wait_for(lambda: apiserver.failures(lab, NODE), "it does not trust etcd")
     assert "CERTIFICATE_VERIFY_FAILED" in apiserver.failures(lab, NODE)[0].text
     assert apiserver.counter(lab, NODE) == 0
-    assert not is_ready(lab)
     wait_for(lambda: apiserver.failures(lab, NODE)[-1].text.startswith("cannot start"), "it gives up")
 
     lab.run(NODE, f"cp {PKI}/ca.pem {PKI}/client/other.crt")
@@ -103,6 +102,7 @@ def test_its_certificate_is_read_for_each_connection_and_its_ca_at_a_start_alone
     wait_for(lambda: apiserver.counter(lab, NODE) >= 3, "another Pod, with a CA that it can do with, writes")
 
 
+@pytest.mark.long
 def test_it_outlives_an_etcd_that_is_away(workspace: Workspace) -> None:
     lab = start(workspace)
     folder = lab.root(NODE) / "etc/kubernetes"
@@ -111,5 +111,5 @@ def test_it_outlives_an_etcd_that_is_away(workspace: Workspace) -> None:
     wait_for(lambda: not apiserver.alive(lab, NODE), "it is alive no more")
     assert not is_ready(lab)
     (folder / "etcd.yaml").rename(folder / "manifests/etcd.yaml")
-    wait_for(lambda: apiserver.alive(lab, NODE), "it goes on")
+    wait_for(lambda: apiserver.alive(lab, NODE), "it goes on, after the kubelet's call for the mirror Pod", 90)
     assert apiserver.restarts(lab, NODE) == 0

@@ -1,4 +1,4 @@
-"""Replaces a standalone kubelet on lab hosts, because neither Debian nor PyPI has it.
+"""Replaces a kubelet on lab hosts, because neither Debian nor PyPI has it.
 
 It runs the static Pods in the directory from its configuration, and behaves like a kubelet 1.36:
 
@@ -6,6 +6,8 @@ It runs the static Pods in the directory from its configuration, and behaves lik
 - A file with another Pod: the old one is stopped, and after a delay the new one starts (new container, restart count
   0). A file that was touched, renamed over the old one or only formatted differently changes nothing.
 - A removed file stops its Pod.
+- If an API server runs on the host, each Pod gets a mirror Pod there. The kubelet waits until it is deleted, or until
+  that fails, before it starts another Pod of that name.
 - A crashed container is restarted with back-off. Probes and hostPath types are checked.
 
 It rejects any other feature of a manifest, with a message in its log. The delay simulates the 7 to 17 s that a real
@@ -18,18 +20,21 @@ import functools
 import random
 import socket
 import sys
+import threading
 import time
 from pathlib import Path
 
 import yaml
 
 from nornir_etcd.lab.host.cri_client import DELAY_FILE, LAB_RUN, RuntimeCallError, call_cri, go_quote, klog
+from nornir_etcd.lab.host.mirror_pods import MirrorPods
 from nornir_etcd.lab.host.pod_worker import PodWorker
 from nornir_etcd.lab.host.static_pod import HostPod, PodError, parse_pod
 
 # The lab creates this file to remove all Pods at once. The kubelet deletes it when that is done.
 WIPE_FILE = Path(LAB_RUN) / "wipe"
 PERIOD = 0.25
+MIRROR_PERIOD = 1.0
 # Seconds between removals of containers without a Pod (a real kubelet removes them every minute).
 COLLECT_AFTER = 60.0
 
@@ -49,10 +54,12 @@ class LabKubelet:
         self._cgroup_parent = cgroup_parent
         self._workers: dict[str, PodWorker] = {}
         self._replaced: set[str] = set()
+        self._mirrors = MirrorPods()
         self._collected = time.monotonic()
 
     def run(self) -> None:
         """Sync until killed."""
+        threading.Thread(target=self._create_mirrors, daemon=True).start()
         while True:
             try:
                 if WIPE_FILE.exists():
@@ -64,6 +71,13 @@ class LabKubelet:
                 klog("kubelet.go:2500", f'"Skipping pod synchronization" err={go_quote(str(error))}')
                 time.sleep(1)
             time.sleep(PERIOD)
+
+    def _create_mirrors(self) -> None:
+        while True:
+            time.sleep(MIRROR_PERIOD)
+            for worker in self._workers.copy().values():
+                if worker.has_begun and not worker.stopping.is_set():
+                    self._mirrors.create(worker.pod)
 
     def _sync(self) -> None:
         """Stop the Pods that are no longer expected and start the others, never two with the same name at a time."""
@@ -82,8 +96,9 @@ class LabKubelet:
                 continue
             delay = _read_delay() if uid in self._replaced else 0.0
             self._replaced.discard(uid)
-            self._workers[uid] = PodWorker(pod, self._cgroup_parent, delay)
+            self._workers[uid] = PodWorker(pod, self._cgroup_parent, delay, self._mirrors)
             self._workers[uid].start()
+        self._mirrors.delete_orphans([*expected.values(), *(worker.pod for worker in self._workers.values())])
 
     def _read_manifests(self) -> dict[str, HostPod]:
         """Read the directory. Return Pods by uid."""
@@ -114,6 +129,7 @@ class LabKubelet:
         for worker in self._workers.values():
             worker.join(timeout=30)
         self._workers.clear()
+        self._mirrors.forget()
         self._replaced.clear()
         _read_pod.cache_clear()
         self._remove_old_sandboxes()

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from nornir_etcd.lab.host.cri_client import RuntimeCallError, call_cri, go_quote, klog, pull_cri_image
+from nornir_etcd.lab.host.mirror_pods import MirrorPods
 from nornir_etcd.lab.host.probes import Prober
 from nornir_etcd.lab.host.static_pod import HostPod, PodError, container_config, sandbox_config
 
@@ -60,11 +61,13 @@ class DelayedError(PodError):
 class PodWorker(threading.Thread):
     """Runs one Pod until `stopping` is set. It waits `delay` seconds before it starts anything."""
 
-    def __init__(self, pod: HostPod, cgroup_parent: str, delay: float) -> None:
+    def __init__(self, pod: HostPod, cgroup_parent: str, delay: float, mirrors: MirrorPods) -> None:
         super().__init__(daemon=True, name=pod.name)
         self.pod = pod
         self.stopping = threading.Event()
         self.grace = pod.grace
+        self.has_begun = False
+        self._mirrors = mirrors
         self._cgroup_parent = cgroup_parent
         self._delay = delay
         self._pull_pause = 0.0
@@ -74,6 +77,8 @@ class PodWorker(threading.Thread):
     def run(self) -> None:
         """Sync until `stopping` is set, then terminate."""
         self.stopping.wait(self._delay)
+        self._mirrors.delete_outdated(self.pod)
+        self.has_begun = True
         while not self.stopping.is_set():
             pause = PERIOD
             try:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nornir_etcd.lab.host import pod_worker, static_pod
+from nornir_etcd.lab.host.mirror_pods import MirrorPods
 from nornir_etcd.lab.host.pod_worker import PodWorker, check_volume, next_backoff
 from nornir_etcd.lab.machine import attempts
 
@@ -100,7 +101,7 @@ def worker(runtime: Runtime, tmp_path: Path) -> Iterator[PodWorker]:
     volume = {"name": "data", "hostPath": {"path": str(tmp_path / "data"), "type": "Directory"}}
     spec = {"hostNetwork": True, "containers": [{"name": "etcd", "image": "x"}], "volumes": [volume]}
     manifest = json.dumps({"kind": "Pod", "metadata": {"name": "etcd"}, "spec": spec})
-    made = PodWorker(static_pod.parse_pod(manifest, "/etcd.yaml", "node-1", "now"), "/lab", 0)
+    made = PodWorker(static_pod.parse_pod(manifest, "/etcd.yaml", "node-1", "now"), "/lab", 0, MirrorPods())
     made.start()
     yield made
     made.stopping.set()
