@@ -204,7 +204,7 @@ def test_a_manifest_that_only_looks_different_stops_nothing(workspace: Workspace
     workspace.deployed()
     before = workspace.containers()
     workspace.lab.run("node-1", f"sed -i '1i # by hand' {MANIFEST}; touch -d '-70 seconds' {MANIFEST}")
-    workspace.lab.run("node-2", f"touch {MANIFEST}")
+    workspace.lab.run("node-2", f"sleep 1; touch {MANIFEST}")  # its time is read in whole seconds
     assert workspace.verify().findings("manifest.drift", "warning") == []
     # The kubelet may still restart node-2: the run waits until that is certain, and for no longer.
     run = workspace.deploy("--set", "etcd_snapshot_count=20000", "--set", "etcd_start_timeout=90")
