@@ -40,6 +40,8 @@ etcd:
     # etcd_timeout: 3  # seconds to wait for an answer from a port or member
     # etcd_start_timeout: 300  # seconds to wait for a new container to start
     # etcd_health_timeout: 150  # seconds to wait for its member to become healthy
+    # etcd_restart_pause_ms: 3000  # how long a restart keeps a static Pod's manifest out; 0: replace it in place
+    # etcd_apiserver_endpoints: ask  # all: API servers on the hosts get all members; keep: never suggest that
     # etcd_extra_sans: []  # more IP addresses and DNS names for certificates, such as a load balancer's
     # etcd_cert_days: 365
     # etcd_renew_days: 30

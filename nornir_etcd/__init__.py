@@ -37,6 +37,8 @@ if TYPE_CHECKING:
     from nornir_etcd.run.inventory import WholeInventory, clusters_in
     from nornir_etcd.run.member_log import MemberLog, member_log
     from nornir_etcd.run.nornir_config import load_workspace
+    from nornir_etcd.run.safe_to_stop import StopAnswer, release_hold, safe_to_stop
+    from nornir_etcd.runbooks.apiservers import apiservers
     from nornir_etcd.runbooks.backup import backup
     from nornir_etcd.runbooks.certs import certs
     from nornir_etcd.runbooks.certs_renew import certs_renew
@@ -68,9 +70,11 @@ __all__ = [
     "Severity",
     "StepReport",
     "StepStatus",
+    "StopAnswer",
     "Table",
     "WholeInventory",
     "adopt",
+    "apiservers",
     "backup",
     "certs",
     "certs_renew",
@@ -88,7 +92,9 @@ __all__ = [
     "news",
     "output",
     "recover",
+    "release_hold",
     "restore",
+    "safe_to_stop",
     "upgrade",
     "verify",
 ]
@@ -108,6 +114,7 @@ _MODULES = {
     "run.inventory": ("WholeInventory", "clusters_in"),
     "run.member_log": ("MemberLog", "member_log"),
     "run.nornir_config": ("load_workspace",),
+    "run.safe_to_stop": ("StopAnswer", "release_hold", "safe_to_stop"),
 }
 _HOMES = dict.fromkeys(__all__, "runbooks") | {name: module for module, names in _MODULES.items() for name in names}
 

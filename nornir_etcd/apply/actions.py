@@ -13,6 +13,7 @@ from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.apiserver.configure import place_apiserver_files, replace_etcd_servers, write_apiserver_manifest
+from nornir_etcd.apply.apiserver.end import restarting
 from nornir_etcd.apply.certificates import issue
 from nornir_etcd.apply.certificates.existing import place_renewed, renew_existing
 from nornir_etcd.apply.certificates.place import place_files
@@ -21,11 +22,12 @@ from nornir_etcd.apply.data.backup import save_backup
 from nornir_etcd.apply.data.restore_data import fetch_backup, restore_cas, restore_snapshot
 from nornir_etcd.apply.deployment.await_member import await_learner, await_member, await_restart, pull_image
 from nornir_etcd.apply.deployment.move import move_back, move_member
+from nornir_etcd.apply.deployment.take_out import put_manifest_back
 from nornir_etcd.apply.deployment.write import roll_back_member, write_manifest
+from nornir_etcd.apply.kubeadm_config import update_kubeadm_config, update_kubeadm_servers
 from nornir_etcd.apply.members import change
 from nornir_etcd.apply.members.clear import clear_member
 from nornir_etcd.apply.members.leader import move_leader
-from nornir_etcd.apply.upgrade.kubeadm_config import update_kubeadm_config
 from nornir_etcd.apply.upgrade.member import await_version, enable_downgrade, upgrade_member
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
@@ -37,6 +39,7 @@ from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.desired import Desired, Restoration
 from nornir_etcd.plan.step import Step
+from nornir_etcd.rehearsal.upgrade import rehearse_upgrade
 from nornir_etcd.signers.store import store_of
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
@@ -220,7 +223,18 @@ def _replace_apiserver(task: Task, work: Work) -> Result:
     """Replace the API server's manifest: its certificate files, or the etcd endpoints in it."""
     if work.step.action is Action.REPLACE_APISERVER:
         return write_apiserver_manifest(task, work.cluster)
-    return replace_etcd_servers(task, work.cluster, work.observation)
+    return replace_etcd_servers(task, work.cluster, work.observation, all_members=work.desired.all_members)
+
+
+@carries_out(
+    Action.UPDATE_KUBEADM_SERVERS,
+    needs="the members in the inventory are live voters",
+    proof="the API server has accepted the ConfigMap",
+    undo="remove etcd-servers from apiServer.extraArgs in the ConfigMap kubeadm-config",
+)
+def _update_kubeadm_servers(task: Task, work: Work) -> Result:
+    """Write the members into the ConfigMap kubeadm-config, as the endpoints of API servers."""
+    return update_kubeadm_servers(task, work.cluster)
 
 
 @carries_out(
@@ -229,15 +243,14 @@ def _replace_apiserver(task: Task, work: Work) -> Result:
     proof="a new container runs, and the member answers a linearizable read",
     undo="put the former manifest back; after a first start, remove it: the data stay as they are",
 )
-def _start_member(task: Task, work: Work, first_start: FirstStart | None = None) -> Result:
+def _start_member(task: Task, work: Work, first_start: FirstStart | None = None, *, take_out: bool = False) -> Result:
     """Write the manifest if it differs, and wait until the member answers, then in a new container.
 
     A member that joins a cluster first starts as a learner.
     """
     cluster, observation = work.cluster, work.observation
-    written = task.run(
-        task=write_manifest, cluster=cluster, observation=observation, first_start=first_start, planned=work.manifest
-    )[0]
+    text = {"first_start": first_start, "planned": work.manifest}
+    written = task.run(task=write_manifest, cluster=cluster, observation=observation, take_out=take_out, **text)[0]
     wait = await_learner if first_start else await_member
     task.run(task=wait, cluster=cluster, observation=observation, restarted=written.changed)
     return Result(task.host, changed=written.changed, diff=written.diff)
@@ -251,7 +264,19 @@ def _start_member(task: Task, work: Work, first_start: FirstStart | None = None)
 )
 def _replace_manifest(task: Task, work: Work) -> Result:
     """Restart the member with another manifest."""
-    return _start_member(task, work)
+    with restarting(task, work.cluster, work.observation) as take_out:
+        return _start_member(task, work, take_out=take_out)
+
+
+@carries_out(
+    Action.PUT_MANIFEST_BACK,
+    needs="the host has the member's data and no manifest",
+    proof="the member answers a linearizable read; without a quorum, a container of it is there",
+    undo="write the former manifest again, which is kept in the folder above",
+)
+def _put_manifest_back(task: Task, work: Work) -> Result:
+    """Finish a restart that had taken the manifest out."""
+    return put_manifest_back(task, work.cluster, work.observation)
 
 
 @carries_out(
@@ -307,6 +332,18 @@ def _await_restart(task: Task, work: Work) -> Result:
 def _move_leader(task: Task, work: Work) -> Result:
     """Move leadership to another member."""
     return move_leader(task, work.cluster, work.observation, member_id=work.step.member_id)
+
+
+@carries_out(
+    Action.REHEARSE_UPGRADE,
+    Action.REHEARSE_AGAIN,
+    needs="the member answers, and its host has the image and space for a copy of its data",
+    proof="the new release runs on the copy, without a network, and has applied all committed entries",
+    undo="none needed: the data itself is only read, and the copy is removed",
+)
+def _rehearse_upgrade(task: Task, work: Work) -> Result:
+    """Start the new release on a copy of the member's data."""
+    return rehearse_upgrade(task, work.cluster, work.observation, planned=work.manifest)
 
 
 @carries_out(

@@ -5,6 +5,7 @@ If a step fails, it is undone if that is safe; otherwise the step's error explai
 
 from collections.abc import Sequence
 
+from nornir_etcd.apply.apiserver.turns import await_turn
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, on_controller, on_hosts, step_report
 from nornir_etcd.model.observation import ClusterObservation
@@ -15,6 +16,7 @@ from nornir_etcd.plan.data.restore import EXCHANGE
 from nornir_etcd.plan.data.restore import undo_restore as former_state
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.deployment.images import REMEDY, image_difference, image_digests
+from nornir_etcd.plan.deployment.restart_method import restart_method
 from nornir_etcd.plan.deployment.rolling_restart import manifest_diffs, move_leader_first, restart_refusals
 from nornir_etcd.plan.members.planner import withdrawal
 from nornir_etcd.plan.quorum import stop_refusal
@@ -24,6 +26,8 @@ from nornir_etcd.report.model import StepStatus
 
 JOINS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
 """If one of these steps fails, the learner is removed again."""
+RESTARTS = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
+"""Actions that may start a healthy member with a different manifest."""
 _AGAIN = "run the same command again"
 
 
@@ -58,12 +62,12 @@ def _run_wave(
     context: Context, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
 ) -> ClusterObservation:
     """Carry out a wave if nothing prevents it; return the latest observation."""
-    if error := _blocked(context, wave, applied):
+    if error := _apiserver_away(context, wave[0]) or _blocked(context, wave, applied):
         _not_started(context, wave, applied, StepStatus.FAILED, error)
         return observation
     if any(step.disruptive and not step.member_id for step in wave):  # membership plans are based on a new observation
-        observation, state = _observe_again(context)
-        if error := _refused(context, wave, state):
+        observation, state = _observe_before(context, wave[0])
+        if error := _blocked(context, wave, applied) or _refused(context, wave, state):
             _not_started(context, wave, applied, StepStatus.FAILED, error)
             return observation
         if move_leader := _move_new_leader(wave[0], state, applied):
@@ -87,6 +91,27 @@ def _observe_again(context: Context, *, deep: bool = False) -> tuple[ClusterObse
     observation = observe(context.nr, context.cluster, deep=deep)
     context.announce("observed")
     return observation, cluster_state(context.cluster, observation)
+
+
+def _observe_before(context: Context, step: Step) -> tuple[ClusterObservation, ClusterState]:
+    """Observe before a member is stopped. If its API server is ended too, wait for the others first.
+
+    One that stays away does not keep etcd from being changed.
+    """
+    observation, state = _observe_again(context)
+    if step.action in RESTARTS and restart_method(state.member(step.host), state) == "end-apiserver":
+        observation, _ = await_turn(context.nr, context.cluster, step.host, observation)
+    return observation, cluster_state(context.cluster, observation)
+
+
+def _apiserver_away(context: Context, step: Step) -> str:
+    """Before an API server gets other endpoints, wait for the others. Return why it must not restart, or nothing."""
+    if step.action is not Action.REPLACE_ETCD_SERVERS:
+        return ""
+    host = step.host
+    _, away = await_turn(context.nr, context.cluster, host, _observe_again(context)[0])
+    fault = f"expected the other API servers to be ready, found the one on {', '.join(away)} not"
+    return f"{host}: the API server was not changed: {fault}; read its log there, and {_AGAIN}" if away else ""
 
 
 def _blocked(context: Context, wave: Sequence[Step], applied: Applied) -> str:
@@ -121,7 +146,8 @@ def _move_new_leader(step: Step, state: ClusterState, applied: Applied) -> Step 
 
 def _changes_member(step: Step) -> bool:
     """Whether the step is part of changing a member, which includes transferring leadership away from it."""
-    return step.disruptive or step.action in {Action.UPGRADE_MEMBER, Action.FINISH_UPGRADE, Action.MOVE_LEADER}
+    parts = {Action.UPGRADE_MEMBER, Action.FINISH_UPGRADE, Action.MOVE_LEADER, Action.REHEARSE_AGAIN}
+    return step.disruptive or step.action in parts
 
 
 def _question(context: Context, plan: Plan, wave: Sequence[Step]) -> str:
@@ -182,7 +208,7 @@ def _can_roll_back(failed: Step) -> bool:
     """Whether a step has replaced a manifest, or continues after one was replaced."""
     if failed.action in {Action.REPLACE_MANIFEST, Action.START_MEMBER}:
         return not failed.diff.startswith("--- /dev/null")
-    return failed.action in {Action.MOVE_MEMBER, Action.UPGRADE_MEMBER, Action.FINISH_UPGRADE}
+    return failed.action in {Action.MOVE_MEMBER, Action.UPGRADE_MEMBER, Action.FINISH_UPGRADE, Action.PUT_MANIFEST_BACK}
 
 
 def undo(context: Context, failed: Step, applied: Applied) -> str:

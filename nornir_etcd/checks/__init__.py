@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd.checks import plugins, preflight, waivers
 from nornir_etcd.checks.certificates import authorities, served
 from nornir_etcd.checks.data import backups, database
-from nornir_etcd.checks.deployment import drift, process, versions
+from nornir_etcd.checks.deployment import apiserver, drift, process, versions
 from nornir_etcd.checks.hosts import clock_and_space
 from nornir_etcd.checks.members import consensus, data, membership, reachability
 
@@ -19,6 +19,7 @@ SUBJECTS = (
     clock_and_space.check,
     process.check,
     drift.check,
+    apiserver.check,
     data.check,
     database.check,
     membership.check,

@@ -47,10 +47,10 @@ class _Commands(TyperGroup):
         return super().resolve_command(ctx, args)
 
     def _load(self) -> None:
-        from nornir_etcd.cli import adopt, backup, hosts, images, report
+        from nornir_etcd.cli import adopt, backup, hosts, images, report, safe_to_stop
 
-        for module in (adopt, backup, report, hosts, images):
-            self.commands[module.__name__.rpartition(".")[2]] = get_command(module.app)
+        for module in (safe_to_stop, adopt, backup, report, hosts, images):
+            self.commands[module.__name__.rpartition(".")[2].replace("_", "-")] = get_command(module.app)
 
 
 app = typer.Typer(

@@ -189,6 +189,7 @@ def arguments_for(
         "lost": split_names(get("lost") or ""),
         "remove_joining": split_names(get("remove_joining") or ""),
         "ask": _asking(nr, prompts.confirm) if can_ask else None,
+        "offer": _asking(nr, prompts.offer) if can_ask else None,
         "confirm": get("confirm") or (_asking(nr, prompts.name) if can_ask else None),
         "pause": _asking(nr, prompts.confirm) if get("pause") else None,
         "check": get("check") or (),

@@ -176,6 +176,9 @@ class ProgressProcessor:
     def show_event(self, event: Event) -> None:
         """Count steps and bytes. Every runbook calls this method of a processor for each of its events."""
         with self._lock:
+            if event.event == "notice":
+                with suppress(OSError):
+                    self._picture.console.out(harmless(f"note: {event.cluster}: {event.text}"), highlight=False)
             if event.event == "step-started":
                 self._changing |= not event.step.endswith(HARMLESS)
             if event.event == "step-progress":

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import getpass
 import os
+import select
 import sys
 import threading
 from collections.abc import Iterator
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
 
 ASKING = threading.Lock()
 """Clusters run in parallel, but only one question is shown at a time."""
+OFFER_SECONDS = 60
+"""Time to accept an offer. A job in a terminal that nobody watches must continue."""
 
 
 def say(line: str) -> None:
@@ -59,6 +62,16 @@ def confirm(question: str) -> bool:
     with ASKING, answerable():
         print(f"{harmless(question)}\nContinue? [y/N] ", end="", file=sys.stderr, flush=True)  # noqa: T201 - output of a command
         return sys.stdin.readline().strip().lower() in {"y", "yes"}
+
+
+def offer(question: str) -> bool:
+    """Ask a question whose answer does not end the run, and return whether it is yes. Without an answer, it is no."""
+    with ASKING, answerable():
+        print(f"{harmless(question)} [y/N, no in {OFFER_SECONDS} s] ", end="", file=sys.stderr, flush=True)  # noqa: T201 - as above
+        if select.select([sys.stdin], [], [], OFFER_SECONDS)[0]:
+            return sys.stdin.readline().strip().lower() in {"y", "yes"}
+        print(file=sys.stderr)  # noqa: T201 - as above
+        return False
 
 
 def name(question: str) -> str:

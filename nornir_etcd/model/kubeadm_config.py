@@ -1,6 +1,8 @@
-"""Changes etcd's image tag in the configuration of kubeadm, which is YAML in a ConfigMap. Pure: no I/O."""
+"""Changes etcd's image tag and endpoints in the configuration of kubeadm, which is YAML in a ConfigMap. No I/O."""
 
 import copy
+import re
+from collections.abc import Sequence
 from typing import Any
 
 import yaml
@@ -12,6 +14,7 @@ from nornir_etcd.model import yaml_text
 NAME = "kubeadm-config"
 KEY = "ClusterConfiguration"
 """The configuration's key in the ConfigMap (cmd/kubeadm/app/constants/constants.go)."""
+_SERVERS = "etcd-servers"
 
 
 def with_image_tag(text: str, image: str) -> str:
@@ -47,6 +50,50 @@ def with_image_tag(text: str, image: str) -> str:
         edit = yaml_text.insert_entries(text, local, {"imageTag": tag})
     result = yaml_text.apply_edits(text, [edit])
     content = yaml.load(result, Loader=yaml_text.LOADER)  # noqa: S506 - as above
+    yaml_text.require_expected(content, expected, f"a {KEY}")
+    return result
+
+
+def etcd_servers(text: str) -> list[str]:
+    """Return the endpoints in `apiServer.extraArgs`; none if it has none, or cannot be read."""
+    try:
+        yaml_text.compose(text)  # refuses aliases
+        arguments = yaml.load(text, Loader=yaml_text.LOADER)["apiServer"]["extraArgs"]  # noqa: S506 - as above
+        if isinstance(arguments, list):
+            arguments = {argument["name"]: argument["value"] for argument in arguments}
+        return list(filter(None, arguments[_SERVERS].split(",")))
+    except yaml_text.BROKEN:
+        return []
+
+
+def with_etcd_servers(text: str, servers: Sequence[str]) -> str:
+    """Return the configuration with these endpoints in `apiServer.extraArgs`. Only the section apiServer is rewritten.
+
+    Raises:
+        ValueError: etcd is not local to kubeadm, or the text has a form that cannot be edited; in one line.
+    """
+    document = yaml_text.compose(text)
+    if yaml_text.mapping_entry(document, "etcd", "external"):
+        raise ValueError(f"expected etcd.local in {KEY}, found etcd.external, which has the endpoints itself")
+    if sorted(etcd_servers(text)) == sorted(servers):
+        return text
+    try:
+        expected: dict[str, Any] = yaml.load(text, Loader=yaml_text.LOADER)  # noqa: S506 - as above
+        section = expected["apiServer"] = expected.get("apiServer") or {}
+        arguments, value = section.get("extraArgs"), ",".join(servers)
+        # A mapping up to v1beta3 (Kubernetes 1.30), then a list.
+        if str(expected.get("apiVersion")).endswith(("v1beta2", "v1beta3")):
+            section["extraArgs"] = {**(arguments or {}), _SERVERS: value}
+        else:
+            others = [argument for argument in arguments or () if argument["name"] != _SERVERS]
+            section["extraArgs"] = [*others, {"name": _SERVERS, "value": value}]
+        written = yaml.safe_dump({"apiServer": section}, sort_keys=False, width=len(text) + len(value))
+        # The section's key, and its indented lines.
+        result, found = re.subn(r"(?m)^apiServer:.*(?:\n(?:#.*\n|\s*\n)*[ \t].*)*\n?", lambda _: written, text, count=1)
+        result = result if found else written + text
+        content = yaml.load(result, Loader=yaml_text.LOADER)  # noqa: S506 - as above
+    except yaml_text.BROKEN as error:
+        raise ValueError(f"expected apiServer.extraArgs in {KEY} as kubeadm writes it, found another form") from error
     yaml_text.require_expected(content, expected, f"a {KEY}")
     return result
 

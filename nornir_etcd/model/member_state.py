@@ -124,6 +124,12 @@ class MemberState(Member):
         return self.host.lacks(self.paths.manifest)
 
     @property
+    def is_taken_out(self) -> bool:
+        """Whether a restart has taken its manifest out, and not put it back. A restore or a move takes precedence."""
+        is_stopped = self.host.has(self.paths.stopped) or self.is_moving or self.paths.is_service
+        return self.lacks_manifest and self.has_data and self.host.has(self.paths.taken_out) and not is_stopped
+
+    @property
     def written(self) -> float:
         """When the manifest was written, in seconds since the epoch; 0 if there is none."""
         return self.host.files[self.paths.manifest].mtime if self.has_manifest else 0.0

@@ -258,6 +258,8 @@ class ClusterObservation:
     v2_clean: dict[str, Maybe[bool]] = field(default_factory=dict)
     # The end of the raft log on each disk that is left, by host name; only read to recover from a lost quorum.
     disks: dict[str, Maybe[Disk]] = field(default_factory=dict)
+    # The hosts whose API server is ready; only asked before an API server is stopped.
+    ready_apiservers: frozenset[str] = frozenset()
 
     @property
     def witnesses(self) -> dict[str, str]:

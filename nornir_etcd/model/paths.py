@@ -35,6 +35,9 @@ RESTORED = ".restored-"
 REPLACED = ".replaced-"
 """The same, for the data that a restore has replaced. It gets the name of removed data when the restore is complete."""
 
+REHEARSAL = ".rehearsal-"
+"""The beginning of the name of a temporary copy in the data directory, on which a release is tried."""
+
 
 class Layout(NamedTuple):
     """The paths of one host."""
@@ -136,6 +139,11 @@ class Layout(NamedTuple):
         return f"{self.staging}/{self._file}.stopped"
 
     @property
+    def taken_out(self) -> str:
+        """The path for the manifest of a static Pod during the seconds in which it is taken out for a restart."""
+        return f"{self.kube_base_dir}/etcd.yaml.out"
+
+    @property
     def moving(self) -> str:
         """The path for the file that starts etcd while a member is moved to the other form of deployment."""
         return f"{self.staging}/{self._file}.moving"
@@ -182,7 +190,9 @@ class Layout(NamedTuple):
         etcd = (*self.links, *self.modes, f"{self.etcd}/..data")
         if self.foreign:
             etcd = (self.etcd, *self._etcd_certificates, *self.ca_keys.values(), *self.pairs, *self.pairs.values())
-        paths = (self.ca, *etcd, self.manifests, self.pod, self.unit, self.data, self.guard, *apiserver, *replaced)
+        # In this order, a manifest that is put back meanwhile is seen in one of its places.
+        starts = (self.taken_out, self.pod, self.unit)
+        paths = (self.ca, *etcd, self.manifests, *starts, self.data, self.guard, *apiserver, *replaced)
         return tuple(dict.fromkeys(paths))
 
     @property

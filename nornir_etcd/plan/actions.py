@@ -11,9 +11,9 @@ from typing import Literal
 
 Touches = Literal["controller", "etcd", "membership", "nothing", "image", "files", "manifest", "data"]
 """What an action changes. controller: the controller's folder, or the store of backups. etcd: the leader or a
-downgrade, by an RPC to the member itself, or kubeadm's configuration of etcd. membership: the member list, by an RPC
-to another member. nothing: it only waits for a member. image: an image on a host. files: certificates on a host, or
-the API server there. manifest: restarts a member. data: stops a member and renames its data directory.
+downgrade, by an RPC to the member itself, or kubeadm's configuration. membership: the member list, by an RPC to another
+member. nothing: it only waits for a member. image: an image on a host, or a copy of data. files: certificates on a
+host, or the API server there. manifest: restarts a member. data: stops a member and renames its data directory.
 
 For a service, a manifest is its unit, a container is a run of the service, and an image is a release's programs."""
 
@@ -55,13 +55,17 @@ class Action(str, Enum):
     PLACE_APISERVER_FILES = "place-apiserver-files", "files"
     REPLACE_APISERVER = "replace-apiserver", "files"  # the API server's manifest
     REPLACE_ETCD_SERVERS = "replace-etcd-servers", "files"  # the etcd endpoints in that manifest
+    UPDATE_KUBEADM_SERVERS = "update-kubeadm-servers", "etcd"  # the same in the ConfigMap kubeadm-config
     START_MEMBER = "start-member", "manifest"
     REPLACE_MANIFEST = "replace-manifest", "manifest"
+    PUT_MANIFEST_BACK = "put-manifest-back", "manifest"  # after a restart that had taken it out was interrupted
     MOVE_MEMBER = "move-member", "manifest"  # to another form of deployment, on its own data
     MOVE_BACK = "move-back", "manifest"  # to the form of deployment that it had before a move that failed
     AWAIT_MEMBER = "await-member", "nothing"
     AWAIT_RESTART = "await-restart", "nothing"  # of a member whose manifest was already changed
     MOVE_LEADER = "move-leader", "etcd"
+    REHEARSE_UPGRADE = "rehearse-upgrade", "image"  # on a copy of the member's data, which is removed again
+    REHEARSE_AGAIN = "rehearse-again", "image"  # when it is the member's turn
     UPGRADE_MEMBER = "upgrade-member", "manifest"
     FINISH_UPGRADE = "finish-upgrade", "nothing"  # of a member whose manifest was already changed
     ROLL_BACK_MEMBER = "roll-back-member", "manifest"

@@ -12,7 +12,12 @@ if TYPE_CHECKING:
     from nornir_etcd.settings import Settings
     from nornir_etcd.unknown import Maybe
 
-Difference = Literal["certificates", "manifests", "authority", "version", "members", "data", "backup", "quorum"]
+Difference = Literal[
+    "certificates", "manifests", "authority", "version", "members", "data", "backup", "quorum", "apiservers"
+]
+
+Rehearsal = Literal["first", "only", "skip"]
+"""Whether an upgrade starts the new release on copies of the members' data first, does nothing else, or does not."""
 
 
 class Renewal(NamedTuple):
@@ -113,9 +118,12 @@ class Desired(NamedTuple):
     renewal: Renewal = AS_DUE
     rotation: Rotation = UNSAID
     backups: tuple[datetime, ...] = ()  # times of the cluster's backups in their store
-    kubeadm_config: Maybe[str] | None = None  # kubeadm's configuration, if it gets the new version too
+    kubeadm_config: Maybe[str] | None = None  # kubeadm's configuration, if this run may change it
     update_apiserver: bool = False  # whether to update the endpoints of API servers
     restoration: Restoration | None = None  # the data to restore
     recovery: Recovery = Recovery()  # what the operator has said about lost members
     given_up: frozenset[str] = frozenset()  # hexadecimal IDs of members whose join has failed, and that are removed
     names_version: bool = False  # whether the operator has named the release for this run, which may then be older
+    all_members: bool = False  # whether the operator has asked for this run that API servers get all members
+    keeps_servers_in_kubeadm: bool = False  # whether kubeadm's configuration gets them too
+    rehearsal: Rehearsal = "first"

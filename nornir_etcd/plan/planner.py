@@ -9,6 +9,8 @@ from nornir_etcd.model.state import ClusterState, cluster_state, list_disagreeme
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.certificates import apiservers
+from nornir_etcd.plan.apiserver.endpoints import before_restarts, followers
+from nornir_etcd.plan.apiserver.planner import plan_apiservers, with_kubeadm_servers
 from nornir_etcd.plan.certificates import ca_rotation
 from nornir_etcd.plan.certificates.existing import CertificatePlan
 from nornir_etcd.plan.certificates.issue import plan_certificates
@@ -17,6 +19,7 @@ from nornir_etcd.plan.data.backup import backed_up, plan_backup
 from nornir_etcd.plan.data.recovery import plan_recovery
 from nornir_etcd.plan.data.restore import plan_restore
 from nornir_etcd.plan.deployment import ansible_role, images, moves, origin, other_tools, releases, rolling_restart
+from nornir_etcd.plan.deployment.restart_method import putting_back
 from nornir_etcd.plan.desired import AS_DUE, Desired
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.members.planner import joins, plan_members
@@ -34,15 +37,16 @@ NEW_DATA = (Action.SET_DATA_ASIDE, Action.REPLACE_DATA)
 def plan(desired: Desired, observation: ClusterObservation, store: StoreContent) -> Plan:
     """Return the plan. If there are refusals, it has all reasons and no steps."""
     allowed, state = desired.allowed, cluster_state(desired.cluster, observation)
-    if not allowed:
-        return Plan()
-    if "backup" in allowed:
-        return plan_backup(state, desired.scope)
+    if not allowed or "backup" in allowed:
+        return plan_backup(state, desired.scope) if allowed else Plan()
     if not state.cluster.declared:
         fault = "only its endpoints are known, so it can only be verified; use an inventory"
         return Plan(refusals=(f"{state.name}: {fault}",), final=True)
     if {"data", "quorum"} & allowed:
         desired = desired._replace(scope=frozenset(member.name for member in state.members))
+    restarts = {"manifests", "members"} & allowed and desired.rehearsal != "only"
+    if restarts and (interrupted := putting_back(state, desired.scope)):
+        return Plan((interrupted,), notes=("the next steps are planned after that",), again=True)
     if refusals := _refusals(desired, state):
         return Plan(refusals=tuple(refusals), final=True)
     planners = {
@@ -53,6 +57,7 @@ def plan(desired: Desired, observation: ClusterObservation, store: StoreContent)
         "version": plan_upgrade,
         "manifests": _plan_deploy,
         "certificates": _plan_certificates,
+        "apiservers": plan_apiservers,
     }
     kind = next(kind for kind in planners if kind in allowed)
     # A host that cannot be read may be the one to replace.
@@ -105,7 +110,7 @@ def _completed(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     manifests = {host: desired.manifests[host] for host in written}
     if refusals := tuple(data_directory.ownership_refusals(state, manifests)):
         return Plan(refusals=refusals, notes=planned.notes)
-    if {"data", "quorum"} & desired.allowed or planned.refusals:
+    if {"data", "quorum"} & desired.allowed or planned.refusals or desired.rehearsal == "only":
         return planned
     if not state.cluster.managed:
         diffs = {step.host for step in planned.steps if step.diff}
@@ -115,6 +120,9 @@ def _completed(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
         cleared = [state.member(step.host) for step in planned.steps if step.action == Action.CLEAR_MEMBER]
         notes = (*reasons(changed), *other_tools.tool_notes(changed, desired), *other_tools.notes_on_keys(cleared))
         planned = planned._replace(notes=planned.notes + notes)
+    planned = with_kubeadm_servers(planned, desired, state)
+    if planned.refusals:
+        return planned
     return other_tools.with_kubeadm_config(backed_up(planned, desired, state), desired, state)
 
 
@@ -200,8 +208,11 @@ def _plan_present(desired: Desired, state: ClusterState, store: StoreContent, ne
     notes = (*ansible_role.role_notes(state, desired.manifests), *certificates.notes, *moves.move_notes(state, diffs))
     if not desired.accept_downtime and (doubts := list(rolling_restart.in_doubt(state, diffs))):
         return _certificates_first(certificates, doubts, notes)
-    waves = [images.pulls(state, scope), *certificates.placing(state), together + awaits, *alone, *rolling]
-    return Plan(ordered_waves(certificates.issue, waves), notes=notes)
+    waves = [images.pulls(state, scope), *certificates.placing(state), together + awaits, *alone]
+    clients = () if "authority" in desired.allowed else before_restarts(desired, state)
+    # API servers only get members that are known to run.
+    again = state.live is None and any(waves) and bool(followers(desired, state))
+    return Plan(ordered_waves(certificates.issue, [*waves, *clients, *rolling]), notes=notes, again=again)
 
 
 def _certificates_first(certificates: CertificatePlan, doubts: list[str], notes: tuple[str, ...]) -> Plan:

@@ -18,6 +18,7 @@ Boundary = Literal[
     "run-started",
     "observed",
     "planned",  # status: refused, or empty
+    "notice",  # text: what the operator should know before the first step
     "locked",  # the cluster is locked for this run, which now observes and plans again
     "wave-started",
     "step-started",
@@ -49,6 +50,7 @@ class Event:
         done: only with `step-progress`: the bytes that were transferred.
         total: only with `step-progress`: all bytes of the transfer.
         time: the controller's time, in UTC, as ISO 8601 with milliseconds.
+        text: only with `notice`: one line.
     """
 
     event: Boundary
@@ -61,6 +63,7 @@ class Event:
     done: int = 0
     total: int = 0
     time: str = field(default_factory=_now)
+    text: str = ""
 
 
 Events = Callable[[Event], None]
@@ -95,14 +98,15 @@ class Announcer(NamedTuple):
         steps: tuple[str, ...] = (),
         done: int = 0,
         total: int = 0,
+        text: str = "",
     ) -> None:
         """Send an event. The arguments are the same as for `Event`."""
         if not event.startswith("wave") and event != "step-progress":
             outcome = f"exit code {status}" if event == "run-finished" else status
-            parts = (f"{self.runbook} {self.cluster}".strip(), event.replace("-", " "), step, outcome)
+            parts = (f"{self.runbook} {self.cluster}".strip(), event.replace("-", " "), step, outcome, text)
             logger.log(logging.ERROR if status == "failed" else logging.INFO, ": ".join(filter(None, parts)))
         if self.events is not None:
-            self.events(Event(event, self.runbook, self.cluster, host, step, status, steps, done, total))
+            self.events(Event(event, self.runbook, self.cluster, host, step, status, steps, done, total, text=text))
 
 
 class EventFile:

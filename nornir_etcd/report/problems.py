@@ -12,7 +12,7 @@ from typing import NamedTuple
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.figures import epoch, plural
 from nornir_etcd.report.model import Cause, ClusterReport, Finding, Outcome, Report, Severity, StepStatus, Waiver
-from nornir_etcd.report.summary import healthy, is_stated, urgency, wrong
+from nornir_etcd.report.summary import healthy, is_stated, only_rehearsed, urgency, wrong
 
 MARGIN = "cluster.quorum"
 """How many more members may fail is shown with the problem that costs a member."""
@@ -167,6 +167,8 @@ def _calm(clusters: Sequence[ClusterReport]) -> str:
     done = f"{plural(planned, 'step')} planned, " if planned else ""
     if steps and all((step.action, step.status) == (Action.SAVE_BACKUP, StepStatus.DONE) for step in steps):
         done = f"{plural(len(steps), 'backup')} saved, no host changed, "
+    if rehearsed := only_rehearsed(steps):
+        done = f"the release starts on the data of {plural(rehearsed, 'member')}, none restarted, "
     members = sum(len(cluster.members) for cluster in clusters)
     return f"{done}{sum(map(healthy, clusters))} of {plural(members, 'member')} healthy"
 

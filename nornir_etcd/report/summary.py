@@ -1,10 +1,19 @@
 """The summary line at the end of every output format. Pure: no I/O."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.figures import plural
-from nornir_etcd.report.model import ClusterReport, Finding, MemberReport, Outcome, Report, Severity, StepStatus
+from nornir_etcd.report.model import (
+    ClusterReport,
+    Finding,
+    MemberReport,
+    Outcome,
+    Report,
+    Severity,
+    StepReport,
+    StepStatus,
+)
 from nornir_etcd.unknown import NOT_ASKED
 
 WORST_FIRST = (Severity.CRITICAL, Severity.UNKNOWN, Severity.WARNING, Severity.ADVICE, Severity.OK)
@@ -57,6 +66,13 @@ def finding_counts(part: Report | ClusterReport) -> list[tuple[str, Severity | N
     if hosts := sum(len(_unexplained(cluster)) for cluster in clusters):
         parts.append((f"{plural(hosts, 'host')} not reached", Severity.UNKNOWN))
     return parts
+
+
+def only_rehearsed(steps: Sequence[StepReport]) -> int:
+    """Return on how many members an upgrade was rehearsed, if that is all that these steps have done; otherwise 0."""
+    others = [step for step in steps if step.action not in (Action.REHEARSE_UPGRADE, Action.PULL_IMAGE)]
+    are_done = all(step.status is StepStatus.DONE for step in steps)
+    return sum(step.action == Action.REHEARSE_UPGRADE for step in steps) if are_done and not others else 0
 
 
 def run_name(report: Report) -> str:

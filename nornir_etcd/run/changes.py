@@ -7,10 +7,10 @@ from nornir.core import Nornir
 
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.data.restore_data import discard_backup
-from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks
+from nornir_etcd.apply.kubeadm_config import observe_kubeadm_config
+from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks, hold_refusal
 from nornir_etcd.apply.steps import Context, step_report
-from nornir_etcd.apply.upgrade.kubeadm_config import observe_kubeadm_config
-from nornir_etcd.apply.waves import JOINS, apply, undo
+from nornir_etcd.apply.waves import JOINS, RESTARTS, apply, undo
 from nornir_etcd.backups.catalogue import backups
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.etcd.versions import known_bad
@@ -19,6 +19,8 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.observe.containers import observe_registry
 from nornir_etcd.observe.disks import observe_v2store
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver.endpoints import followers
+from nornir_etcd.plan.apiserver.planner import config_host, stopping_apiservers
 from nornir_etcd.plan.deployment.releases import tag_of
 from nornir_etcd.plan.desired import Restoration
 from nornir_etcd.plan.planner import plan
@@ -32,9 +34,6 @@ from nornir_etcd.run.look import Look, Progress, desired_state, look_at, with_ho
 from nornir_etcd.run.preflight import preflighted
 from nornir_etcd.run.runbook import Run
 from nornir_etcd.run.sources import with_backup, with_disks
-
-REPLACES = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
-"""Actions that may start a healthy member with a different manifest."""
 
 
 def change(nr: Nornir, cluster: Cluster, run: Run) -> Progress:
@@ -52,6 +51,11 @@ def change(nr: Nornir, cluster: Cluster, run: Run) -> Progress:
     # A dry run does not check at its end. Plans for a new version or membership need all available information.
     look = look_for_changes(nr, cluster, run, deep=deep and (not run.dry_run or _needs_all(run)))
     planned, preflight = planned_for(look)
+    stops = planned.steps and _stops_something(run) and look.state.life == "live"
+    if stops and (refusal := hold_refusal(look.nr, look.cluster, look.state.healthy)):  # also shown by a dry run
+        planned = Plan(refusals=(refusal,))
+    if notice := stopping_apiservers(planned, look.state):
+        look = _offered(look, notice)
     if run.dry_run:
         return Progress(look, planned, preflight, Applied([step_report(step) for step in planned.steps]))
     confirmed: set[tuple[str, str]] = set()
@@ -64,10 +68,28 @@ def change(nr: Nornir, cluster: Cluster, run: Run) -> Progress:
         progress = _apply(progress, confirmed)
     if deep and not progress.look.deep:  # another run has made the planned changes in the meantime
         progress = replace(progress, look=look_again(progress.look, deep=True))
-    restarted = [step.host for step in progress.applied.steps if step.action in REPLACES and step.status == "done"]
+    restarted = [step.host for step in progress.applied.steps if step.action in RESTARTS and step.status == "done"]
     if restarted and not progress.applied.failed and (rollback := by_hand(progress.look.state, restarted)):
         progress = replace(progress, notes=(*progress.notes, rollback))
     return progress
+
+
+def _stops_something(run: Run) -> bool:
+    """Whether a run may stop one member or API server after another. Then it respects a hold."""
+    changes = {"manifests", "members", "apiservers"} & run.runbook.changes
+    return bool(changes) and run.options.rehearsal != "only"
+
+
+def _offered(look: Look, notice: str) -> Look:
+    """Report that API servers would stop, and offer to give them all members first. Return the look for the run."""
+    run, offer = look.run, look.run.options.confirmations.offer
+    if run.runbook.name not in {"deploy", "upgrade"}:
+        return look
+    if not run.dry_run:
+        look.announce("notice", text=notice)
+        if offer and offer(f"{look.cluster.name}: give the API servers all members now? Each restarts once."):
+            return replace(look, run=run._replace(options=run.options._replace(all_members=True)))
+    return replace(look, notes=(*look.notes, notice))
 
 
 def _needs_all(run: Run) -> bool:
@@ -105,14 +127,22 @@ def look_for_changes(  # noqa: PLR0913 - the run, and how much to read
         return look
     saved = tuple(backup.time for backup in backups(backup_store(cluster.members[0].settings), cluster.name))
     look = replace(look, desired=look.desired._replace(backups=saved))
+    if "version" in changes:
+        look = _at_next_stage(look)
+    if _may_change_kubeadm_config(look):
+        config = observe_kubeadm_config(nr, cluster, config_host(look.state))
+        look = replace(look, desired=look.desired._replace(kubeadm_config=config))
     if "version" not in changes:
         return look
-    look = _at_next_stage(look)
-    if run.options.update_kubeadm_config:
-        config = observe_kubeadm_config(nr, cluster)
-        look = replace(look, desired=look.desired._replace(kubeadm_config=config))
     clean = observe_v2store(nr, look.cluster, look.observation)
     return replace(look, observation=replace(look.observation, v2_clean=clean))
+
+
+def _may_change_kubeadm_config(look: Look) -> bool:
+    """Whether the operator has asked for it, or the API servers' endpoints in it may have to follow the members."""
+    is_kubeadms = look.cluster.members[0].settings.etcd_preset == "kubeadm"
+    lists = bool({"members", "apiservers"} & look.run.runbook.changes and followers(look.desired, look.state))
+    return look.run.options.update_kubeadm_config or (is_kubeadms and lists)
 
 
 def look_again(before: Look, *, deep: bool, host_details: bool = True) -> Look:
@@ -186,9 +216,11 @@ def _apply(progress: Progress, confirmed: set[tuple[str, str]]) -> Progress:
     can_lock = look.state.life == "live" and "data" not in look.run.runbook.changes
     can_lock &= not any(member.endpoint.replaced_cluster for member in look.state.members)
     hosts = [name for name, host in look.observation.hosts.items() if host.error is None]
-    runbook = look.run.runbook.name
+    runbook, beside_hold = look.run.runbook.name, not _stops_something(look.run)
     try:
-        with cluster_locks(look.nr, look.cluster, runbook=runbook, etcd=can_lock, hosts=hosts) as locks:
+        with cluster_locks(
+            look.nr, look.cluster, runbook=runbook, etcd=can_lock, hosts=hosts, beside_hold=beside_hold
+        ) as locks:
             look.announce("locked")
             progress = _rounds(look, locks, confirmed)
             return replace(progress, notes=(*locks.notes, *progress.notes))

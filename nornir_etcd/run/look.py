@@ -189,6 +189,9 @@ def desired_state(cluster: Cluster, run: Run, content: StoreContent, observation
         update_apiserver=options.update_apiserver,
         given_up=frozenset(map(str.lower, options.remove_joining)),
         names_version="etcd_version" in (options.overrides or {}),
+        all_members=options.all_members,
+        keeps_servers_in_kubeadm=options.update_kubeadm_config and "apiservers" in run.runbook.changes,
+        rehearsal=options.rehearsal,
     )
 
 

@@ -22,6 +22,7 @@ from nornir_etcd.report.members import connection_notes, controller_certificates
 from nornir_etcd.report.mesh import mesh
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Severity, StepStatus
 from nornir_etcd.report.problems import SPLIT
+from nornir_etcd.report.summary import only_rehearsed
 from nornir_etcd.run.backup_ages import backup_line, backup_report, reading
 from nornir_etcd.run.look import Look, Progress, look_at
 from nornir_etcd.run.runbook import Run
@@ -153,4 +154,6 @@ def _outcome(progress: Progress) -> Outcome:
         return Outcome.CHECKED
     if all(step.status is StepStatus.SKIPPED for step in applied.steps):  # also if there are none
         return Outcome.UNCHANGED
+    if only_rehearsed(applied.steps):
+        return Outcome.CHECKED
     return Outcome.PLANNED if run.dry_run else Outcome.CHANGED

@@ -9,7 +9,7 @@ from nornir_etcd.checks.selection import MinSeverity, Selection
 from nornir_etcd.exceptions import RemoteError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.plan.desired import AS_DUE, UNSAID, Difference, Recovery, Renewal, Rotation
+from nornir_etcd.plan.desired import AS_DUE, UNSAID, Difference, Recovery, Rehearsal, Renewal, Rotation
 from nornir_etcd.plan.step import Consent
 from nornir_etcd.report.events import Announcer, Events
 from nornir_etcd.report.model import Finding
@@ -49,12 +49,14 @@ class Confirmations(NamedTuple):
         repair: members whose data is lost or corrupt may be removed.
         ask: asks whether such a member may be removed.
         confirm: name of the cluster whose data may be replaced, or a function that asks for it.
+        offer: asks whether API servers get all members before their own one restarts.
     """
 
     accept_no_margin: bool = False
     repair: bool = False
     ask: Callable[[str], bool] | None = None
     confirm: str | Callable[[str], str] | None = None
+    offer: Callable[[str], bool] | None = None
 
     def refusal(self, consent: Consent) -> str | None:
         """Return why a plan is refused without this confirmation, or None if it was given."""
@@ -112,8 +114,10 @@ class Options(NamedTuple):
         purge: delete the data directories of removed members instead of renaming them.
         remove_joining: IDs of members that are not in the inventory, and whose join has failed: they are removed.
         update_apiserver: point the API servers on the hosts at the new members.
-        update_kubeadm_config: also write the version into the ConfigMap kubeadm-config.
+        update_kubeadm_config: also write the version, or the members, into the ConfigMap kubeadm-config.
         pause: asks whether to continue, before each member except the first is stopped.
+        all_members: give the API servers on the hosts all members, also those that have only one.
+        rehearsal: whether an upgrade is tried on copies of the members' data.
     """
 
     hosts: object = None
@@ -133,6 +137,8 @@ class Options(NamedTuple):
     update_apiserver: bool = False
     update_kubeadm_config: bool = False
     pause: Callable[[str], bool] | None = None
+    all_members: bool = False
+    rehearsal: Rehearsal = "first"
 
 
 class Run(NamedTuple):

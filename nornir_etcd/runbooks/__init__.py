@@ -3,6 +3,7 @@
 `from nornir_etcd.runbooks import deploy` gives the function.
 """
 
+from nornir_etcd.runbooks.apiservers import apiservers
 from nornir_etcd.runbooks.backup import backup
 from nornir_etcd.runbooks.certs import certs
 from nornir_etcd.runbooks.certs_renew import certs_renew
@@ -18,6 +19,7 @@ from nornir_etcd.runbooks.upgrade import upgrade
 from nornir_etcd.runbooks.verify import verify
 
 __all__ = [
+    "apiservers",
     "backup",
     "certs",
     "certs_renew",

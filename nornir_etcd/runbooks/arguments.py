@@ -88,6 +88,12 @@ Confirm = Annotated[
         python="The cluster's name as confirmation, or a function that gets a question and returns the name.",
     ),
 ]
+Offer = Annotated[
+    Callable[[str], bool] | None,
+    Option(
+        "", python="Called with a question if API servers would stop with their member. True gives them all members."
+    ),
+]
 Ssh = Annotated[
     bool,
     Option(

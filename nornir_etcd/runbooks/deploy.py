@@ -8,6 +8,7 @@ from nornir_etcd.runbooks.arguments import (
     DryRun,
     EventListener,
     Hosts,
+    Offer,
     Overrides,
     runbook,
 )
@@ -27,6 +28,7 @@ def deploy(
     dry_run: DryRun = None,
     accept_downtime: AcceptDowntime = False,
     accept_no_margin: AcceptNoMargin = False,
+    offer: Offer = None,
     events: EventListener = None,
 ) -> "Report":
     """Create or update etcd clusters to match the inventory.
@@ -42,6 +44,6 @@ def deploy(
     from nornir_etcd.run.runbook import ROUNDS, Confirmations, Options, Runbook
 
     changes = frozenset[Difference]({"certificates", "manifests"})
-    confirmed = Confirmations(accept_no_margin)
+    confirmed = Confirmations(accept_no_margin, offer=offer)
     options = Options(hosts, overrides, dry_run, events, accept_downtime=accept_downtime, confirmations=confirmed)
     return run_clusters(Runbook("deploy", changes, SUBJECTS, ROUNDS, notes=(apiserver_lines,)), nr, options)

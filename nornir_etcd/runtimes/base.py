@@ -52,8 +52,8 @@ class Runtime(Protocol):
             isolated: give it a network of its own, with nothing but 127.0.0.1.
         """
 
-    def kill(self, name: str) -> str:
-        """Return a command that kills the program that `run` has started under this name."""
+    def kill(self, name: str, signal: str = "SIGKILL") -> str:
+        """Return a command that signals what `run` has started under this name, or a container by its ID."""
 
     def await_container(self, known_ids: Sequence[str], seconds: int, name: str = "etcd") -> str:
         """Return a script that waits on the host for a container whose ID is not in `known_ids`.

@@ -53,9 +53,9 @@ class Containerd(Runtime):
         options = ["--rm", *([] if isolated else ["--net-host"]), *mounts]
         return shlex.join(["ctr", "--namespace=k8s.io", "run", *options, image, name, *words])
 
-    def kill(self, name: str) -> str:
-        """Return a command that kills the program that `run` has started under this name."""
-        return shlex.join(["ctr", "--namespace=k8s.io", "tasks", "kill", "--signal=SIGKILL", name])
+    def kill(self, name: str, signal: str = "SIGKILL") -> str:
+        """Return a command that signals the program that `run` has started under this name."""
+        return shlex.join(["ctr", "--namespace=k8s.io", "tasks", "kill", f"--signal={signal}", name])
 
     def containers(self, text: str, name: str) -> list[Container]:
         """Return the containers with this name in any order. `parse_containers` explains errors."""

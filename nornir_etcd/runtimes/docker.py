@@ -54,9 +54,9 @@ class Docker(Runtime):
         options = ["--rm", f"--network={'none' if isolated else 'host'}", f"--name={name}", f"--entrypoint={words[0]}"]
         return shlex.join(["docker", "run", *options, *mounts, image, *words[1:]])
 
-    def kill(self, name: str) -> str:
-        """Return a command that kills the program that `run` has started under this name."""
-        return shlex.join(["docker", "kill", name])
+    def kill(self, name: str, signal: str = "SIGKILL") -> str:
+        """Return a command that signals the program that `run` has started under this name."""
+        return shlex.join(["docker", "kill", f"--signal={signal}", name])
 
     def containers(self, text: str, name: str) -> list[Container]:
         """Return the containers with this name in any order. `parse_containers` explains errors."""

@@ -66,9 +66,9 @@ class Systemd(Runtime):
         program = f"program=$({shlex.join(['sh', '-c', find, words[0]])})"
         return f'{program} && {shlex.join(["systemd-run", *options])} "$program" {shlex.join(words[1:])}'
 
-    def kill(self, name: str) -> str:
-        """Return a command that kills the program that `run` has started under this name."""
-        return shlex.join(["systemctl", "kill", "--signal=SIGKILL", name])
+    def kill(self, name: str, signal: str = "SIGKILL") -> str:
+        """Return a command that signals the program that `run` has started under this name."""
+        return shlex.join(["systemctl", "kill", f"--signal={signal}", name])
 
     def await_container(self, known_ids: Sequence[str], seconds: int, name: str = ETCD) -> str:
         """Return a script that waits for a new run of the service, or for a new container."""

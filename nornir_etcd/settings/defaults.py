@@ -106,6 +106,9 @@ class Settings(BaseModel):
     """Manifest of the static Pod of an API server on the host."""
 
     # Variables of nornir-etcd.
+    etcd_apiserver_endpoints: Literal["ask", "all", "keep"] = "ask"
+    """Which members an API server on the host uses. all: all of them; deploy, upgrade and members apply see to that.
+    ask: if it has only one, verify, deploy and upgrade suggest all. keep: they do not."""
     etcd_name: Name | None = None
     """Name of the member in etcd's member list, if it is not that of the host."""
     etcd_member: Literal["present", "absent"] = "present"
@@ -164,6 +167,10 @@ class Settings(BaseModel):
     """Seconds to wait for a new container to start."""
     etcd_health_timeout: Seconds = 150
     """Seconds to wait for the cluster to become healthy."""
+    # With less than 2.5 s, a kubelet 1.36 had not forgotten the old Pod in 2 of 8 restarts, and took 15 to 17 s.
+    etcd_restart_pause_ms: Annotated[int, BeforeValidator(values.whole_number(0, 60000, "milliseconds"))] = 3000
+    """Milliseconds for which a restart keeps the manifest of a static Pod out after its container has gone. 0: it is
+    replaced in place, which takes twice as long."""
     etcd_snapshot_timeout: Seconds = 600
     """Seconds to wait until a member has sent its whole database."""
     # Backups. Names of the settings for retention: those of restic's `forget --keep-...`.

@@ -17,7 +17,7 @@ from tests.faults.boundaries import Watched
 from tests.faults.faults import MANIFEST, NODES, Faults, nothing_is_half, reads, wait_for
 from tests.faults.images import EXITS, NEVER_READY, add_image, forget_image, forget_images, without_image
 from tests.lab.upgrades import deploy, hand_leadership, leader, paused, upgrade, upgraded, versions, way, writer
-from tests.lab.workspace import ONE_LEADER
+from tests.lab.workspace import IN_PLACE, ONE_LEADER
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -65,7 +65,7 @@ def test_an_image_that_does_not_start_or_is_never_ready_is_rolled_back(workspace
     with writer(workspace) as writing:
         add_image(workspace.lab, "ikubeops", BROKEN[broken], workspace.directory, [f"{release}-{broken}"])
         led = leader(workspace)
-        run = upgrade(workspace, f"{release}-{broken}", code=3)
+        run = upgrade(workspace, f"{release}-{broken}", "--skip-rehearsal", code=3)
         assert statuses(run, "upgrade-member", "roll-back-member") == [
             ("upgrade-member", "failed"),
             ("roll-back-member", "done"),
@@ -106,7 +106,7 @@ def test_the_last_member_of_a_minor_is_rolled_back_and_goes_on_when_its_image_is
     deploy(workspace, former, **PATIENCE)
     led = leader(workspace)
     with writer(workspace) as writing:
-        with Watched(workspace, "upgrade", "--to", later) as run, ExitStack() as stack:
+        with Watched(workspace, "upgrade", "--to", later, "--skip-rehearsal") as run, ExitStack() as stack:
             for _ in range(2):
                 run.step("step-finished", "upgrade-member")
             with paused(run):
@@ -135,7 +135,7 @@ def test_a_host_that_is_lost_in_mid_step_is_left_as_it_is_and_seen_through_by_th
     workspace: Workspace, faults: Faults
 ) -> None:
     former, later = way(workspace.lab)[:2]
-    deploy(workspace, former)
+    deploy(workspace, former, **IN_PLACE)
     with writer(workspace) as writing:
         workspace.lab.set_delay("3")  # so that it is lost between the manifest and the container
         with Watched(workspace, "upgrade", "--to", later) as run:
@@ -216,7 +216,7 @@ def test_an_upgrade_whose_controller_is_killed_at_every_boundary_is_completed_by
 ) -> None:
     former, later = way(workspace.lab)[:2]
     forget_images(workspace.lab)
-    deploy(workspace, former)
+    deploy(workspace, former, **IN_PLACE)
     workspace.lab.set_delay("15")  # of the first member: two runs find it under way
     struck: set[tuple[str, str]] = set()
     with writer(workspace, interval=0.03) as writing:
@@ -277,11 +277,11 @@ def test_a_controller_that_is_killed_before_it_rolls_back_is_succeeded_by_the_sa
     deploy(workspace, former, **PATIENCE)
     bad = f"{parse_version(later)}-killed"
     add_image(workspace.lab, "ikubeops", EXITS, workspace.directory, [bad])
-    with Watched(workspace, "upgrade", "--to", bad) as run:
+    with Watched(workspace, "upgrade", "--to", bad, "--skip-rehearsal") as run:
         host = run.step("step-started", "roll-back-member")["host"]
         run.kill()
     assert reads(workspace)
-    again = upgrade(workspace, bad, code=3)
+    again = upgrade(workspace, bad, "--skip-rehearsal", code=3)
     assert statuses(again, "finish-upgrade", "upgrade-member", "roll-back-member")[:2] == [
         ("finish-upgrade", "failed"),
         ("roll-back-member", "done"),

@@ -309,7 +309,7 @@ def test_one_that_could_not_see_our_files_is_left_alone_and_all_is_told_at_once(
 
 
 def test_its_endpoints_become_the_members_and_a_second_run_changes_nothing(plane: ControlPlane) -> None:
-    gone, expected = f"https://{plane.workspace.lab.nodes[1].address}:2379", plane.cluster.members[0].client_url
+    gone, expected = f"https://{plane.workspace.lab.nodes[1].address}:2379", OWN
     before, former = plane.start(servers=f"{OWN},{gone}"), plane.container
 
     planned = plane.run(replace_etcd_servers, dry_run=True)[0]

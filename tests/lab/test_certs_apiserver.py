@@ -103,8 +103,9 @@ def test_api_servers_get_what_a_rotation_wants_and_write_on_throughout(fresh_lab
     new = (place / "ca.pem").read_bytes()
     for node, names in NAMES.items():
         read = [line.text.rpartition("=")[2] for line in apiserver.starts(workspace.lab, node)]
-        assert (read[0], read[-1], len(read)) == (digest(old), digest(new), 3), "own, both, the new one"
-        assert read[1] not in {digest(old), digest(new)}
+        both = read[2]  # it also restarts twice with its only member
+        assert read == [digest(old), digest(old), both, digest(new), digest(new)]
+        assert both not in {digest(old), digest(new)}
         shown = digest((folder(workspace) / f"apiservers/{node}.pem").read_bytes())
         wait_for(lambda node=node, shown=shown: shown in apiserver.connections(workspace.lab, node)[-1].text, "shown")
         assert apiserver.alive(workspace.lab, node)
@@ -134,4 +135,4 @@ def test_an_api_server_that_cannot_see_our_files_makes_a_rotation_pause(fresh_la
     assert all(line in run.out for line in ("is not mounted", "pause: give"))
     assert manifest(workspace, "node-1") == before
     wait_for(lambda: apiserver.alive(workspace.lab, "node-1"), "it writes on: the former CA still signs")
-    assert apiserver.restarts(workspace.lab, "node-1") == 0
+    assert apiserver.restarts(workspace.lab, "node-1") == 1, "with its only member"

@@ -163,7 +163,7 @@ def test_deploy_works_with_the_pace_of_a_real_kubelet(workspace: Workspace) -> N
     workspace.lab.set_delay("7-17")
     try:
         workspace.deploy()
-        run = workspace.deploy("--set", "etcd_snapshot_count=20000")
+        run = workspace.deploy("--set", "etcd_snapshot_count=20000", "--set", "etcd_restart_pause_ms=0")
         assert all(step["seconds"] >= 7 for step in run.steps("replace-manifest"))
         assert all(member["healthy"] for member in run.cluster["members"])
     finally:

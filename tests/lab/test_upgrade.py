@@ -22,7 +22,7 @@ from tests.contract.test_backup_create import client_of, restore
 from tests.faults.boundaries import Watched
 from tests.lab.conftest import PREFIX, need_root
 from tests.lab.upgrades import deploy, gaps, hand_leadership, leader, paused, upgrade, upgraded, versions, way, writer
-from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
+from tests.lab.workspace import ETCDCTL, IN_PLACE, MANIFEST, Workspace
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -119,7 +119,7 @@ def test_five_members_change_their_release_under_load_and_lose_no_acknowledged_w
 @pytest.mark.long
 def test_a_kubelet_that_takes_its_time_makes_no_gap_longer(workspace: Workspace, tell: list[str]) -> None:
     former, later = way(workspace.lab)[-2:]
-    deploy(workspace, former)
+    deploy(workspace, former, **IN_PLACE)
     workspace.lab.set_delay("7-17")
     with writer(workspace) as writing:
         run = upgrade(workspace, later)

@@ -16,11 +16,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import yaml
+from nornir import InitNornir
 
 from nornir_etcd.lab.inventory import write_inventory
 from tests.forked import Forked
 
 if TYPE_CHECKING:
+    from nornir.core import Nornir
+
     from nornir_etcd.lab import Lab
 
 PROGRAM = Path(sys.executable).with_name("nornir-etcd")
@@ -32,6 +35,10 @@ MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 
 ONE_LEADER = {"etcd_election_timeout": 5000}
 """Settings of a test that says who leads: on a busy machine a leader may pause for a second, and lose its lead then."""
+QUICK_KUBELET = {"etcd_restart_pause_ms": 100}
+"""The lab's kubelet forgets a Pod at once."""
+IN_PLACE = {"etcd_restart_pause_ms": 0}
+"""Settings of a test about a kubelet's delay, which only a replaced manifest has."""
 OF_ANY_LAB = {"member.disk.fsync", "member.disk.commit", "member.slow"}
 """Warnings that the disks and cores of the machine decide, while other tests run."""
 
@@ -93,12 +100,17 @@ class Workspace:
         self, *, data: dict[str, Any] | None = None, hosts: dict[str, Any] | None = None, ipv6: bool = False
     ) -> None:
         """Write the inventory: `data` for the group etcd, `hosts` for single hosts (None leaves one out)."""
-        write_inventory(self.lab, self.directory, groups={"etcd": {"data": data or {}}}, hosts=hosts or {}, ipv6=ipv6)
+        data = QUICK_KUBELET | (data or {})
+        write_inventory(self.lab, self.directory, groups={"etcd": {"data": data}}, hosts=hosts or {}, ipv6=ipv6)
         config = yaml.safe_load((self.directory / "config.yaml").read_text())
         log = str(self.directory / "nornir.log")
         loggers = ["nornir", "nornir_etcd", "netmiko", "paramiko.transport"]
         config["logging"] = {"enabled": True, "level": "DEBUG", "log_file": log, "loggers": loggers}
         (self.directory / "config.yaml").write_text(yaml.safe_dump(config))
+
+    def nornir(self) -> Nornir:
+        """Load it in this process, whose log is pytest's."""
+        return InitNornir(config_file=str(self.directory / "config.yaml"), logging={"enabled": False})
 
     def start(self, *words: str) -> Forked:
         """Start the program and return it, for tests that strike while it works."""

@@ -298,6 +298,7 @@ class World:
         self.backups: tuple[datetime, ...] = ()  # that the controller holds
         self.broken: set[tuple[str, str]] = set()  # hosts on which an image does not come up
         self.names_version = True  # the operator passes the version, as with --to
+        self.options: dict[str, Any] = {}  # other fields of `Desired`
 
     def __getitem__(self, number: int) -> Node:
         return self.nodes[f"master-{number}"]
@@ -385,7 +386,7 @@ class World:
         scoped = self.names if scope is None else frozenset(scope)
         desired = Desired(
             self.cluster, self.expected, scoped, allowed, NOW, accept_downtime, renewal, rotation, self.backups
-        )._replace(names_version=self.names_version)
+        )._replace(names_version=self.names_version, **self.options)
         planned = plan(desired, self.seen or self.observe(), self.store)
         assert not (planned.refusals and planned.steps)
         assert all("\n" not in reason for reason in planned.refusals)
@@ -513,6 +514,10 @@ class World:
             node.images |= {node.member.settings.etcd_image}
         elif step.action in {"place-apiserver-files", "replace-apiserver"}:
             self._on_apiserver(node, step)
+        elif step.action in {"rehearse-upgrade", "rehearse-again"}:
+            assert node.up, "a member that runs sends the beginning of its database"
+            assert not isinstance(node.images, Unknown)
+            assert node.member.settings.etcd_image in node.images
         elif step.action == "move-leader":
             if self.leader == node.name:
                 self.leads = min(self.running - {node.name})

@@ -1,9 +1,11 @@
 """Configures a host's API server to use our etcd: certificate files, flags and endpoints."""
 
+from collections.abc import Sequence
+
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.apiserver.pod import ApiServerPod, read_pod, replace_manifest
-from nornir_etcd.apply.task_host import member_state, write_to_host
+from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state, write_to_host
 from nornir_etcd.etcd.answers import MemberList
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model import apiserver
@@ -14,10 +16,13 @@ from nornir_etcd.model.pod_edit import edited_manifest
 from nornir_etcd.model.state import live_list
 from nornir_etcd.observe.member import observe_endpoint
 from nornir_etcd.plan.apiserver.certificates import apiserver_file_differences, client_files, obstacles
-from nornir_etcd.plan.apiserver.endpoints import FLAG, endpoint_owners, pointed_at, stale_client
+from nornir_etcd.plan.apiserver.endpoints import FLAG, pointed_at, stale_client
+from nornir_etcd.plan.apiserver.owners import endpoint_owners
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import WriteFile
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.unknown import Unknown
 
 
@@ -87,7 +92,12 @@ def write_apiserver_manifest(
 
 
 def replace_etcd_servers(
-    task: Task, cluster: Cluster, observation: ClusterObservation | None = None, *, dry_run: bool | None = None
+    task: Task,
+    cluster: Cluster,
+    observation: ClusterObservation | None = None,
+    *,
+    all_members: bool = False,
+    dry_run: bool | None = None,
 ) -> Result:
     """Make the host's API server use the members in the inventory, and wait until it runs with them.
 
@@ -98,6 +108,7 @@ def replace_etcd_servers(
         task: the Nornir task.
         cluster: the host's cluster.
         observation: from before the membership changed; it has the endpoints of members that have left.
+        all_members: also if it has only one endpoint, as with `etcd_apiserver_endpoints: all`.
         dry_run: overrides Nornir's setting. In a dry run, members may still have to join.
 
     Returns:
@@ -117,10 +128,13 @@ def replace_etcd_servers(
     hosts = {**(observation.hosts if observation else {}), member.name: member.host}
     owners = endpoint_owners(cluster, (live, before) if before else (live,), hosts)
     try:
-        stale = stale_client(member, apiserver.parse_apiserver(pod.text).etcd_servers, owners)
+        servers = apiserver.parse_apiserver(pod.text).etcd_servers
+        stale = stale_client(member, servers, owners, all_members=all_members)
         expected = pointed_at(pod.text, stale.expected) if stale else pod.text
     except ValueError as error:
         raise _not_editable(pod, error, f"--{FLAG}") from error
+    if stale and not is_dry_run:
+        _require_connections(pod, [peer for peer in cluster.members if peer.client_url in stale.missing])
     return replace_manifest(pod, expected, "these endpoints", [], dry_run=is_dry_run)
 
 
@@ -143,6 +157,19 @@ def _require_voters(cluster: Cluster, member: Member, live: MemberList) -> None:
     if missing := [peer.name for peer in cluster.members if peer.peer_url not in voters]:
         actual, remedy = f"none for {', '.join(missing)}", "change membership first (see members)"
         raise _not_changed(member, "every member of the inventory as a live voter", actual, remedy)
+
+
+def _require_connections(pod: ApiServerPod, peers: Sequence[Member]) -> None:
+    """Refuse endpoints that the host cannot reach: the API server would be ready, but stop with its own member."""
+    calls = [shell_call("can_connect", peer.address, str(peer.client_port)) for peer in peers]
+    script = "\n".join([load_scripts("apply/apiserver/connect.sh", seconds=pod.member.settings.etcd_timeout), *calls])
+    deadline = PUSH_DEADLINE + len(peers) * pod.member.settings.etcd_timeout
+    tried = run_script(
+        pod.task.host, pod.task.nornir.config, script, deadline=deadline, purpose="test of the endpoints"
+    )
+    if closed := tried.stdout.decode(errors="replace").split():
+        actual, remedy = f"none to {', '.join(closed)}", "open the firewall between the hosts for this port"
+        raise _not_changed(pod.member, "connections from the host to all members", actual, remedy)
 
 
 def _not_changed(member: Member, expected: str, actual: str, remedy: str) -> StepFailed:

@@ -11,14 +11,14 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import CONTAINER_PAUSE, CRASHES, LOG_DEADLINE, await_container
 from nornir_etcd.apply.task_host import member_state, write_to_host
-from nornir_etcd.etcd_client import https
-from nornir_etcd.exceptions import ConnectionLost, EtcdError, NornirEtcdError, RemoteError, StepFailed
+from nornir_etcd.exceptions import NornirEtcdError, RemoteError, StepFailed
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.manifest import manifest_diff
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import MANIFEST_MODE
+from nornir_etcd.observe.apiserver import readiness
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.ssh.push import WriteFile
@@ -26,15 +26,11 @@ from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Unknown
 
-READY_PATH = "/readyz"
-READY_PAUSE = 1.0
-"""Seconds between requests to the API server, as in kubeadm's readiness probe (periodSeconds: 1)."""
-READY_TIMEOUT = 5.0
-"""Seconds to wait for one answer: /readyz in turn queries etcd."""
+READY_PAUSE = 0.5
+"""Seconds between requests to the API server."""
 SETTLED = 30.0
 """If the API server cannot be queried but still runs after this many seconds, it has reached etcd. Otherwise it would
 have given up after 20 s (dialTimeout in k8s.io/apiserver/pkg/storage/storagebackend/factory/etcd3.go)."""
-_NOT_ANONYMOUS = (401, 403)  # --anonymous-auth=false, or a role was removed
 
 
 class ApiServerPod(NamedTuple):
@@ -160,7 +156,7 @@ def await_ready(pod: ApiServerPod, server: apiserver.ApiServer, earlier: Sequenc
     # Use a separate tunnel, so that the connection to etcd is not affected.
     with closing(Tunnel(pod.task.host, pod.task.nornir.config)) as tunnel:
         while True:
-            ready, answer = _readiness(tunnel, server)
+            ready, answer = readiness(tunnel, server)
             waited = time.monotonic() - start
             if ready or time.monotonic() >= next_look or waited >= seconds:
                 next_look = time.monotonic() + CONTAINER_PAUSE
@@ -172,25 +168,6 @@ def await_ready(pod: ApiServerPod, server: apiserver.ApiServer, earlier: Sequenc
                 if waited >= seconds or (not running and container is not None and container.attempt >= CRASHES):
                     raise _not_ready(pod, change, container, answer)
             time.sleep(READY_PAUSE)
-
-
-def _readiness(tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None, str]:
-    """Return whether the API server is ready (None: unknown), and its answer or why there is none."""
-    address, port, unknown = server.address, server.port, "its readiness is not known"
-    if not address:
-        return None, f"{unknown}: it serves on no port of the host"
-    try:
-        with https.session(address, port, {}, timeout=READY_TIMEOUT, verify=False, dial=tunnel.dial) as session:
-            status = session.get(READY_PATH).status
-    except EtcdError as error:  # it does not answer yet, or not in time
-        return False, f"{READY_PATH} on port {port}: {error.found}"
-    except ConnectionLost:
-        raise
-    except RemoteError as error:
-        return None, f"{unknown}: {error}"
-    if status in _NOT_ANONYMOUS:
-        return None, f"{unknown}: {READY_PATH} requires authentication: HTTP {status}"
-    return status == 200, f"{READY_PATH} on port {port}: HTTP {status}"  # noqa: PLR2004 - OK
 
 
 def _containers(member: MemberState) -> tuple[Container, ...]:

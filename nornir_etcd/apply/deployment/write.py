@@ -7,6 +7,7 @@ from nornir.core.task import Result, Task
 from nornir_jinja2.plugins.tasks import template_string
 
 from nornir_etcd.apply.deployment.await_member import await_member, not_started
+from nornir_etcd.apply.deployment.take_out import next_manifest, restart_taken_out
 from nornir_etcd.apply.task_host import member_state, remaining_problem, write_to_host
 from nornir_etcd.earlier_names import accepts_earlier_keywords
 from nornir_etcd.exceptions import StepFailed
@@ -40,6 +41,7 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
     *,
     first_start: manifests.FirstStart | None = None,
     planned: str | None = None,
+    take_out: bool = False,
     dry_run: bool | None = None,
 ) -> Result:
     """Write the host's static Pod manifest if it differs. The kubelet then starts or restarts the member.
@@ -58,6 +60,7 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
         observation: known state of the hosts; read again if not given.
         first_start: flags for a first start that is still to come; if None, those of a new cluster.
         planned: the text that a plan has shown. If None, it is rendered now.
+        take_out: take the present manifest out until its Pod has gone: see `plan.deployment.restart_method`.
         dry_run: overrides Nornir's setting.
 
     Returns:
@@ -81,10 +84,21 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
         if diff:
             folder = [] if paths.is_service else [MakeDirectory(paths.manifests, 0o700)]
             kept = [*_role_files(member), *_kept_manifests(member, observation)]
-            write_to_host(task, [*folder, *kept, *_changed_files(member, text)])
+            files = [_next_manifest(member, text)] if take_out else _changed_files(member, text)
+            write_to_host(task, [*folder, *kept, *files])
+            if take_out:
+                restart_taken_out(task, member)
         _restart(task, member, text)
         ask_again(task.host, member.address)
     return Result(task.host, changed=changed, diff=diff)
+
+
+def _next_manifest(member: MemberState, text: str) -> Item:
+    """Return the file that a restart puts in place of the manifest, with the access that `_changed_files` gives."""
+    present, path = member.host.files[member.paths.manifest], next_manifest(member.paths)
+    if member.paths.foreign:
+        return WriteFile(path, text.encode(), present.mode, owner=present.owner)
+    return WriteFile(path, text.encode(), MANIFEST_MODE)
 
 
 def _changed_files(member: MemberState, text: str) -> list[Item]:

@@ -1,23 +1,29 @@
 """Locks a cluster for one operator: a lock on each host, and one in its etcd if it has a quorum."""
 
+from __future__ import annotations
+
 import random
+import shlex
 import threading
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from nornir.core import Nornir
 from nornir.core.inventory import Host
 
-from nornir_etcd.apply.locks.etcd import KEY, EtcdLock, NoWrites, take_etcd_lock
+from nornir_etcd.apply.locks.etcd import KEY, EtcdLock, NoWrites, read_lock, take_etcd_lock
 from nornir_etcd.apply.locks.holder import Holder, read_holder, this_run
 from nornir_etcd.apply.locks.host_lock import HostLock, take_host_lock
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.observe.connect import separate_client
+
+if TYPE_CHECKING:
+    from nornir_etcd.apply.locks.etcd import Open
 
 ATTEMPTS = 4
 """How often to try to lock all hosts if another run has locked some of them."""
@@ -56,8 +62,14 @@ class ClusterLocks(NamedTuple):
 
 
 @contextmanager
-def cluster_locks(
-    nr: Nornir, cluster: Cluster, *, runbook: str, etcd: bool, hosts: Collection[str] | None = None
+def cluster_locks(  # noqa: PLR0913 - which locks, and for whom
+    nr: Nornir,
+    cluster: Cluster,
+    *,
+    runbook: str,
+    etcd: bool,
+    hosts: Collection[str] | None = None,
+    beside_hold: bool = False,
 ) -> Iterator[ClusterLocks]:
     """Hold the locks of a cluster while the block runs: those of all hosts and the one in etcd, or none.
 
@@ -74,6 +86,7 @@ def cluster_locks(
         runbook: the name of this runbook, for the message to a second run.
         etcd: whether etcd has a quorum, so that it can hold a lock.
         hosts: the hosts to lock; all of `nr` if None.
+        beside_hold: whether the run stops nothing. If there is a hold, it then locks only the hosts.
 
     Raises:
         LocksRefused: not all locks could be taken; no lock is held.
@@ -91,7 +104,7 @@ def cluster_locks(
     try:
         if etcd:
             try:
-                lock = _take_etcd(nr, cluster, holder)
+                lock = _take_etcd(nr, cluster, holder, beside_hold=beside_hold)
             except NoWrites as error:
                 notes = (_no_etcd_lock(cluster, error),)
         yield ClusterLocks([*held, *([lock] if lock else [])], notes)
@@ -149,19 +162,46 @@ def _take_in_parallel(take: Callable[[Host], NornirEtcdError | None], hosts: Seq
         return [refusal for refusal in pool.map(take, hosts) if refusal]
 
 
-def _take_etcd(nr: Nornir, cluster: Cluster, holder: Holder) -> EtcdLock:
-    """Take the lock in etcd.
-
-    Raises:
-        LocksRefused: another run holds it, or no member answers.
-        NoWrites: etcd refuses writes.
-    """
-    members = {
+def member_connections(nr: Nornir, cluster: Cluster, names: Collection[str] | None = None) -> dict[str, Open]:
+    """Return how to connect to each member, or to those on some hosts."""
+    return {
         member.name: partial(separate_client, nr.inventory.hosts[member.name], nr.config, member)
         for member in cluster.members
-        if member.name in nr.inventory.hosts
+        if member.name in (nr.inventory.hosts if names is None else names)
     }
-    timeout = min(LEASE_SECONDS / 4, max(float(member.settings.etcd_timeout) for member in cluster.members))
+
+
+def lock_timeout(cluster: Cluster) -> float:
+    """Return the seconds for one call about the lock in etcd."""
+    return min(LEASE_SECONDS / 4, max(float(member.settings.etcd_timeout) for member in cluster.members))
+
+
+def hold_refusal(nr: Nornir, cluster: Cluster, healthy: Collection[str]) -> str:
+    """Return why a hold forbids to stop members; empty if there is none, or the lock cannot be read.
+
+    Unlike taking the lock, this also works in a dry run, and while etcd refuses writes.
+    """
+    with suppress(NornirEtcdError):
+        holder, _ = read_lock(member_connections(nr, cluster, healthy), lock_timeout(cluster)) or ("", 0)
+        if isinstance(holder, Holder) and holder.until is not None:
+            return f"{cluster.name}: {hold_text(holder)}"
+    return ""
+
+
+def hold_text(hold: Holder) -> str:
+    """Return who has a hold, and how it ends."""
+    release = shlex.join(["nornir-etcd", "safe-to-stop", hold.member, "--release", "--owner", hold.who])
+    return f"the right to stop a member is held by {hold}; wait, or if that work is over, run `{release}`"
+
+
+def _take_etcd(nr: Nornir, cluster: Cluster, holder: Holder, *, beside_hold: bool) -> EtcdLock | None:
+    """Take the lock in etcd. Return None if it has a hold, beside which the run may work.
+
+    Raises:
+        LocksRefused: another run holds it, there is a hold, or no member answers.
+        NoWrites: etcd refuses writes.
+    """
+    members, timeout = member_connections(nr, cluster), lock_timeout(cluster)
     try:
         lock = take_etcd_lock(members, holder, cluster=cluster.name, seconds=LEASE_SECONDS, timeout=timeout)
     except NoWrites:
@@ -170,6 +210,10 @@ def _take_etcd(nr: Nornir, cluster: Cluster, holder: Holder) -> EtcdLock:
         raise LocksRefused(f"{cluster.name}: the lock in etcd could not be taken: {error}") from error
     if isinstance(lock, EtcdLock):
         return lock
+    if isinstance(lock, Holder) and lock.until is not None:
+        if beside_hold:
+            return None
+        raise LocksRefused(f"{cluster.name}: {hold_text(lock)}")
     raise _held_by(f"etcd is locked (key {KEY.decode()})", lock, LEASE_SECONDS, cluster.name)
 
 

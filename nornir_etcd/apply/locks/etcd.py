@@ -2,13 +2,15 @@
 
 It does not use etcd's lock service (Lock in v3lock.proto), which makes the second run wait and does not show who holds
 the lock.
+
+A hold of `safe-to-stop` is the same key, with a lease that nobody keeps alive. So holds and runs exclude each other.
 """
 
 from __future__ import annotations
 
 import secrets
 import threading
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
@@ -78,7 +80,7 @@ class EtcdLock:
         self._stop.set()
         self._thread.join(2 * self._timeout)
         self._hold.end("it was freed")
-        _revoke(self._members, self._lease, self._timeout)
+        revoke_lease(self._members, self._lease, self._timeout)
 
     def _keep_alive(self) -> None:
         pause = self._hold.seconds / _SIGNS
@@ -135,9 +137,19 @@ def take_etcd_lock(
         NoWrites: etcd refuses writes.
         NornirEtcdError: no member answers.
     """
-    lease, sent = secrets.randbits(62) | 1, now()
-    failure = NornirEtcdError("the lock in etcd", expected="a member that answers", found="none")
-    for name, connect in members.items():
+    sent = now()
+    key = write_lock(members, holder, seconds=seconds, timeout=timeout)
+    if isinstance(key, (Holder, str)):
+        return key
+    return EtcdLock(members, key.lease, key.mod_revision, Hold(f"{cluster}: the lock in etcd", seconds, sent), timeout)
+
+
+def write_lock(
+    members: Mapping[str, Open], holder: Holder, *, seconds: int, timeout: float
+) -> LeasedKey | Holder | str:
+    """Write the key with a new lease, and return it, or who holds the lock. See `take_etcd_lock`."""
+    lease, failure = secrets.randbits(62) | 1, _nobody()
+    for connect in members.values():
         try:
             key = _write_key(connect, holder, lease, seconds, timeout)
         except NornirEtcdError as error:
@@ -147,11 +159,29 @@ def take_etcd_lock(
                 break
             continue
         if isinstance(key, (Holder, str)):
-            _revoke(members, lease, timeout)
-            return key
-        hold = Hold(f"{cluster}: the lock in etcd", seconds, sent)
-        return EtcdLock({name: connect} | dict(members), lease, key.mod_revision, hold, timeout)
-    _revoke(members, lease, timeout)
+            revoke_lease(members, lease, timeout)
+        return key
+    revoke_lease(members, lease, timeout)
+    raise failure
+
+
+def read_lock(members: Mapping[str, Open], timeout: float) -> tuple[Holder | str, int] | None:
+    """Return who holds the lock, and its lease. None if it is free, or only has a hold that has expired.
+
+    Raises:
+        NornirEtcdError: no member answers, or the key may not be read.
+    """
+    from nornir_etcd.etcd_client.lease import read_key  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+
+    failure = _nobody()
+    for connect in members.values():
+        try:
+            with connect() as client:
+                key = read_key(client, KEY, timeout=timeout)
+        except NornirEtcdError as error:
+            failure = error
+            continue
+        return None if key is None or _is_void(key) else (_holder_of(key), key.lease)
     raise failure
 
 
@@ -167,8 +197,7 @@ def _write_key(connect: Open, holder: Holder, lease: int, seconds: int, timeout:
     with connect() as client:
         grant(client, lease, ttl=seconds, timeout=timeout)
         key = put_key(client, KEY, value, lease=lease, mod_revision=0, timeout=timeout)
-        # A key without a lease, such as one written by hand, would never expire.
-        replaces = key and key.lease != lease and (not key.lease or _has_lost(_holder_of(key), holder.hosts))
+        replaces = key and key.lease != lease and (_is_void(key) or _gives_way(_holder_of(key), holder))
         if key is None or replaces:
             revision = key.mod_revision if key else 0
             key = put_key(client, KEY, value, lease=lease, mod_revision=revision, timeout=timeout)
@@ -177,16 +206,30 @@ def _write_key(connect: Open, holder: Holder, lease: int, seconds: int, timeout:
     return key if key.lease == lease else _holder_of(key)
 
 
-def _has_lost(other: Holder | str, hosts: Collection[str]) -> bool:
-    """Whether a run has lost the locks of its hosts to the run that holds those of `hosts`."""
-    return isinstance(other, Holder) and bool(other.hosts) and set(other.hosts) <= set(hosts)
+def _nobody() -> NornirEtcdError:
+    return NornirEtcdError("the lock in etcd", expected="a member that answers", found="none")
+
+
+def _is_void(key: LeasedKey) -> bool:
+    """Whether the key is a hold that has expired, or has no lease: one that was written by hand would never expire."""
+    holder = _holder_of(key)
+    return not key.lease or (isinstance(holder, Holder) and holder.until is not None and not holder.is_hold)
+
+
+def _gives_way(other: Holder | str, holder: Holder) -> bool:
+    """Whether a run has lost the locks of its hosts to the holder, or the holder renews its own hold."""
+    if not isinstance(other, Holder):
+        return False
+    if other.until is not None:
+        return (other.who, other.member) == (holder.who, holder.member)
+    return bool(other.hosts) and set(other.hosts) <= set(holder.hosts)
 
 
 def _holder_of(key: LeasedKey) -> Holder | str:
     return read_holder(key.value.decode(errors="replace"))
 
 
-def _revoke(members: Mapping[str, Open], lease: int, timeout: float) -> None:
+def revoke_lease(members: Mapping[str, Open], lease: int, timeout: float) -> None:
     """End a lease through the first member that answers."""
     from nornir_etcd.etcd_client.lease import revoke  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 

@@ -13,7 +13,7 @@ _LONGEST = 200
 
 
 class Holder(NamedTuple):
-    """One run of the program.
+    """One run of the program, or a hold.
 
     Args:
         who: user and host name on the controller.
@@ -22,6 +22,8 @@ class Holder(NamedTuple):
         since: start time in UTC, by the controller's clock.
         hosts: addresses of the hosts whose locks it holds.
         run: a random value that distinguishes otherwise identical runs.
+        member: if this is no run but a hold: the name of the member that it may stop.
+        until: when the hold ends. Its lease may last longer: a new leader starts all leases again.
     """
 
     who: str
@@ -30,13 +32,25 @@ class Holder(NamedTuple):
     since: datetime
     hosts: tuple[str, ...]
     run: str
+    member: str = ""
+    until: datetime | None = None
+
+    @property
+    def is_hold(self) -> bool:
+        """Whether it is a hold that has not expired."""
+        return self.until is not None and datetime.now(timezone.utc) < self.until
 
     def __str__(self) -> str:
+        if self.until is not None:
+            return f"{self.who} for {self.member} until {since_when(self.until, datetime.now(timezone.utc))}"
         return f"{self.who} (pid {self.pid}, {self.runbook}) since {since_when(self.since, datetime.now(timezone.utc))}"
 
     def text(self) -> str:
         """Return it as one line of JSON."""
-        return json.dumps(self._asdict() | {"since": self.since.isoformat(timespec="seconds")})
+        fields = {
+            name: value for name, value in self._asdict().items() if self.until or name not in self._field_defaults
+        }
+        return json.dumps(fields, default=lambda time: time.isoformat(timespec="seconds"))
 
 
 def since_when(since: datetime, now: datetime) -> str:
@@ -75,7 +89,11 @@ def read_holder(text: str) -> Holder | str:
         note = json.loads(text)
         since = datetime.fromisoformat(note["since"]).astimezone(timezone.utc)
         user, runbook, run = (_printable(note[name]) for name in ("who", "runbook", "run"))
-        return Holder(user, int(note["pid"]), runbook, since, tuple(map(_printable, note["hosts"])), run)
+        holder = Holder(user, int(note["pid"]), runbook, since, tuple(map(_printable, note["hosts"])), run)
+        if "until" not in note:
+            return holder
+        until = datetime.fromisoformat(note["until"]).astimezone(timezone.utc)
+        return holder._replace(member=_printable(note["member"]), until=until)
     except (ValueError, TypeError, KeyError, OverflowError, RecursionError):
         return f"someone with the note {shown!r}"
 

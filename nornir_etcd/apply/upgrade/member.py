@@ -1,7 +1,10 @@
 """Starts a member with another release, and prepares it for an older one."""
 
+from functools import partial
+
 from nornir.core.task import Result, Task
 
+from nornir_etcd.apply.apiserver.end import restarting
 from nornir_etcd.apply.deployment.await_member import HEALTH_PAUSE, await_member, await_restart
 from nornir_etcd.apply.deployment.write import write_manifest
 from nornir_etcd.apply.task_host import member_state, remaining_problem
@@ -47,9 +50,14 @@ def upgrade_member(
         StepFailed: the member did not start in time, or runs an unexpected version.
         RemoteError: the host could not be read or changed.
     """
-    written = task.run(task=write_manifest, cluster=cluster, observation=observation, planned=planned, dry_run=dry_run)
-    if not task.is_dry_run(dry_run):
-        task.run(task=await_version, cluster=cluster, observation=observation, restarted=True)
+    write = partial(task.run, task=write_manifest, cluster=cluster, observation=observation, planned=planned)
+    if task.is_dry_run(dry_run):
+        written = write(dry_run=True)
+    else:
+        with restarting(task, cluster, observation) as take_out:
+            written = write(take_out=take_out, dry_run=False)
+            task.run(task=await_member, cluster=cluster, observation=observation, restarted=True)
+        _require_version(task, cluster)
     return Result(task.host, changed=written[0].changed, diff=written[0].diff)
 
 
@@ -71,11 +79,16 @@ def await_version(
         StepFailed: it did not start in time, or something is not as expected.
         RemoteError: the host could not be read or changed.
     """
-    member = cluster.member(task.host.name)
     if restarted:
         task.run(task=await_member, cluster=cluster, observation=observation, restarted=True)
     else:
         task.run(task=await_restart, cluster=cluster, observation=observation)
+    _require_version(task, cluster)
+    return Result(task.host)
+
+
+def _require_version(task: Task, cluster: Cluster) -> None:
+    member = cluster.member(task.host.name)
     seconds = member.settings.etcd_health_timeout
     if problem := remaining_problem(lambda: _difference(task, cluster), seconds, HEALTH_PAUSE):
         raise StepFailed(
@@ -85,7 +98,6 @@ def await_version(
             found=problem,
             remedy="check its log, and which image the container runs",
         )
-    return Result(task.host)
 
 
 def _difference(task: Task, cluster: Cluster) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from nornir_etcd.checks.hosts import kubelet
-from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, declared, managed
+from nornir_etcd.checks.kinds import HOST, Check, Checks, ClusterState, Finding, MemberState, declared, managed
 from nornir_etcd.checks.members.membership import MEMBERS
 from nornir_etcd.model.manifest import image_of, trusted_ca, unreadable_flags
 from nornir_etcd.model.observation import FileState
@@ -81,14 +81,7 @@ def _manifest(check: Check, member: MemberState) -> Finding:
     The planner compares it in the same way. A difference that deploy would not change does not count.
     """
     if check.require(_text(member)) is None:
-        if interrupted := interruption(check.state):
-            return check.critical(*interrupted)
-        remedy = DEPLOY
-        if check.state.live is not None and member.entry is None:
-            remedy = MEMBERS
-        elif check.state.live is None and any(data_refusals(member, check.state)):
-            remedy = FIRST
-        return check.critical("there is no manifest on the host", remedy)
+        return check.critical(*_without_manifest(member, check.state))
     if member.name not in check.facts.manifests:
         return check.unknown("the manifest that deploy would write was not rendered")
     path = member.paths.manifest
@@ -103,6 +96,22 @@ def _manifest(check: Check, member: MemberState) -> Finding:
         origin = "comes from the Ansible role and is"
         remedy = "run `nornir-etcd deploy --dry-run`, which shows what changes, and then `nornir-etcd deploy`"
     return check.warning(f"{path} {origin} not what deploy would write: {_summary(diff)}", remedy, diff=diff)
+
+
+def _without_manifest(member: MemberState, state: ClusterState) -> tuple[str, str]:
+    """Return why a host has no manifest, if that is known, and the remedy."""
+    if member.is_taken_out:
+        move = f"mv {member.paths.taken_out} {member.paths.manifest}"
+        remedy = f"run the interrupted command again, or on {member.name}: `{move}`"
+        return "a restart has taken etcd's manifest out, and has not put it back yet", remedy
+    if interrupted := interruption(state):
+        return interrupted
+    remedy = DEPLOY
+    if state.live is not None and member.entry is None:
+        remedy = MEMBERS
+    elif state.live is None and any(data_refusals(member, state)):
+        remedy = FIRST
+    return "there is no manifest on the host", remedy
 
 
 def _text(member: MemberState) -> Maybe[str | None]:

@@ -40,7 +40,9 @@ _ADDRESS = r" inet6? ([0-9a-fA-F.:]+)"
 # A separate file system has lost+found, and the data of a member that has left. etcd accepts both: it only warns about
 # unknown names (identifyDataDirOrDie in server/etcdmain/etcd.go).
 _NOT_ETCDS = rf"lost\+found|member(?:{re.escape(REMOVED)}|{re.escape(PURGED)})\d{{8}}T\d{{6}}Z(?:-\d+)?"
-_OF_A_RESTORE = rf"member({re.escape(RESTORED)}|{re.escape(REPLACED)})([\w.-]+)|\.(?:restoring|replay)-[\w.-]+"
+_OF_A_RESTORE = (
+    rf"member({re.escape(RESTORED)}|{re.escape(REPLACED)})([\w.-]+)|\.(?:restoring|replay|rehearsal)-[\w.-]+"
+)
 
 
 class Survey(NamedTuple):

@@ -19,7 +19,8 @@ from nornir_etcd.model.paths import CERTIFICATE_MODE, KEY_MODE, Layout
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.leaf import LeafRequest, apiserver_request
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.endpoints import apiserver_on, asks
+from nornir_etcd.plan.apiserver.endpoints import asks
+from nornir_etcd.plan.apiserver.reliance import apiserver_on
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 

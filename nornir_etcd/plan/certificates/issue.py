@@ -17,7 +17,7 @@ from nornir_etcd.pki.renewal import due, with_shortfall
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver import certificates
-from nornir_etcd.plan.apiserver.endpoints import place_of
+from nornir_etcd.plan.apiserver.owners import place_of
 from nornir_etcd.plan.certificates.existing import CertificatePlan, plan_existing
 from nornir_etcd.plan.desired import AS_DUE, Desired, Renewal
 from nornir_etcd.plan.step import Step

@@ -15,6 +15,7 @@ from nornir_etcd.model.paths import REMOVED
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unit import is_unit, parts, release_of, variable_name
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver.planner import config_host
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Unknown
@@ -38,7 +39,8 @@ def tool_notes(members: Sequence[MemberState], desired: Desired) -> tuple[str, .
     old, new = command_flags(first.present or ""), command_flags(text)
     flags = {name: new.get(name, "") for name in {**old, **new} if new.get(name) != old.get(name)}
     if first.settings.etcd_preset == "kubeadm":
-        return tuple(_of_kubeadm(first, flags, text, updates_config=desired.kubeadm_config is not None))
+        updates_config = "version" in desired.allowed and desired.kubeadm_config is not None
+        return tuple(_of_kubeadm(first, flags, text, updates_config=updates_config))
     is_kubesprays = is_unit(first.manifest or "") and KUBESPRAYS in parts(first.manifest or "")
     lines = _of_kubespray(first, flags, text) if is_kubesprays else ()
     return (*lines, *_on_services(members, desired), *replaced_by_packages(_packaged(members, desired)))
@@ -140,7 +142,7 @@ def _of_kubespray(member: MemberState, flags: Mapping[str, str], text: str) -> I
 def with_kubeadm_config(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     """Return the plan with a last step that writes the version into kubeadm's configuration, if that was asked for."""
     config, member = desired.kubeadm_config, state.members[0]
-    if config is None:
+    if config is None or "version" not in desired.allowed:
         return planned
     tag, option = member.settings.etcd_version, f"{state.name}: {argument('update_kubeadm_config')}"
     if member.settings.etcd_preset != "kubeadm":
@@ -156,5 +158,6 @@ def with_kubeadm_config(planned: Plan, desired: Desired, state: ClusterState) ->
     note = f"{state.name}: kubeadm then uses etcd {tag}, also in every later upgrade, until {NAME} is changed"
     if not knows_flag(parse_version(tag), "feature-gates"):
         note += "; kubeadm 1.36 does not start it: upgrade etcd to 3.6 before Kubernetes"
-    step = Step(member.name, Action.UPDATE_KUBEADM_CONFIG, "kubeadm starts new members with this version", diff=diff)
+    reason = "kubeadm starts new members with this version"
+    step = Step(config_host(state), Action.UPDATE_KUBEADM_CONFIG, reason, diff=diff)
     return planned._replace(waves=(*planned.waves, (step,)), notes=(*planned.notes, note))

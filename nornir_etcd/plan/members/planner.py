@@ -11,7 +11,7 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.sibling import lost_addresses
 from nornir_etcd.model.state import ClusterState, is_blind, no_quorum
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.endpoints import plan_clients
+from nornir_etcd.plan.apiserver.endpoints import followers, plan_clients
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.deployment import images, origin, releases, rolling_restart
 from nornir_etcd.plan.desired import Desired
@@ -65,7 +65,7 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     first = [wave for wave in (_disarming(state), awaiting) if wave]
     leader = live.leader_of(state)
     steps = [tuple(steps_of(stage, leader)) for stage in sequence]
-    clients = plan_clients(state, desired.scope) if desired.update_apiserver else ()
+    clients = plan_clients(state, followers(desired, state), all_members=desired.all_members)
     return Plan(
         waves=(*first, *preparing, *((step,) for stage in steps for step in stage), *clients),
         notes=tuple(notes),

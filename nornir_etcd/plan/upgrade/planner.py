@@ -15,6 +15,7 @@ from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver.endpoints import before_restarts
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data.backup import FRESH, sender
 from nornir_etcd.plan.deployment import ansible_role, images, moves, releases, rolling_restart
@@ -22,6 +23,7 @@ from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without, stop_refusal
 from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.plan.upgrade import rehearsal
 from nornir_etcd.plan.upgrade.facts import facts
 from nornir_etcd.plan.upgrade.policy import Verdict, gate
 from nornir_etcd.signers.content import StoreContent
@@ -39,6 +41,8 @@ def plan_upgrade(desired: Desired, state: ClusterState, store: StoreContent) -> 
         return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
     if refusals := [*unasked_downgrade(desired, state), *moves.before_upgrade(state, desired.scope)]:
         return Plan(refusals=tuple(refusals))
+    if desired.rehearsal == "only":
+        return rehearsal.plan_alone(desired, state, judge_upgrade(desired, state))
     certificates = plan_certificates(desired, state, store)
     roles = ansible_role.deploy_first(state, desired.scope)
     refusals = [*data_directory.member_refusals(state), *certificates.refusals, *roles]
@@ -81,7 +85,7 @@ def _plan_members(desired: Desired, state: ClusterState) -> Plan:
         _backup(desired, state, started=verdict.started or bool(begun)),
         *(_downgrade(state) if verdict.kind == "downgrade-minor" else ()),
         *((step,) for step in finishing),
-        *changes,
+        *rehearsal.rehearsed(desired, before_restarts(desired, by_then), changes),
     ]
     direction = "downgrade" if releases.downgrade_refusal(state) else "upgrade"
     path = (f"{direction} path: {verdict.path}",) if len(verdict.stages) > 1 else ()

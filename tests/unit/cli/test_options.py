@@ -44,7 +44,7 @@ def nr() -> Nornir:
 
 
 def test_no_selection_leaves_it_to_the_runbook(nr: Nornir) -> None:
-    assert given(nr) == {"hosts": None, "overrides": {}, "events": None}
+    assert given(nr) == {"hosts": None, "overrides": {}, "offer": None, "events": None}
 
 
 @pytest.mark.parametrize(
@@ -174,10 +174,12 @@ def test_a_runbook_offers_every_option_that_says_something_to_it_and_no_other(nr
     runbook = getattr(runbooks, name)
     keywords = set(signature(runbook).parameters) - {"nr"}
     shown = {option.name: option.default.default for option in offered(runbook) if not option.default.hidden}
-    assert set(shown) - set(CommonOptions._fields) == keywords - {"ask"}, "ask is a terminal's"
+    assert set(shown) - set(CommonOptions._fields) == keywords - {"ask", "offer"}, "those of a terminal"
     session = {option for option in shown if option in CommonOptions._fields and (name, option) not in ALSO}
     assert session == {option for option in CommonOptions._fields if NEEDS.get(option, "events") in keywords}
-    assert set(given(nr, runbook=runbook, **{option: shown[option] for option in keywords - {"ask"}})) == keywords
+    assert (
+        set(given(nr, runbook=runbook, **{option: shown[option] for option in keywords - {"ask", "offer"}})) == keywords
+    )
 
 
 def test_a_function_of_a_user_has_the_options_of_its_arguments() -> None:

@@ -69,7 +69,8 @@ def run(
     if plan.refusals:
         return End("refused", "; ".join(plan.refusals))
     steps = [step for wave in plan.waves for step in wave]
-    assert all(len(wave) == 1 or wave[0].action in {"pull-image", "enable-downgrade"} for wave in plan.waves)
+    together = {"pull-image", "enable-downgrade", "rehearse-upgrade"}
+    assert all(len(wave) == 1 or wave[0].action in together for wave in plan.waves)
     for number, step in enumerate(steps):
         if kill is not None and number == kill.after:
             tear(world, step, kill)

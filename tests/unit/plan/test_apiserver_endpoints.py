@@ -17,12 +17,11 @@ from nornir_etcd.model.state import cluster_state, live_list
 from nornir_etcd.plan.apiserver.endpoints import (
     StaleClient,
     apiserver_lines,
-    endpoint_owners,
-    place_of,
     plan_clients,
     stale_client,
     stale_clients,
 )
+from nornir_etcd.plan.apiserver.owners import endpoint_owners, place_of
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import EMPTY, World, deployed, make_cluster
 from tests.unit.model.test_apiserver import KUBEADM
@@ -112,7 +111,7 @@ def test_several_endpoints_become_the_members_in_inventory_order(
     servers: tuple[str, ...], gone: tuple[str, ...], missing: tuple[str, ...], kept: tuple[str, ...]
 ) -> None:
     assert stale(deployed(), *servers) == StaleClient(
-        "master-1", gone=gone, leaving=(), missing=missing, expected=(M1, M2, M3, *kept)
+        "master-1", gone=gone, leaving=(), missing=missing, expected=(OWN if OWN in servers else M1, M2, M3, *kept)
     )
 
 

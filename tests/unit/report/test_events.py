@@ -33,6 +33,7 @@ def test_an_event_is_one_line_of_json_with_every_field(tmp_path: Path) -> None:
         "step": "node-1/place-files",
         "status": "done",
         "steps": [],
+        "text": "",
         "done": 0,
         "total": 0,
     }

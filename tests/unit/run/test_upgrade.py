@@ -25,6 +25,7 @@ from nornir_etcd.exceptions import CommandFailed, EtcdError, LocksRefused, StepF
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
 from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.step import Step
 from nornir_etcd.plan.upgrade.rollback import undo_manifest
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import Severity, StepStatus
@@ -91,7 +92,11 @@ class Ground:
         if key in self.faults:
             raise self.faults[key]
         state = self.world.state
-        known = [*planned(self.world).steps, move_leader_first(name, state.healthy)]
+        known = [
+            *planned(self.world).steps,
+            Step(name, Action.REHEARSE_AGAIN, ""),
+            move_leader_first(name, state.healthy),
+        ]
         if action == "roll-back-member":
             known = [undo_manifest(self.world.state, self.world.expected, name)]  # type: ignore[list-item]  # else the test fails
         self.world.carry_out_step(next(step for step in known if (step.host, step.action) == (name, action)))
@@ -120,7 +125,7 @@ def ground(monkeypatch: pytest.MonkeyPatch) -> Ground:
     """Three healthy members that are to be changed, with their images and a snapshot."""
     world = deployed(etcd_version="3.5.30-0")
     world.want(etcd_version="3.5.36-0")
-    world.backups = (NOW,)
+    world.backups, world.options = (NOW,), {"rehearsal": "skip"}
     for node in world.nodes.values():
         node.images = frozenset({node.image, node.member.settings.etcd_image})
     return Ground(monkeypatch, world)
@@ -443,7 +448,7 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
     monkeypatch.setitem(steps.FUNCTIONS, Action.SAVE_BACKUP, lambda task, **_: Result(task.host, result=saved))
 
     def run(**expected: Any) -> ClusterReport:
-        nr = nornir(etcd_version="3.5.36-0")
+        nr, ground.world.options = nornir(etcd_version="3.5.36-0"), {}
         (cluster,), _ = clusters_in(nr.inventory)
         dry_run, names = expected.get("dry_run", False), ground.world.names
         common = Run(RUNBOOK, Options(**expected), names, dry_run, templates(), Selection(), {})

@@ -491,7 +491,7 @@ NOT_SCALAR = {
 RIGHT = {
     (key, 0)
     for key in (
-        *("etcd_metrics_window", "etcd_backup_warning_hours"),
+        *("etcd_metrics_window", "etcd_backup_warning_hours", "etcd_restart_pause_ms"),
         *(f"etcd_backup_keep_{unit}" for unit in ("hourly", "daily", "weekly")),
     )
 }

@@ -52,7 +52,8 @@ def done(*numbers: int, size: int = 3, old: str = OLD, new: str = NEW) -> World:
 
 
 def ids(plan: Plan) -> list[str]:
-    return [step.id.removeprefix("master-") for step in plan.steps]
+    """Return the IDs of the steps, without rehearsals: see test_rehearsal.py."""
+    return [step.id.removeprefix("master-") for step in plan.steps if not step.action.startswith("rehearse")]
 
 
 def steps(world: World, *scope: str) -> list[str]:
@@ -93,7 +94,7 @@ def test_the_image_is_pulled_and_a_backup_saved_from_a_follower_before_any_membe
         [f"master-{number}/pull-image" for number in (1, 2, 3)],
         ["master-1/save-backup"],
     ]
-    assert found.steps[4].action == "upgrade-member"
+    assert [one.action for one in found.steps[4:8]] == [*3 * ["rehearse-upgrade"], "upgrade-member"]
     assert found.notes[0] == "upgrade path: 3.5.30 -> 3.5.36"
 
 
@@ -106,7 +107,8 @@ def test_every_step_says_why_and_how_it_is_undone_and_those_that_stop_a_member_w
     world[1].images = frozenset({world[1].image})
     found = planned(world)
     assert {one.action for one in found.steps} == {
-        *("pull-image", "save-backup", "enable-downgrade", "move-leader", "upgrade-member")
+        *("pull-image", "save-backup", "enable-downgrade", "move-leader", "upgrade-member"),
+        *("rehearse-upgrade", "rehearse-again"),
     }
     for one in found.steps:
         assert all((one.reason, *CONDITIONS[one.action].values()))
@@ -209,7 +211,8 @@ def test_a_selected_member_in_the_middle_is_the_only_one_that_changes(name: str)
     world = deployed(3, etcd_version=OLD)
     world.want(etcd_version=NEW)
     found = planned(world, {name})
-    assert [one.id for one in found.steps] == [f"{name}/pull-image", "master-1/save-backup", f"{name}/upgrade-member"]
+    own = [f"{name}/rehearse-upgrade", f"{name}/upgrade-member"]
+    assert [one.id for one in found.steps] == [f"{name}/pull-image", "master-1/save-backup", *own]
     assert "2 of 3 voters stay" in found.steps[-1].margin
 
 
@@ -335,7 +338,7 @@ def test_two_builds_of_one_release_are_told_apart() -> None:
     found = planned(world)
     assert ids(found) == ["1/upgrade-member", "3/upgrade-member", "2/move-leader", "2/upgrade-member"]
     assert not any(note.startswith("the way") for note in found.notes)
-    assert "to 3.5.16-1" in found.steps[0].reason
+    assert "to 3.5.16-1" in found.steps[-1].reason
     world.write(world[1])
     world.pass_by(world[1], 600)
     assert steps(world)[0] == "1/finish-upgrade"
@@ -524,7 +527,7 @@ def test_etcd_is_asked_once_before_members_go_down_to_another_minor() -> None:
     assert steps(world) == [*waiting, *rest], "it is enabled, and the others have yet to convert their storage"
     world.carry_out(planned(world), waves=1)
     assert steps(world) == rest
-    world.carry_out(planned(world), waves=1)
+    world.carry_out(planned(world), waves=2)
     assert steps(world) == rest[1:], "members have gone down"
     world.write(world[3])
     world.crash(world[3])

@@ -1,6 +1,7 @@
 """Reads and changes the ConfigMap kubeadm-config through kubectl on a control-plane host."""
 
 import json
+from collections.abc import Callable
 from typing import Any
 
 from nornir.core import Nornir
@@ -8,7 +9,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.kubeadm_config import KEY, NAME, with_image_tag
+from nornir_etcd.model.kubeadm_config import KEY, NAME, with_etcd_servers, with_image_tag
 from nornir_etcd.model.manifest import manifest_diff
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.connect import maybe
@@ -21,14 +22,14 @@ DEADLINE = 30.0
 _URL = f"/api/v1/namespaces/kube-system/configmaps/{NAME}"
 
 
-def observe_kubeadm_config(nr: Nornir, cluster: Cluster) -> Maybe[str]:
-    """Return kubeadm's configuration of the cluster, read on its first host.
+def observe_kubeadm_config(nr: Nornir, cluster: Cluster, name: str) -> Maybe[str]:
+    """Return kubeadm's configuration of the cluster.
 
     Args:
         nr: Nornir with exactly the hosts of the cluster.
         cluster: the cluster.
+        name: the host on which it is read.
     """
-    name = cluster.members[0].name
 
     def read(task: Task, cluster: Cluster) -> Maybe[dict[str, Any]]:
         return maybe(lambda: _read_config_map(task, cluster))
@@ -54,10 +55,19 @@ def update_kubeadm_config(task: Task, cluster: Cluster) -> Result:
         StepFailed: the configuration cannot be edited, or kubeadm could not start etcd with it.
         RemoteError: the API server refuses the request, or cannot be reached from the host.
     """
+    return _edit(task, cluster, lambda text: with_image_tag(text, cluster.member(task.host.name).settings.etcd_image))
+
+
+def update_kubeadm_servers(task: Task, cluster: Cluster) -> Result:
+    """Write all members into the ConfigMap, as the endpoints of API servers. Works like `update_kubeadm_config`."""
+    return _edit(task, cluster, lambda text: with_etcd_servers(text, [member.client_url for member in cluster.members]))
+
+
+def _edit(task: Task, cluster: Cluster, edited: Callable[[str], str]) -> Result:
     config_map = _read_config_map(task, cluster)
     before = config_map["data"][KEY]
     try:
-        after = with_image_tag(before, cluster.member(task.host.name).settings.etcd_image)
+        after = edited(before)
     except ValueError as error:
         raise StepFailed(f"the ConfigMap {NAME} was not changed: {error}", host=task.host.name) from error
     diff = manifest_diff(before, after, NAME)
@@ -74,7 +84,7 @@ def _read_config_map(task: Task, cluster: Cluster) -> dict[str, Any]:
 
 def _kubectl(task: Task, cluster: Cluster, verb: str, *options: str, payload: bytes = b"") -> bytes:
     config = f"{cluster.member(task.host.name).settings.kube_base_dir}/admin.conf"
-    script = shell_call("kubectl", f"--kubeconfig={config}", verb, f"--raw={_URL}", *options)
+    script = shell_call("kubectl", f"--kubeconfig={config}", "--request-timeout=10s", verb, f"--raw={_URL}", *options)
     script = f"take {len(payload)} 2>/dev/null | {script}" if payload else script
     purpose = f"access to the ConfigMap {NAME}"
     return run_script(task.host, task.nornir.config, script, deadline=DEADLINE, purpose=purpose, payload=payload).stdout

@@ -1,0 +1,77 @@
+"""Ends an API server before its only member restarts: `plan.deployment.restart_method` decides when."""
+
+import logging
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+from nornir.core.task import Task
+
+from nornir_etcd.apply.apiserver.pod import ApiServerPod, await_ready, read_pod
+from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.exceptions import CommandFailed, CommandMissing, NornirEtcdError, StepFailed
+from nornir_etcd.model.apiserver import parse_apiserver
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.state import cluster_state
+from nornir_etcd.plan.deployment.restart_method import restart_method
+from nornir_etcd.runtimes import runtime
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.script import load_scripts
+
+logger = logging.getLogger(__name__)
+
+DRAIN_SECONDS = 120
+"""Seconds for an API server to close its port. With --shutdown-delay-duration, it serves on for up to 70 s or so."""
+
+
+@contextmanager
+def restarting(task: Task, cluster: Cluster, observation: ClusterObservation | None) -> Iterator[bool]:
+    """Prepare the restart of the host's member, and yield whether its manifest may be taken out.
+
+    The block writes the manifest and waits for the member. If the host's API server has no other member, it is ended
+    before, and this waits until it is ready again.
+
+    Args:
+        task: the Nornir task.
+        cluster: the host's cluster.
+        observation: a new observation of the whole cluster. Without one, nothing is prepared.
+
+    Raises:
+        StepFailed: the API server did not start again.
+        RemoteError: the host could not be read or changed.
+    """
+    if observation is None:
+        yield False
+        return
+    name, state = task.host.name, cluster_state(cluster, observation)
+    method = restart_method(state.member(name), state)
+    pod = None
+    if method == "end-apiserver" and name in observation.ready_apiservers:
+        with suppress(StepFailed):  # its manifest cannot be read: the restart only takes longer
+            pod = read_pod(task, cluster)
+    if pod is None or not pod.containers or not _end_apiserver(pod):
+        yield method == "take-out"
+        return
+    try:
+        yield False
+    finally:
+        # It waits up to 60 s for open watches, and the kubelet starts the next one only after that. Killed earlier,
+        # the next one would open its port without etcd, and the kubelet's call would hang again.
+        with suppress(NornirEtcdError):
+            kill = runtime(pod.member.settings.container_runtime).kill(pod.containers[0].id)
+            run_script(task.host, task.nornir.config, kill, deadline=PUSH_DEADLINE, purpose="end of the API server")
+    await_ready(pod, parse_apiserver(pod.text), pod.containers, "the restarted member")
+
+
+def _end_apiserver(pod: ApiServerPod) -> bool:
+    """Send SIGTERM to the API server, and wait until it has answered what it has begun. Return whether it was sent."""
+    task, port = pod.task, parse_apiserver(pod.text).port
+    terminate = runtime(pod.member.settings.container_runtime).kill(pod.containers[0].id, "SIGTERM")
+    script = load_scripts("apply/apiserver/end.sh", terminate=terminate, port=f"{port:04X}", seconds=DRAIN_SECONDS)
+    try:
+        deadline = DRAIN_SECONDS + PUSH_DEADLINE
+        run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="end of the API server")
+    except (CommandFailed, CommandMissing) as error:  # the restart only takes longer
+        logger.warning("%s", error)
+        return False
+    return True

@@ -1,0 +1,61 @@
+"""Restarts a static Pod by taking its manifest out: `plan.deployment.restart_method` decides when."""
+
+from nornir.core.task import Result, Task
+
+from nornir_etcd.apply.deployment.await_member import await_container, await_member
+from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.paths import Layout, layout
+from nornir_etcd.model.state import live_list
+from nornir_etcd.runtimes import runtime_of
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.script import load_scripts
+
+STOP_SECONDS = 60
+"""Seconds for a Pod to go: a kubelet reads its folder at least every 20 s, and the Pod's grace period is 30 s."""
+
+
+def next_manifest(paths: Layout) -> str:
+    """Return the path at which `restart_taken_out` expects the new manifest."""
+    return f"{paths.staging}/etcd.yaml.next"
+
+
+def restart_taken_out(task: Task, member: Member) -> None:
+    """Take the manifest out until its Pod has gone, and put `next_manifest` in its place.
+
+    One script does it all, and needs the controller only to start: see ssh/finally.sh. If the host loses its power
+    meanwhile, the next run puts the manifest back.
+
+    Raises:
+        RemoteError: the host could not be changed.
+    """
+    settings, files = member.settings, _files(member)
+    seconds, pause = min(STOP_SECONDS, settings.etcd_start_timeout), settings.etcd_restart_pause_ms / 1000
+    scripts = {"await_stop": runtime_of(settings).await_stop(seconds), "put_back": _put_back_script(member)}
+    parts = ("ssh/failing.sh", "ssh/finally.sh", "apply/deployment/take_out.sh")
+    script = load_scripts(*parts, work="restart", pause=f"{pause:g}", port=member.client_port, **files, **scripts)
+    deadline = seconds + pause + PUSH_DEADLINE
+    run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="restart of etcd")
+
+
+def put_manifest_back(task: Task, cluster: Cluster, observation: ClusterObservation) -> Result:
+    """Put back a manifest that is still out, and wait for the member; without a quorum, only for its container."""
+    member = cluster.member(task.host.name)
+    run_script(
+        task.host, task.nornir.config, _put_back_script(member), deadline=PUSH_DEADLINE, purpose="restart of etcd"
+    )
+    if live_list(observation):
+        task.run(task=await_member, cluster=cluster)
+    else:
+        await_container(task, member, ())
+    return Result(task.host, changed=True, diff="- {out}\n+ {manifest}\n".format_map(_files(member)))
+
+
+def _files(member: Member) -> dict[str, str]:
+    paths = layout(member.settings)
+    return {"manifest": paths.manifest, "next": next_manifest(paths), "out": paths.taken_out}
+
+
+def _put_back_script(member: Member) -> str:
+    return load_scripts("apply/deployment/put_back.sh", **_files(member))

@@ -1,0 +1,32 @@
+"""Do the API servers keep answering while a member restarts?"""
+
+from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState
+from nornir_etcd.model.apiserver import ApiServer
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, improvable, pause, stopping
+
+MIRROR_POD = "https://github.com/kubernetes/kubernetes/issues/139502"
+
+check = Checks()
+
+
+def _could_use_more(facts: ClusterFacts, name: str) -> bool:
+    """Only hosts with an API server, in clusters of several members, unless the inventory keeps its endpoints."""
+    member = facts.state.member(name)
+    is_open = member.settings.etcd_apiserver_endpoints != "keep" and len(facts.state.members) > 1
+    return is_open and isinstance(apiserver_on(member), ApiServer)
+
+
+@check.member(
+    "apiserver.endpoints", HOST, "advice", only=_could_use_more, settings=("etcd_apiserver_endpoints",), rule=MIRROR_POD
+)
+def _endpoints(check: Check, member: MemberState) -> Finding:
+    """Does the API server on the host keep answering while one member restarts?"""
+    sole = improvable(check.state)
+    if member.name not in sole:
+        return check.ok("its API server does not rely on a single member")
+    # Reports show only the remedy of an advice, once for all members.
+    remedy = f"{stopping(check.state, sole)}; to use all members, run `nornir-etcd apiservers`"
+    name = sole[member.name]
+    message = f"its API server stops when {'its own member' if name == member.name else name} does"
+    return check.advice(message + pause(check.state, {member.name: name}), remedy, member=name)

@@ -1,0 +1,102 @@
+"""Plans to give the API servers all members, and to keep that in kubeadm's configuration. Pure: no I/O."""
+
+from collections.abc import Iterator
+
+from nornir_etcd.exceptions import argument
+from nornir_etcd.model.kubeadm_config import NAME, etcd_servers, with_etcd_servers
+from nornir_etcd.model.manifest import manifest_diff
+from nornir_etcd.model.state import ClusterState, no_quorum
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver import endpoints, owners, reliance
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.quorum import HEALTHY_FIRST
+from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.signers.content import StoreContent
+from nornir_etcd.unknown import Unknown
+
+COMMAND = "nornir-etcd apiservers"
+
+
+def plan_apiservers(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
+    """Plan to give each API server all members, one API server at a time."""
+    if state.live is None:
+        return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
+    hosts = endpoints.followers(desired, state)
+    stales = [stale for stale in endpoints.stale_clients(state, all_members=True) if stale.host in hosts]
+    refusals = []
+    for stale in stales:
+        if isinstance(diff := endpoints.servers_diff(state, stale), Unknown):
+            flag = f"--{endpoints.FLAG}={','.join(stale.expected)}"
+            refusals.append(f"{stale.host}: {diff.reason}; set {flag} in it by hand")
+    if stales and (unhealthy := [member.name for member in state.members if member.name not in state.healthy]):
+        refusals.append(f"{state.name}: expected healthy voters, found {', '.join(unhealthy)} not; {HEALTHY_FIRST}")
+    if refusals:
+        return Plan(refusals=tuple(refusals))
+    return Plan(endpoints.plan_clients(state, hosts, all_members=True), notes=tuple(_left_alone(desired, state)))
+
+
+def _left_alone(desired: Desired, state: ClusterState) -> Iterator[str]:
+    """Yield which API servers keep their endpoints, and why."""
+    by_host = reliance.endpoints_by_host(state)
+    for member in state.on(desired.scope):
+        subject, present = f"{member.name}: the API server is left alone", by_host.get(member.name)
+        if isinstance(apiserver := reliance.apiserver_on(member), Unknown):
+            yield f"{subject}: {apiserver.reason}"
+        elif present and not endpoints.gets_all(member, requested=True):
+            yield f"{subject}: etcd_apiserver_endpoints is keep"
+        elif present and not (present.named or present.gone or present.leaving):
+            yield f"{subject}: it uses another etcd or a load balancer ({', '.join(present.unknown)})"
+    if all(reliance.apiserver_on(member) is None for member in state.members):
+        yield f"{state.name}: no API server runs as a static Pod on the members' hosts"
+
+
+def stopping_apiservers(planned: Plan, state: ClusterState) -> str:
+    """Return which API servers a plan interrupts by a restart of their only member, for how long, and what helps."""
+    restarted = {step.host for step in planned.steps if step.disruptive and step.action.touches == "manifest"}
+    changed = {step.host for step in planned.steps if step.action is Action.REPLACE_ETCD_SERVERS}
+    sole = {
+        host: name for host, name in reliance.improvable(state).items() if name in restarted and host not in changed
+    }
+    remedy = f"with all members as endpoints, an API server keeps answering: run `{COMMAND}` first"
+    return f"{reliance.stopping(state, sole)}; {remedy}" if sole else ""
+
+
+def config_host(state: ClusterState) -> str:
+    """Return the host on which kubectl reads kubeadm's configuration: the first with an API server."""
+    return next((member.name for member in state.members if reliance.apiserver_on(member)), state.members[0].name)
+
+
+def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
+    """Return the plan with a last step that writes the members into kubeadm's configuration.
+
+    They are written if the operator asks for it. A list that is there already follows the members.
+    """
+    config, is_requested = desired.kubeadm_config, desired.keeps_servers_in_kubeadm
+    is_kubeadms, diff = state.members[0].settings.etcd_preset == "kubeadm", ""
+    problem = config.reason if isinstance(config, Unknown) else ""
+    is_listed = isinstance(config, str) and _lists_members(config, state)
+    will_vote = planned.again or all(member.entry in state.voters for member in state.members)
+    if isinstance(config, str) and (is_requested or is_listed) and will_vote:
+        try:
+            servers = [member.client_url for member in state.members]
+            diff = manifest_diff(config, with_etcd_servers(config, servers), NAME)
+        except ValueError as error:
+            problem = str(error)
+    if is_requested and (problem or not is_kubeadms):
+        problem = problem if is_kubeadms else "expected a cluster of kubeadm, found another"
+        return Plan(refusals=(f"{state.name}: {argument('update_kubeadm_config')}: {problem}; leave it out",))
+    if diff:
+        step = Step(config_host(state), Action.UPDATE_KUBEADM_SERVERS, "for `kubeadm upgrade` and `join`", diff=diff)
+        return planned._replace(waves=(*planned.waves, (step,)))
+    changes = any(step.action is Action.REPLACE_ETCD_SERVERS for step in planned.steps)
+    if is_kubeadms and changes and (problem or not is_listed):
+        why = f"`kubeadm upgrade` writes --{endpoints.FLAG} again, from the ConfigMap {NAME}"
+        return planned._replace(notes=(*planned.notes, f"{why}: to keep it, run `{COMMAND} --update-kubeadm-config`"))
+    return planned
+
+
+def _lists_members(config: str, state: ClusterState) -> bool:
+    """Whether kubeadm's configuration gives API servers several members, and nothing else than members."""
+    ownership = owners.endpoint_owners(state.cluster, (state.live,) if state.live else (), state.observation.hosts)
+    servers = etcd_servers(config)
+    return len(servers) > 1 and not owners.by_owner(state.members[0], servers, ownership).unknown

@@ -1,0 +1,65 @@
+"""Chooses the quickest safe method to restart a static Pod with another manifest. Pure: no I/O.
+
+A kubelet that finds a changed manifest stops the old Pod, and looks at the new one again only 10 to 15 s later
+(backOffPeriod in pkg/kubelet/pod_workers.go). It starts the Pod at once if the old one was gone before. But meanwhile
+it deletes the old Pod's mirror, and its whole loop waits for that: see `plan.apiserver.reliance`.
+"""
+
+from collections.abc import Collection
+from itertools import pairwise
+from typing import Literal
+
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ApiServerState
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, endpoints_by_host, sole_members
+from nornir_etcd.plan.step import Step
+from nornir_etcd.unknown import Unknown
+
+RestartMethod = Literal["take-out", "end-apiserver", "replace"]
+"""take-out: the manifest is taken out until the Pod has gone. end-apiserver: the host's API server is ended, then the
+manifest is replaced. replace: only that."""
+BACK_OFF_ENDS = 600
+"""Seconds after which a kubelet forgets that it has restarted a container."""
+
+
+def restart_method(member: MemberState, state: ClusterState) -> RestartMethod:
+    """Return how to restart a member. If something is not known, its manifest is only replaced."""
+    is_serving = member.name in state.healthy - state.restarting
+    if member.paths.is_service or not member.has_manifest or not is_serving:
+        return "replace"
+    sole = sole_members(state, among=state.healthy)
+    if sole.get(member.name) == member.name:
+        return "replace" if _is_backed_off(member) else "end-apiserver"
+    # The kubelet may use an API server on any host.
+    if member.name in sole.values() or len(state.healthy) == 1 or not member.settings.etcd_restart_pause_ms:
+        return "replace"
+    endpoints = endpoints_by_host(state).get(member.name)
+    has_others = endpoints is not None and bool(state.healthy & set(endpoints.named.values()) - {member.name})
+    return "take-out" if has_others or apiserver_on(member) is None else "replace"
+
+
+def _is_backed_off(member: MemberState) -> bool:
+    """Whether the kubelet has recently restarted the host's API server twice, so that ending it again gains nothing.
+
+    It waits twice as long before each further start. The pauses were 18, 36 and 51 s.
+    """
+    apiserver = member.host.apiserver
+    if (
+        not isinstance(apiserver, ApiServerState)
+        or isinstance(apiserver.containers, Unknown)
+        or not apiserver.container
+    ):
+        return False
+    times = [member.host.clock, *(container.created_ns / 1e9 for container in apiserver.containers[:2])]
+    return apiserver.container.attempt > 1 and all(later - start < BACK_OFF_ENDS for later, start in pairwise(times))
+
+
+def putting_back(state: ClusterState, scope: Collection[str]) -> tuple[Step, ...]:
+    """Return the steps for members whose manifest is still taken out, for example after a power failure."""
+    return tuple(
+        Step(member.name, Action.PUT_MANIFEST_BACK, f"a restart was interrupted: it is at {member.paths.taken_out}")
+        for member in state.on(scope)
+        if member.is_taken_out
+    )

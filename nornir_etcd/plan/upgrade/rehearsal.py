@@ -1,0 +1,81 @@
+"""Plans to start a release on copies of the members' data before a member gets it. Pure: no I/O.
+
+Releases have failed on what was in one member's WAL, which no backup has (etcd#22633, #20809, #20870, #20340, #19557).
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+
+from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, value_form
+from nornir_etcd.etcd.versions import Version
+from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.model.unit import is_unit
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.deployment import images, releases
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.step import Plan, Step, Waves
+from nornir_etcd.plan.upgrade.policy import Verdict
+
+METRICS_PORT = 2381
+_OF_THE_HOST = (
+    r"urls?$|cert|key-file|ca-file|crl|tls|cipher|allowed|cors|-dir$|^log|discovery|initial-cluster|proxy|tracing"
+    r"|auth-token|force-new-cluster|heartbeat-interval|election-timeout|^metrics$|config-file"
+)
+"""Flags about networks, files and logs. A copy has none of these. With its own timeouts, it would only start later."""
+
+
+def plan_alone(desired: Desired, state: ClusterState, verdict: Verdict) -> Plan:
+    """Plan only the rehearsal, also of the release that the members run already."""
+    if verdict.refusals:
+        return Plan(refusals=verdict.refusals)
+    if verdict.kind == "downgrade-minor" and not releases.enabled_downgrades(state):
+        why = "an older minor version only starts on data that etcd has converted, which changes the cluster"
+        return Plan(refusals=(f"{state.name}: not rehearsed: {why}; the downgrade itself rehearses after that",))
+    steps = tuple(_step(desired, member.name, Action.REHEARSE_UPGRADE) for member in state.on(desired.scope))
+    return Plan(tuple(filter(None, (images.pulls(state, desired.scope), steps))), notes=verdict.warnings)
+
+
+def rehearsed(desired: Desired, clients: Waves, changes: Sequence[tuple[Step, ...]]) -> Iterator[tuple[Step, ...]]:
+    """Yield the waves of an upgrade with their rehearsals: on all members first, and again on each when it is next.
+
+    Args:
+        desired: the expected state.
+        clients: the waves that change API servers.
+        changes: the waves that upgrade members, and move leadership away from them.
+    """
+    hosts = list(dict.fromkeys(step.host for wave in changes for step in wave if desired.rehearsal != "skip"))
+    yield tuple(_step(desired, host, Action.REHEARSE_UPGRADE) for host in sorted(hosts))
+    yield from clients
+    again = hosts if clients else hosts[1:]  # otherwise, the first member's turn has just come
+    for wave in changes:
+        if (host := wave[0].host) in again:
+            again.remove(host)
+            yield (_step(desired, host, Action.REHEARSE_AGAIN),)
+        yield wave
+
+
+def _step(desired: Desired, host: str, action: Action) -> Step:
+    version = desired.cluster.member(host).settings.etcd_version
+    when = "a copy of its data" if action is Action.REHEARSE_UPGRADE else "a new copy: it has new entries by then"
+    return Step(host, action, f"{version} must start on {when}")
+
+
+def flags_for_copy(manifest: str, version: Version, folder: str) -> list[str]:
+    """Return the flags with which etcd starts on a copy: the member's new ones, as far as they work there.
+
+    Args:
+        manifest: the member's new manifest or unit.
+        version: its release.
+        folder: the data directory of the copy.
+    """
+    flags = {name: value or "true" * (value_form(name) is BOOLEAN) for name, value in command_flags(manifest).items()}
+    if is_unit(manifest):  # etcd ignores an unknown variable in its environment, but not an unknown flag
+        flags = {name: value for name, value in flags.items() if knows_flag(version, name)}
+    is_plain = r"[^/$][^$]*"  # neither empty, nor a path, nor with a variable
+    kept = {name: value for name, value in flags.items() if re.fullmatch(is_plain, value)}
+    kept = {name: value for name, value in kept.items() if not re.search(_OF_THE_HOST, name)}
+    own = {"data-dir": folder, "logger": "zap", "listen-metrics-urls": f"http://127.0.0.1:{METRICS_PORT}"}
+    own |= dict.fromkeys(("listen-client-urls", "advertise-client-urls"), "http://127.0.0.1:2379")
+    own |= {"listen-peer-urls": "http://127.0.0.1:2380"}
+    return [f"--{name}={value}" for name, value in (kept | own).items()]

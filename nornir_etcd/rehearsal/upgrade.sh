@@ -1,0 +1,97 @@
+# shellcheck shell=sh
+# Copies the data of a running member, the folders `member` and `wal`, and starts etcd on the `copy` with the command
+# `start`. stdin has the first `head` bytes of a database of `size` bytes: see upgrade.py. The original is only read.
+# Exits with 3 if etcd exits, with the end of its log on stdout, and with 4 if it does not get through its entries.
+: "${member?}" "${wal?}" "${copies?}" "${copy?}" "${head?}" "${size?}" "${reserve?}" "${start?}" "${clean?}"
+: "${port?}" "${seconds?}"
+
+log=$copy/log database=$copy/member/snap/db
+# pause SECONDS: its output ends the script, by SIGPIPE, if the controller is gone.
+pause() { echo .; sleep "$1" 2>/dev/null || sleep 1; }
+
+# require_space KIB: the member keeps its reserve.
+require_space() {
+    free=$(df -Pk "$copy" | awk 'END { print $4 }') needed=$(($1 + reserve / 1024))
+    [ "$free" -ge "$needed" ] ||
+        fail "${member%/*}" "expected $((needed / 1024)) MiB free for a copy of the data, found $((free / 1024)) MiB"
+}
+clone() { cp --reflink=always "$1" "$2" 2>/dev/null; }
+# copy_slowly FILE COPY: never by a hard link, through which etcd would write to the original. Each 4 MiB are flushed, so
+# the member waits for no more than that. After each, the disk rests: at most 80 MiB a second are written.
+copy_slowly() {
+    bytes=$(stat -c %s "$1" 2>/dev/null) || return 0  # etcd has removed an old file
+    block=0 written=0
+    while [ $((block * 1048576)) -lt "$bytes" ] && [ -e "$1" ]; do
+        attempt "$2" dd if="$1" of="$2" bs=1048576 skip="$block" seek="$block" count=4 conv="fsync$sparse"
+        before=$written written=$(stat -c %b "$2") block=$((block + 4))
+        [ $((written - before)) -lt 2048 ] || pause 0.05  # most of the newest WAL file is a hole
+    done
+}
+# The log comes first: with a later snapshot of raft in it than the database has, etcd would not start.
+copy_data() {
+    set -- "$member"/snap/*.snap "$wal"/*.wal
+    sparse=
+    ! dd if=/dev/null of=/dev/null conv=sparse 2>/dev/null || sparse=,sparse
+    if clone "$member/snap/db" "$database"; then
+        require_space 0
+    else
+        rm -f "$database"
+        require_space $(($(du -sk "$wal" | cut -f 1) + size / 1024))
+    fi
+    for file in "$@"; do
+        to=$copy/member/${file##*.}/${file##*/}
+        clone "$file" "$to" || { rm -f "$to" && copy_slowly "$file" "$to"; }
+    done
+    [ -e "$database" ] || [ "$head" -ge "$size" ] || copy_slowly "$member/snap/db" "$database"
+    why=$(take "$head" 2>/dev/null | dd of="$database" bs=65536 conv=notrunc 2>&1) || fail "$database" "${why%%"$newline"*}"
+}
+
+# find_etcd: stores the process that runs on the copy in `pid`. It gives way to the member, also if memory runs out.
+find_etcd() {
+    # shellcheck disable=SC2013 # the lines have no spaces
+    for line in $(grep -x etcd /proc/[0-9]*/comm 2>/dev/null); do
+        process=${line%/comm:*}
+        grep -qF -e "--data-dir=$copy" "$process/cmdline" 2>/dev/null || continue
+        pid=${process#/proc/}
+        { echo 1000 >"$process/oom_score_adj"; } 2>/dev/null
+    done
+}
+# Without a leader, etcd does not open its client port. This one is only in its own network.
+metrics() {
+    if command -v bash >/dev/null; then
+        # shellcheck disable=SC2016 # bash expands it
+        timeout 5 nsenter -t "$pid" -n bash -c \
+            'exec 3<>"/dev/tcp/127.0.0.1/$0" && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3' "$port"
+    else
+        http_proxy='' nsenter -t "$pid" -n wget -q -T 5 -O - "http://127.0.0.1:$port/metrics"
+    fi 2>/dev/null
+}
+has_applied() {
+    [ -n "$pid" ] || find_etcd
+    # Raft logs the commit index that it has found in the WAL. The metric for it only changes with an election.
+    [ -n "$committed" ] || committed=$(sed -n 's/.*newRaft .* commit: \([0-9]*\),.*/\1/p' "$log" | head -n 1)
+    [ -n "$pid" ] && [ -n "$committed" ] || return 1
+    applied=$(metrics | awk '$1 == "etcd_server_proposals_applied_total" { printf "%.0f", $2 }')
+    [ "${applied:--1}" -ge "$committed" ]
+}
+is_running() { kill -0 "$runtime" 2>/dev/null; }
+
+command -v nsenter >/dev/null || fail nsenter 'is not on the host (Debian, RHEL: util-linux)'
+command -v bash >/dev/null || command -v wget >/dev/null || fail bash 'is not on the host, nor is wget'
+rm -rf "$copies"*  # what a host that lost its power has left
+finally "$clean"
+attempt "$copy" mkdir -p "$copy/member/snap" "$copy/member/wal"
+copy_data
+: >"$log"
+# The runtime's client removes the container at its end, so it must outlive this script.
+# shellcheck disable=SC2016,SC2154 # that shell expands it; finally.sh sets `detach`
+$detach sh -c 'echo $$ >"$1" && eval "$2"' rehearsal "$copy/pid" "$start" </dev/null >"$log" 2>&1 &
+runtime=$! pid='' committed='' applied='' until_=$(($(date +%s) + seconds))
+while is_running && ! has_applied; do
+    if [ "$(date +%s)" -ge "$until_" ]; then
+        echo "${applied:-none} of ${committed:-all} entries applied after $seconds s" >&2
+        exit 4
+    fi
+    pause 0.1
+done
+is_running || { tail -n 400 "$log" | cut -c 1-20000; exit 3; }

@@ -1,0 +1,161 @@
+"""A release is tried on copies of the members' data: what that finds, and what it leaves."""
+
+from __future__ import annotations
+
+import os
+import threading
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+import pytest
+
+from nornir_etcd.etcd.versions import parse_version
+from tests.faults.boundaries import Watched
+from tests.faults.faults import NODES, Faults, wait_for
+from tests.faults.images import EXITS, NEVER_READY, add_image
+from tests.lab.upgrades import paused, upgrade, upgraded, way
+from tests.lab.workspace import ETCDCTL
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from tests.lab.workspace import Run, Workspace
+
+pytestmark = pytest.mark.lab
+
+LEFT = "(ls -A /var/lib/etcd; pgrep -af .; ctr -n k8s.io containers ls -q) | grep -e 'rehears[a]l'"
+
+
+def left(workspace: Workspace) -> str:
+    """Copies, processes and containers of rehearsals."""
+    return "".join(workspace.lab.run(node, LEFT, check=False).stdout for node in NODES)
+
+
+def errors(run: Run) -> list[str]:
+    return [step["error"] for step in run.cluster["plan"] if step["error"]]
+
+
+def damage_log(workspace: Workspace, node: str) -> None:
+    """Change a value in the WAL. A member that runs never reads it again."""
+    workspace.lab.run(node, f"{ETCDCTL} put key the-old-value && {ETCDCTL} put key later")
+    (path,) = (workspace.lab.root(node) / "var/lib/etcd/member/wal").glob("*.wal")
+    with path.open("r+b") as file:
+        file.seek(file.read(2**20).index(b"the-old-value"))
+        file.write(b"THE")
+
+
+def test_a_log_that_etcd_cannot_read_stops_the_upgrade_before_any_member_in_etcds_words(workspace: Workspace) -> None:
+    workspace.deployed()
+    later, before = way(workspace.lab)[-1], (workspace.containers(), workspace.fingerprint("node-1").split("/var/")[0])
+    alone = upgrade(workspace, later, "--rehearse-only")
+    assert "example OK: the release starts on the data of 3 members, none restarted" in alone.out
+    assert {step["action"] for step in alone.cluster["plan"]} <= {"pull-image", "rehearse-upgrade"}
+    damage_log(workspace, "node-3")
+    run = upgrade(workspace, later, code=3)
+    (error,) = errors(run)
+    assert error.startswith(f"node-3: etcd {later} does not start on a copy of this member's data: ")
+    assert "walpb: crc mismatch" in error
+    assert (workspace.containers(), workspace.fingerprint("node-1").split("/var/")[0]) == before
+    assert left(workspace) == ""
+
+
+@pytest.mark.long
+def test_a_log_that_is_damaged_during_the_upgrade_stops_it_at_that_member(workspace: Workspace) -> None:
+    workspace.deployed()
+    with Watched(workspace, "upgrade", "--to", way(workspace.lab)[-1]) as run:
+        first = run.step("step-started", "upgrade-member")["host"]
+        with paused(run):
+            for node in set(NODES) - {first}:
+                damage_log(workspace, node)
+        done = run.finish()
+    assert (done.code, upgraded(done)) == (3, [first])
+    assert [step["status"] for step in done.steps("rehearse-again")] == ["failed", "skipped"]
+
+
+@contextmanager
+def rewriting(workspace: Workspace, keys: int) -> Iterator[None]:
+    """Fill the database with keys of 100 kB, and keep writing, so that pages are freed and used again."""
+    nr, stop = workspace.nornir(), threading.Event()
+    host = nr.inventory.hosts["node-2"]
+    client = host.get_connection("etcd", nr.config)
+
+    def rewrite() -> None:
+        for number in range(100_000):
+            client.put(f"key-{number % keys}", b"")
+            if stop.wait(0.02):
+                return
+
+    for number in range(keys):
+        client.put(f"key-{number}", os.urandom(100_000))
+    writing = threading.Thread(target=rewrite)
+    writing.start()
+    try:
+        yield
+        assert writing.is_alive(), "a write has failed"
+    finally:
+        stop.set()
+        writing.join()
+        host.close_connections()
+
+
+def test_the_copy_of_a_busy_database_is_whole_private_and_removed_after_a_kill(
+    workspace: Workspace, faults: Faults, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(workspace.directory)
+    workspace.deployed()
+    lab, words = workspace.lab, ("upgrade", "--to", way(workspace.lab)[-1], "--rehearse-only", "--hosts", "node-1")
+    with rewriting(workspace, 300):
+        run = workspace.run(*words)
+    assert run.code == 0, run.out
+    faults.hold("node-1", "nsenter", "*")  # etcd runs on the copy then
+    with Watched(workspace, *words) as watched:
+        faults.held("node-1", "nsenter")
+        seen = "cd /var/lib/etcd/.rehearsal-*; stat -c %a .; find . -type f -links +1"
+        network = "cut -d: -sf1 /proc/$(pgrep -nx etcd)/net/dev"
+        assert lab.run("node-1", seen).stdout == "700\n"
+        assert not {"eth0"} & set(lab.run("node-1", network).stdout.split())
+        watched.kill()
+    faults.release("node-1", "nsenter")
+    wait_for(lambda: not left(workspace), "nothing is left")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("tool", ["dd", "nsenter"])
+def test_the_copy_is_removed_after_its_script_was_killed(workspace: Workspace, faults: Faults, tool: str) -> None:
+    workspace.deployed()
+    faults.hold("node-1", tool, "*.wal*" if tool == "dd" else "*")
+    with Watched(workspace, "upgrade", "--rehearse-only", "--hosts", "node-1") as run:
+        faults.held("node-1", tool)
+        guard = "tr '\\0' '\\n' </proc/$(pgrep -of '[n]ornir-etcd-guard')/cmdline"
+        script = workspace.lab.run("node-1", f"{guard} | grep -A1 -x 'nornir-etcd-[g]uard' | tail -n 1").stdout.strip()
+        workspace.lab.run("node-1", f"kill -KILL -$(ps -o pgid= -p {script} | tr -d ' ')")
+        faults.release("node-1", tool)
+        assert "was not rehearsed" in errors(run.finish())[0]
+    wait_for(lambda: not left(workspace), "nothing is left")
+
+
+@pytest.mark.long
+def test_without_space_for_a_copy_the_operator_decides(workspace: Workspace, faults: Faults) -> None:
+    faults.disk("node-2", "/var/lib/etcd", "900m")
+    workspace.deploy()
+    faults.fill("node-2", "/var/lib/etcd", leave=530 * 2**20)
+    later, before = way(workspace.lab)[-1], workspace.containers()
+    (error,) = errors(upgrade(workspace, later, code=3))
+    assert "node-2: " in error
+    assert "MiB free for a copy of the data, found 5" in error
+    assert "pass --skip-rehearsal" in error
+    assert (workspace.containers(), left(workspace)) == (before, "")
+    assert len(upgraded(upgrade(workspace, later, "--skip-rehearsal"))) == 3
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("script", "found"), [(EXITS, "this is no etcd"), (NEVER_READY, "none of all entries applied")]
+)
+def test_an_image_that_is_no_etcd_reaches_no_member(workspace: Workspace, script: str, found: str) -> None:
+    workspace.deployed()
+    tag, before = f"{parse_version(way(workspace.lab)[-1])}-none{len(script)}", workspace.containers()
+    add_image(workspace.lab, "ikubeops", script, workspace.directory, [tag])
+    run = upgrade(workspace, tag, "--set", "etcd_start_timeout=5", code=3)
+    assert [f", found {found}" in error for error in errors(run)] == [True, True, True]
+    assert (workspace.containers(), left(workspace)) == (before, "")

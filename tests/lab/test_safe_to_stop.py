@@ -1,0 +1,151 @@
+"""`safe-to-stop` on lab hosts: its answers, its holds, and the examples of docs/reboots.md."""
+
+from __future__ import annotations
+
+import re
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import pytest
+
+from nornir_etcd import release_hold, safe_to_stop
+from tests.faults.boundaries import Watched
+from tests.faults.faults import NODES, wait_for
+from tests.lab import apiserver
+from tests.lab.in_place import adopted
+from tests.lab.upgrades import hand_leadership, leader, paused
+from tests.lab.workspace import ETCDCTL, MANIFEST, PROGRAM, Workspace
+
+if TYPE_CHECKING:
+    from nornir_etcd.lab import Lab
+
+pytestmark = pytest.mark.lab
+
+PAGE = (Path(__file__).parents[2] / "docs/reboots.md").read_text(encoding="utf-8")
+CHANGE = ("--set", "etcd_snapshot_count=5000")
+
+
+@pytest.fixture
+def workspace(fresh_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Workspace:
+    monkeypatch.chdir(tmp_path)
+    made = Workspace(fresh_lab, tmp_path)
+    made.inventory()
+    made.deployed()
+    return made
+
+
+def ask(workspace: Workspace, *words: str, code: int) -> str:
+    """Hold the command to an exit code and to one line, and return that."""
+    run = workspace.finish(workspace.start("safe-to-stop", *words))
+    assert run.code == code, run.out + run.err
+    (line,) = (run.out + run.err).splitlines()
+    return line
+
+
+def example(heading: str, number: int = 0) -> str:
+    return re.findall(r"(?s)```\w+\n(.*?)```", PAGE.partition(f"## {heading}\n")[2])[number]
+
+
+def test_a_hold_keeps_all_others_from_stopping_a_member_until_it_is_given_back(workspace: Workspace) -> None:
+    containers = workspace.containers()
+    held = ask(workspace, "node-1", "--hold", "30m", "--owner", "a b", code=0)
+    assert re.fullmatch(r"yes, node-1 may stop: 2 of 3 voters stay, .*; held by a b for node-1 until .* UTC", held)
+    other = ask(workspace, workspace.lab.nodes[1].address, code=1)
+    assert other.startswith("no, node-2 must not stop: the right to stop a member is held by a b for node-1 until ")
+    assert other.endswith("run `nornir-etcd safe-to-stop node-1 --release --owner 'a b'`")
+    ask(workspace, "node-1", "--hold", "30m", code=1)
+    ask(workspace, "node-1", "--hold", "1h", "--owner", "a b", code=0)
+    workspace.inventory(hosts={"node-3": {"etcd_member": "absent"}})
+    refused = [workspace.run("members", "apply", "--accept-no-margin")]
+    workspace.inventory()
+    refused += [
+        workspace.run("deploy", *CHANGE),
+        workspace.run("upgrade", "--to", workspace.lab.versions[-1], "--dry-run"),
+    ]
+    for run in refused:
+        assert (run.code, run.cluster["plan"]) == (3, []), run.out
+        assert "is held by a b for node-1" in run.cluster["refusals"][0]
+    assert workspace.run("certs", "renew", "--force").code == 0, "it stops nothing"
+    assert "not released" in ask(workspace, "node-1", "--release", code=1)
+    assert ask(workspace, "node-1", "--release", "--owner", "a b", code=0) == "node-1: the hold of a b is released"
+    assert ask(workspace, "node-1", "--release", code=0) == "node-1: there is no hold for it"
+    assert workspace.containers() == containers
+
+    with Watched(workspace, "deploy", *CHANGE) as run:
+        run.planned()
+        with paused(run):
+            answer = safe_to_stop(workspace.nornir(), "node-2", hold="30m")
+        assert (bool(answer), answer.exit_code, answer.held_until) == (False, 1, None)
+        assert "the cluster is being changed by " in answer.line
+
+
+def test_the_answer_follows_members_and_api_servers(workspace: Workspace) -> None:
+    lab = workspace.lab
+    assert ask(workspace, "node-9", code=2) == "error: host: expected one of node-1, node-2, node-3, found 'node-9'"
+    for node in NODES[:2]:  # both use the first member
+        apiserver.place(lab, node, servers=f"https://{lab.nodes[0].address}:2379")
+        wait_for(lambda node=node: apiserver.alive(lab, node), "it writes")  # type: ignore[misc]
+    assert "no API server on another host is ready without it" in ask(workspace, "node-1", "--hold", "5m", code=1)
+    assert ask(workspace, "node-1", "--no-ssh", code=0).endswith("API servers were not checked")
+    assert ask(workspace, "node-2", code=0).endswith("the API stays on node-1")
+    lab.run("node-3", f"mv {MANIFEST} /root/")
+    workspace.await_stop("node-3")
+    wait_for(lambda: not lab.run("node-1", f"{ETCDCTL} get x", check=False).returncode, "a leader")
+    assert "node-3 does not answer; 1 of 3 voters stay, quorum 2: below quorum" in ask(workspace, "node-2", code=1)
+    ask(workspace, "node-3", code=0)
+
+
+@pytest.mark.long
+def test_of_three_that_ask_at_once_one_gets_the_hold_and_a_new_leader_does_not_extend_it(workspace: Workspace) -> None:
+    nr = workspace.nornir()
+    for _ in range(3):
+        with ThreadPoolExecutor() as pool:
+            answers = list(pool.map(lambda node: safe_to_stop(nr, node, hold="5m", owner=node), NODES))
+        (winner,) = [node for node, answer in zip(NODES, answers, strict=True) if answer]
+        assert release_hold(nr, winner, owner=winner)
+    assert safe_to_stop(nr, "node-1", hold="8s", ssh=False)
+
+    def is_free_under_a_new_leader() -> bool:
+        hand_leadership(workspace, next(node for node in NODES if node != leader(workspace)))
+        return bool(safe_to_stop(nr, "node-2", ssh=False))
+
+    assert not is_free_under_a_new_leader()
+    wait_for(is_free_under_a_new_leader, "the hold has expired")
+    assert "for node-1" not in workspace.deploy(*CHANGE).out
+
+
+@pytest.mark.long
+def test_the_play_of_the_page_restarts_one_host_after_the_other(workspace: Workspace) -> None:
+    """A lab host cannot reboot itself, so its member is stopped for 5 s instead."""
+    lab, directory = workspace.lab, workspace.directory
+    stop = f"mv {MANIFEST} /root/; sleep 3; (setsid sh -c 'sleep 5; mv /root/etcd.yaml {MANIFEST}' >/dev/null 2>&1 &)"
+    command = f"{PROGRAM} lab ssh --name {lab.name} {{{{ inventory_hostname }}}} --"
+    play = example("Ansible").replace("~/etcd", str(directory)).replace("delay: 10", "delay: 1")
+    reboot = f'ansible.builtin.command: {command} "{stop}"\n      delegate_to: localhost'
+    (directory / "play.yaml").write_text(play.replace("ansible.builtin.reboot:\n      become: true", reboot))
+    (directory / "members.ini").write_text("[etcd]\n" + "\n".join(NODES))
+    path = f"PATH={PROGRAM.parent}:/usr/bin:/bin:/usr/sbin"
+    run = workspace.finish(workspace.launch("env", path, "ansible-playbook", "-i", "members.ini", "play.yaml"))
+    assert run.code == 0, run.out + run.err
+    assert "FAILED - RETRYING: [node-2 -> localhost]: Wait until this host may stop" in run.out
+    assert "there is no hold" in ask(workspace, "node-3", "--release", code=0)
+
+
+@pytest.mark.long
+def test_the_script_for_kured_holds_until_the_host_has_rebooted(fresh_lab: Lab, tmp_path: Path) -> None:
+    workspace = adopted(fresh_lab, "kubeadm", tmp_path)
+    addresses = ",".join(node.address for node in fresh_lab.nodes)
+    script = example("kured").replace("10.0.0.1,10.0.0.2,10.0.0.3", addresses)
+    script = script.replace("/usr/local/bin/nornir-etcd", f"{sys.executable} -m nornir_etcd.cli")
+
+    def may_reboot(node: str, *, required: bool) -> int:
+        (fresh_lab.root(node) / "root/may-reboot").write_text(script)
+        fresh_lab.run(node, f"{'touch' if required else 'rm -f'} /var/run/reboot-required")
+        return fresh_lab.run(node, f"KURED_NODE_ID={node} sh /root/may-reboot", check=False).returncode
+
+    assert [may_reboot(node, required=True) for node in ("node-1", "node-2", "node-1")] == [0, 1, 0]
+    assert "held by kured for node-1" in workspace.deploy(*CHANGE, code=3).out
+    assert may_reboot("node-1", required=False) == 1
+    assert (may_reboot("node-2", required=True), may_reboot("node-2", required=False)) == (0, 1)
