@@ -15,6 +15,7 @@ from pathlib import Path
 from statistics import median
 from typing import TYPE_CHECKING
 
+from benchmarks import restarts
 from benchmarks.cost import Cost
 from benchmarks.floor import Floor
 from benchmarks.subject import MEMBERS, Subject
@@ -110,15 +111,23 @@ def table(figures: Figures) -> str:
 def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks", description=__doc__)
-    parser.add_argument("--runs", type=int, default=5, help="runs of each case (default: 5)")
+    parser.add_argument(
+        "--runs", type=int, default=5, help="runs of each case; 0 leaves only the restarts (default: 5)"
+    )
     parser.add_argument(
         "--hosts", type=int, default=30, help="hosts for the case with many clusters; 0 skips it (default: 30)"
     )
+    parser.add_argument("--no-restarts", action="store_true", help="skip the restarts beside API servers (6 minutes)")
     chosen = parser.parse_args()
     figures: Figures = {}
-    small(chosen.runs, figures)
-    if chosen.hosts:
+    if chosen.runs:
+        small(chosen.runs, figures)
+    if chosen.runs and chosen.hosts:
         large(chosen.hosts, chosen.runs, figures)
+    pauses = {}
+    if not chosen.no_restarts:
+        with lab_of(MEMBERS) as (lab, subject, _):
+            pauses = restarts.measure(lab, subject)
     now = datetime.now(tz=timezone.utc)
     RESULTS.mkdir(exist_ok=True)
     path = RESULTS / f"{now:%Y-%m-%dT%H%M%SZ}.json"
@@ -129,8 +138,9 @@ def main() -> None:
         for case, sides in figures.items()
     }
     content = {"taken_at": now.isoformat(), "cores": os.cpu_count(), "load": os.getloadavg(), "cases": cases}
+    content["restarts"] = {case: figure._asdict() for case, figure in pauses.items()}
     path.write_text(json.dumps(content, indent=2) + "\n", encoding="utf-8")
-    print(f"\n{table(figures)}\n\n{path}")
+    print("", *filter(None, (figures and table(figures), pauses and restarts.table(pauses))), path, sep="\n\n")
 
 
 if __name__ == "__main__":
