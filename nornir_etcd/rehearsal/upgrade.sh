@@ -17,7 +17,7 @@ require_space() {
 }
 clone() { cp --reflink=always "$1" "$2" 2>/dev/null; }
 # copy_slowly FILE COPY: never by a hard link, through which etcd would write to the original. Each 4 MiB are flushed, so
-# the member waits for no more than that. After each, the disk rests: at most 80 MiB a second are written.
+# the member waits for that at most. After each, the disk rests: at most 80 MiB a second are written.
 copy_slowly() {
     bytes=$(stat -c %s "$1" 2>/dev/null) || return 0  # etcd has removed an old file
     block=0 written=0

@@ -95,6 +95,8 @@ def test_its_certificate_is_read_for_each_connection_and_its_ca_at_a_start_alone
     wait_for(lambda: apiserver.failures(lab, NODE), "it does not trust etcd")
     assert "CERTIFICATE_VERIFY_FAILED" in apiserver.failures(lab, NODE)[0].text
     assert apiserver.counter(lab, NODE) == 0
+    with pytest.raises(TimeoutError):  # it answers only once it has reached etcd
+        is_ready(lab)
     wait_for(lambda: apiserver.failures(lab, NODE)[-1].text.startswith("cannot start"), "it gives up")
 
     lab.run(NODE, f"cp {PKI}/ca.pem {PKI}/client/other.crt")
