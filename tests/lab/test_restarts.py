@@ -10,6 +10,7 @@ import select
 import subprocess
 import time
 from datetime import datetime, timedelta
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
 import pytest
@@ -21,7 +22,7 @@ from tests.lab import apiserver
 from tests.lab.in_place import adopted, vary
 from tests.lab.test_upgrade_in_place import serve_kubeadm_config
 from tests.lab.upgrades import upgrade, way
-from tests.lab.workspace import ETCDCTL, MANIFEST, PROGRAM, Workspace
+from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, PROGRAM, Run, Workspace
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -33,11 +34,15 @@ pytestmark = pytest.mark.lab
 CHANGE = ("--set", "etcd_snapshot_count=5000")
 MIRROR_CALL = 34
 """Seconds for which a kubelet waits for an API server without etcd."""
+DROPPED = ("raft proposal dropped", "Deadline Exceeded")
+"""How a dropped write ends: the old leader refuses it, and a follower that has passed it on never learns of it."""
 
 
-def with_apiservers(lab: Lab, directory: Path, nodes: tuple[str, ...] = NODES, lingers: int = 2) -> Workspace:
+def with_apiservers(
+    lab: Lab, directory: Path, nodes: tuple[str, ...] = NODES, lingers: int = 2, **data: str
+) -> Workspace:
     workspace = Workspace(lab, directory)
-    workspace.inventory()
+    workspace.inventory(data=ONE_LEADER | data)
     workspace.deployed()
     for node in nodes:
         apiserver.place(lab, node, lingers=lingers)
@@ -63,10 +68,28 @@ def one_at_a_time(hosts: list[str]) -> list[str]:
     return [f"{host} {word}" for host in hosts for word in ("ending", "wrote")]
 
 
+def lost_writes(lab: Lab, run: Run, since: float) -> list[str]:
+    """The writes that failed, except those under way while the run moved the leader: raft may drop these."""
+    moves = [
+        (datetime.fromisoformat(step["started_at"]).timestamp(), step["seconds"])
+        for step in run.steps("move-leader")
+        if step["started_at"]
+    ]
+    lost = []
+    for node in NODES:
+        writes = [line for line in apiserver.log(lab, node) if line.text.startswith(("wrote ", "failed ", "cannot "))]
+        for previous, write in pairwise(writes):
+            is_under_way = any(previous.time < start + seconds and start < write.time for start, seconds in moves)
+            is_dropped = is_under_way and write.text.endswith(DROPPED)
+            if write.time > since and not write.text.startswith("wrote ") and not is_dropped:
+                lost.append(f"{node} {write.text}")
+    return lost
+
+
 def test_an_api_server_with_one_member_ends_first_and_its_kubelet_never_waits(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = with_apiservers(fresh_lab, tmp_path, lingers=60)
     assert workspace.run("certs").code == 0  # for the new API servers
-    verified = workspace.verify()
+    verified = workspace.verify("--check", "apiserver")  # a warning, such as of a slow disk, would hide the advice
     assert [finding["subject"] for finding in verified.findings("apiserver.endpoints", "advice")] == list(NODES)
     assert verified.out.count("advice: the API servers on node-1, node-2, node-3 stop when their own member does") == 1
     since = time.time()
@@ -79,11 +102,12 @@ def test_an_api_server_with_one_member_ends_first_and_its_kubelet_never_waits(fr
     assert restart_order(fresh_lab, since) == one_at_a_time([step["host"] for step in run.steps("upgrade-member")])
     for node in NODES:
         assert not [line for line in apiserver.log(fresh_lab, node) if line.text.endswith(": 504")]
-        assert not [line for line in apiserver.failures(fresh_lab, node) if line.time > since], "it ends before etcd"
+    assert lost_writes(fresh_lab, run, since) == [], "it ends before etcd"
 
 
 def test_api_servers_get_all_members_and_then_notice_no_restart(fresh_lab: Lab, tmp_path: Path) -> None:
-    workspace, since = with_apiservers(fresh_lab, tmp_path, lingers=0), time.time()
+    # The newest etcd completes the requests that are under way when it stops. 3.5.16 breaks them off.
+    workspace, since = with_apiservers(fresh_lab, tmp_path, lingers=0, etcd_version=fresh_lab.versions[-1]), time.time()
     assert len(workspace.run("apiservers", "--dry-run").steps("replace-etcd-servers")) == 3
     run = workspace.run("apiservers")
     assert run.code == 0, run.out + run.err
@@ -102,7 +126,7 @@ def test_api_servers_get_all_members_and_then_notice_no_restart(fresh_lab: Lab, 
     assert (len(changed.steps("replace-manifest")), changed.err) == (3, "")
     assert changed.findings("apiserver.endpoints", "advice") == []
     assert restart_order(fresh_lab, since) == []
-    assert [line for node in NODES for line in apiserver.failures(fresh_lab, node) if line.time > since] == []
+    assert lost_writes(fresh_lab, changed, since) == []
 
 
 @pytest.mark.long
