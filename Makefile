@@ -16,7 +16,7 @@ help:
 	@echo 'make unit        run the quick tests, which need no root: after every edit'
 	@echo 'make test        run the tests, including those on test hosts (as root)'
 	@echo 'make faults      try every fault at every moment, every release and every kind of cluster (as root, for hours)'
-	@echo 'make bench       compare runs on test hosts with plain OpenSSH (as root; BENCH="--runs 3 --hosts 0")'
+	@echo 'make bench       measure speed and scale, and write docs/performance.md (as root; one part: BENCH="--hosts 3")'
 	@echo 'make check       check format, lint and types'
 	@echo 'make lock        update requirements.lock, which pins all packages'
 	@echo 'make pythons     run quick tests on the other Python versions that pyproject.toml names'
@@ -55,7 +55,10 @@ faults: setup
 	@.ci/packages tests
 	@TRIES=all .ci/test
 
+# The programs to compare with have an environment of their own: pyinfra needs an older paramiko.
 bench: setup packages
+	@[ -d $(VENV)/.bench ] || $(PYTHON) -m venv --without-pip $(VENV)/.bench
+	.ci/uv pip install --quiet --compile-bytecode --python $(VENV)/.bench --require-hashes -r benchmarks/requirements.lock
 	$(BIN)/python -m benchmarks $(BENCH)
 
 check: setup

@@ -1,1 +1,1 @@
-"""Compares runs on lab hosts with plain OpenSSH. These are measurements, not tests: `make bench`."""
+"""Measurements on lab hosts, not tests: `make bench` runs them and writes docs/performance.md."""

@@ -1,146 +1,108 @@
-"""`python -m benchmarks`: run the cases, print ratios and write all figures as JSON."""
+"""Measure the parts that you name, or all of them. Each saves its figures and writes its table when it ends."""
 
 from __future__ import annotations
 
 import argparse
-import json
 import os
-import tempfile
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
-from dataclasses import asdict, fields
+import platform
+import subprocess
+from dataclasses import asdict
 from datetime import datetime, timezone
+from importlib.metadata import distributions, version
 from pathlib import Path
-from statistics import median
-from typing import TYPE_CHECKING
+from typing import Any
 
-from benchmarks import restarts
-from benchmarks.cost import Cost
-from benchmarks.floor import Floor
-from benchmarks.subject import MEMBERS, Subject
-from nornir_etcd.lab import Lab
+from benchmarks import compare, imports, restarts, scale, tables
+from benchmarks.cost import run
+from benchmarks.figures import ANSIBLE, MEMBERS, OURS, PYINFRA, RESULTS, load, save
+from benchmarks.page import with_block
+from benchmarks.rivals import BIN
+from benchmarks.subject import on_new_lab
 
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-RESULTS = Path(__file__).parent / "results"
-Case = tuple[str, Callable[[], Cost]]
-Figures = dict[str, dict[str, list[Cost]]]
-
-
-@contextmanager
-def lab_of(hosts: int) -> Iterator[tuple[Lab, Subject, Floor]]:
-    """Create a lab with its images on every host, a workspace for nornir-etcd, and the floor."""
-    made = Lab(f"bench-{os.getpid()}", hosts, preload=True, until_exit=True)
-    made.up()
-    try:
-        with tempfile.TemporaryDirectory(prefix="bench-") as directory:
-            yield made, Subject(made, Path(directory)), Floor(made)
-    finally:
-        made.down()
-
-
-def wipe(lab: Lab) -> None:
-    """Reset all hosts."""
-    with ThreadPoolExecutor(max_workers=MEMBERS) as pool:
-        list(pool.map(lambda node: lab.wipe(node.name), lab.nodes))
-
-
-def small(runs: int, figures: Figures) -> None:
-    """Measure one cluster: a first deployment, a second one, and verify, with nornir-etcd and the floor in turn."""
-    with lab_of(MEMBERS) as (lab, subject, floor):
-        subject.run(
-            "deploy"
-        )  # not measured: fills bytecode and page cache, and creates the files that the floor copies
-        floor.keep_files()
-        for _ in range(runs):
-            wipe(lab)
-            add(figures, "first deploy, 3 hosts", "floor", floor.deploy())
-            wipe(lab)
-            subject.forget()
-            add(figures, "first deploy, 3 hosts", "program", subject.run("deploy"))
-            floor.keep_files()
-            add(figures, "second deploy, 3 hosts", "floor", floor.deploy_again())
-            add(figures, "second deploy, 3 hosts", "program", subject.run("deploy"))
-            add(figures, "verify, 3 hosts", "floor", floor.verify())
-            add(figures, "verify, 3 hosts", "program", subject.run("verify"))
-
-
-def large(hosts: int, runs: int, figures: Figures) -> None:
-    """Measure verify with many clusters."""
-    # All members share this machine's cores, so they need a longer timeout than members with their own.
-    patient = ("--set", "etcd_timeout=60")
-    with lab_of(hosts) as (_, subject, floor):
-        for cluster in subject.clusters:  # one at a time: all at once would exceed even this timeout
-            subject.run("deploy", *patient, "--filter", f"deploy_name={cluster}")
-        floor.verify()
-        for _ in range(runs):
-            add(figures, f"verify, {hosts} hosts", "floor", floor.verify())
-            add(figures, f"verify, {hosts} hosts", "program", subject.run("verify", *patient))
-
-
-def add(figures: Figures, case: str, who: str, cost: Cost) -> None:
-    """Store the cost of a run, and print it."""
-    figures.setdefault(case, {}).setdefault(who, []).append(cost)
-    print(f"{case}: {who}: {cost.wall:.2f} s, CPU {cost.cpu:.2f} s, load {os.getloadavg()[0]:.1f}", flush=True)
-
-
-def medians(costs: list[Cost]) -> dict[str, float]:
-    """Return the median of each figure."""
-    return {field.name: round(median(getattr(cost, field.name) for cost in costs), 3) for field in fields(Cost)}
-
-
-def table(figures: Figures) -> str:
-    """Return the medians as a table, ratios first."""
-    lines = [
-        "| medians | wall: ratio | program s | floor s | CPU: ratio | program s | floor s | handshakes | commands |",
-        "|---|---|---|---|---|---|---|---|---|",
-    ]
-    for case, sides in figures.items():
-        program, floor = medians(sides["program"]), medians(sides["floor"])
-        cells = [case]
-        for what in ("wall", "cpu"):
-            ratio = program[what] / floor[what]
-            cells += [f"**{ratio:.2f}**", f"{program[what]:.2f}", f"{floor[what]:.2f}"]
-        cells += [f"{program['handshakes']:g}", f"{program['commands']:g}"]
-        lines.append(f"| {' | '.join(cells)} |")
-    return "\n".join(lines)
+ROOT = Path(__file__).parent.parent
+PAGE = ROOT / "docs/performance.md"
+ALL = "--hosts 3 30 --scale 10 100 1000 3000 5000 --restarts --imports"
 
 
 def main() -> None:
     """Run the benchmark."""
-    parser = argparse.ArgumentParser(prog="python -m benchmarks", description=__doc__)
-    parser.add_argument(
-        "--runs", type=int, default=5, help="runs of each case; 0 leaves only the restarts (default: 5)"
-    )
-    parser.add_argument(
-        "--hosts", type=int, default=30, help="hosts for the case with many clusters; 0 skips it (default: 30)"
-    )
-    parser.add_argument("--no-restarts", action="store_true", help="skip the restarts beside API servers (6 minutes)")
-    chosen = parser.parse_args()
-    figures: Figures = {}
-    if chosen.runs:
-        small(chosen.runs, figures)
-    if chosen.runs and chosen.hosts:
-        large(chosen.hosts, chosen.runs, figures)
-    pauses = {}
-    if not chosen.no_restarts:
-        with lab_of(MEMBERS) as (lab, subject, _):
-            pauses = restarts.measure(lab, subject)
-    now = datetime.now(tz=timezone.utc)
-    RESULTS.mkdir(exist_ok=True)
-    path = RESULTS / f"{now:%Y-%m-%dT%H%M%SZ}.json"
-    cases = {
-        case: {
-            who: {"medians": medians(costs), "runs": [asdict(cost) for cost in costs]} for who, costs in sides.items()
-        }
-        for case, sides in figures.items()
-    }
-    content = {"taken_at": now.isoformat(), "cores": os.cpu_count(), "load": os.getloadavg(), "cases": cases}
-    content["restarts"] = {case: figure._asdict() for case, figure in pauses.items()}
-    path.write_text(json.dumps(content, indent=2) + "\n", encoding="utf-8")
-    print("", *filter(None, (figures and table(figures), pauses and restarts.table(pauses))), path, sep="\n\n")
+    options = _options()
+    for hosts in _whole_clusters(options.hosts, least=1):
+        figures = compare.measure(hosts, options.runs, _setting(ANSIBLE, PYINFRA))
+        save(f"compare-{hosts}", asdict(figures), RESULTS)
+        _write(f"compare-{hosts}", tables.comparison(figures))
+        _draw()
+    if options.scale:
+        for figures in scale.measure(_whole_clusters(options.scale, least=2), options.runs, _setting()):
+            save(f"scale-{figures.hosts}", asdict(figures), RESULTS)
+            _write("scale", tables.scale(load("scale", RESULTS)))
+            _draw()
+    if options.restarts:
+        with on_new_lab(MEMBERS) as subject:
+            setting, pauses = _setting(), restarts.measure(subject.lab, subject)
+        save("restarts", {"setting": setting, "runs": {case: row._asdict() for case, row in pauses.items()}}, RESULTS)
+        _write("restarts", f"{setting}. One run.\n\n{restarts.table(pauses)}")
+    if options.imports:
+        setting, seconds = _setting(), imports.measure()
+        save("imports", {"setting": setting, "runs": seconds}, RESULTS)
+        _write("imports", f"{setting}. Runs: {imports.RUNS}.\n\n{imports.table(seconds)}")
+    if options.redraw:
+        _redraw()
+
+
+def _options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m benchmarks", description=__doc__, epilog=f"All parts: {ALL}")
+    numbers: dict[str, Any] = {"type": int, "nargs": "+", "default": [], "metavar": "N"}
+    parser.add_argument("--hosts", **numbers, help="compare the four programs on labs of these sizes")
+    parser.add_argument("--scale", **numbers, help="run verify with inventories of these sizes")
+    parser.add_argument("--restarts", action="store_true", help="restart members beside API servers")
+    parser.add_argument("--imports", action="store_true", help="measure imports; needs no root")
+    parser.add_argument("--redraw", action="store_true", help="write the plot and its tables from the saved figures")
+    parser.add_argument("--runs", type=int, default=5, help="rounds of --hosts and --scale (default: 5)")
+    options = parser.parse_args()
+    if options.runs < 1:
+        parser.error(f"--runs: expected at least 1, found {options.runs}")
+    if not any((options.hosts, options.scale, options.restarts, options.imports, options.redraw)):
+        options = parser.parse_args(ALL.split(), options)
+    if (options.hosts or options.scale or options.redraw) and not BIN.is_dir():
+        parser.error(f"{BIN.parent} is missing; `make bench` creates it")
+    return options
+
+
+def _whole_clusters(sizes: list[int], least: int) -> list[int]:
+    """Round numbers of hosts to whole clusters, at least `least` of them."""
+    return sorted({max(least, round(hosts / MEMBERS)) * MEMBERS for hosts in sizes})
+
+
+def _setting(*rivals: str) -> str:
+    """Return the date, the machine and the versions."""
+    # The installed version of a checkout is that of the commit at which it was installed.
+    commit = subprocess.getoutput("git rev-parse --short HEAD 2>/dev/null") or version(OURS)  # noqa: S605, S607 - fixed text
+    packages = distributions(path=[str(path) for path in BIN.parent.glob("lib/*/site-packages")])
+    versions = sorted(f"{package.name} {package.version}" for package in packages if package.name in rivals)
+    machine = f"{datetime.now(tz=timezone.utc):%Y-%m-%d}, {os.cpu_count()} cores, Python {platform.python_version()}"
+    return ", ".join([machine, f"{OURS} {commit}", *versions])
+
+
+def _write(name: str, text: str) -> None:
+    PAGE.write_text(with_block(PAGE.read_text(encoding="utf-8"), name, text), encoding="utf-8")
+    print(f"\n{text}\n", flush=True)
+
+
+def _draw() -> None:
+    plot = PAGE.with_suffix(".svg")
+    run([BIN / "python", "-m", "benchmarks.plot", RESULTS, plot], ROOT)
+    _write("plot", f"![Wall time, CPU time and memory from the tables below]({plot.name})")
+
+
+def _redraw() -> None:
+    labs, sizes = load("compare", RESULTS), load("scale", RESULTS)
+    for figures in labs:
+        _write(f"compare-{figures.hosts}", tables.comparison(figures))
+    if sizes:
+        _write("scale", tables.scale(sizes))
+    if labs or sizes:
+        _draw()
 
 
 if __name__ == "__main__":

@@ -1,50 +1,137 @@
-"""The cost of a run: wall time, CPU time on this machine, and logins and commands in the hosts' sshd logs."""
+"""Runs a program and measures it: time and memory on this machine, CPU time, logins and commands on the hosts."""
 
 from __future__ import annotations
 
+import os
 import resource
+import subprocess
+import tempfile
+import threading
 import time
-from contextlib import contextmanager
-from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
+
+from benchmarks.figures import Cost
+from nornir_etcd.lab import LabError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator, Sequence
 
     from nornir_etcd.lab import Lab
 
 # Messages of sshd at LogLevel VERBOSE: one line per login, one line per command.
-LOGIN, COMMAND = "Accepted publickey for ", "Starting session: command for "
+LOGIN, COMMAND = b"Accepted publickey for ", b"Starting session: command for "
+SECONDS = 1200
+"""Limit of a run."""
+PATIENCE = 60
+"""Seconds that every program waits for a login or an answer: all hosts share this machine's cores."""
+ATTEMPTS = 3
+
+_Result = TypeVar("_Result")
 
 
-@dataclass
-class Cost:
-    """Seconds, and the highest counts of any host."""
+class RunFailed(RuntimeError):
+    """A run did not do its work, so its cost means nothing."""
 
-    wall: float = 0.0
-    cpu: float = 0.0
-    handshakes: int = 0
-    commands: int = 0
+
+class Process(NamedTuple):
+    """A process of this machine. CPU times are seconds."""
+
+    pid: int
+    name: str
+    parent: int
+    cpu: float
+    children_cpu: float  # of those that it has waited for
+
+
+def environment() -> dict[str, str]:
+    """Return the environment without variables that users do not set, such as those against caching bytecode."""
+    kept = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "ANSIBLE", "PYINFRA"))}
+    return kept | {"LC_ALL": "C.UTF-8"}  # Ansible needs UTF-8
+
+
+def run(argv: Sequence[str | Path], directory: Path, seconds: float = SECONDS) -> Cost:
+    """Run a program and return its cost on this machine.
+
+    Raises:
+        RunFailed: the exit code was not 0.
+    """
+    with tempfile.TemporaryFile() as output:
+        started = time.monotonic()
+        process = subprocess.Popen(  # noqa: S603 - the programs under test
+            argv, cwd=directory, env=environment(), stdin=subprocess.DEVNULL, stdout=output, stderr=output
+        )
+        limit = threading.Timer(seconds, process.kill)
+        limit.daemon = True
+        limit.start()
+        _, status, usage = os.wait4(process.pid, 0)
+        wall = time.monotonic() - started
+        limit.cancel()
+        process.returncode = os.waitstatus_to_exitcode(status)
+        if process.returncode:
+            output.seek(0)
+            last_lines = output.read()[-6000:].decode(errors="replace")
+            raise RunFailed(f"{' '.join(map(str, argv))[:300]}: exit code {process.returncode}\n{last_lines}")
+    return Cost(wall, usage.ru_utime + usage.ru_stime, memory=usage.ru_maxrss / 1024)
+
+
+def retried(who: str, attempt: Callable[[], _Result], failures: list[str]) -> _Result:
+    """Return the first attempt that succeeds, because an overloaded lab can fail a run. Append `who` for each other."""
+    for _ in range(ATTEMPTS - 1):
+        try:
+            return attempt()
+        except (RunFailed, LabError, subprocess.TimeoutExpired) as error:  # noqa: PERF203 - a retry
+            failures.append(who)
+            print(f"{who}: discarded at load {os.getloadavg()[0]:.0f}: {error}", flush=True)
+    return attempt()
 
 
 @contextmanager
 def measured(lab: Lab) -> Iterator[Cost]:
-    """Measure the block. CPU time is that of child processes, so the block must wait for all of them.
-
-    Args:
-        lab: the hosts in use.
-    """
-    logs = [lab.root(node.name) / "var/log/sshd.log" for node in lab.nodes]
-    sizes = [log.stat().st_size for log in logs]
-    cost, cpu, started = Cost(), _children(), time.monotonic()
+    """Measure the block. It sets the wall time itself, and waits for its child processes, whose CPU time is added."""
+    logs = [node.root() / "var/log/sshd.log" for node in lab.nodes]
+    servers = sshd_pids(lab)
+    host_cpu, sizes = _sessions_cpu(servers), [log.stat().st_size for log in logs]
+    cost, cpu = Cost(), _children_cpu()
     yield cost
-    cost.wall = cost.wall or time.monotonic() - started
-    cost.cpu = _children() - cpu
-    written = [log.read_bytes()[size:].decode() for log, size in zip(logs, sizes, strict=True)]
-    cost.handshakes = max(text.count(LOGIN) for text in written)
-    cost.commands = max(text.count(COMMAND) for text in written)
+    cost.cpu += _children_cpu() - cpu
+    cost.host_cpu = _sessions_cpu(servers) - host_cpu
+    for log, size in zip(logs, sizes, strict=True):
+        with log.open("rb") as file:
+            file.seek(size)
+            written = file.read()
+        cost.handshakes = max(cost.handshakes, written.count(LOGIN))
+        cost.commands = max(cost.commands, written.count(COMMAND))
 
 
-def _children() -> float:
+def processes() -> Iterator[Process]:
+    """Yield the processes of this machine, from /proc/PID/stat (proc(5))."""
+    tick = os.sysconf("SC_CLK_TCK")
+    for pid in filter(str.isdigit, (path.name for path in Path("/proc").iterdir())):
+        with suppress(OSError):  # it has ended
+            name, _, rest = Path(f"/proc/{pid}/stat").read_text(errors="replace").partition("(")[2].rpartition(")")
+            fields = rest.split()
+            user, system, children_user, children_system = (int(ticks) / tick for ticks in fields[11:15])
+            yield Process(int(pid), name, int(fields[1]), user + system, children_user + children_system)
+
+
+def sshd_pids(lab: Lab) -> set[int]:
+    """Return the process IDs of the hosts' listening sshd."""
+    inits = {node.init() for node in lab.nodes}
+    return {process.pid for process in processes() if process.name == "sshd" and process.parent in inits}
+
+
+def _sessions_cpu(servers: set[int]) -> float:
+    """Return the CPU time of all sessions so far. A session counts once it has ended, so wait for that."""
+    deadline = time.monotonic() + PATIENCE
+    while any(process.parent in servers for process in processes()):
+        if time.monotonic() > deadline:
+            raise RunFailed(f"SSH sessions are still open after {PATIENCE} s")
+        time.sleep(0.05)
+    return sum(process.children_cpu for process in processes() if process.pid in servers)
+
+
+def _children_cpu() -> float:
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
     return usage.ru_utime + usage.ru_stime

@@ -16,11 +16,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from benchmarks.cost import Cost, measured
+from benchmarks.cost import SECONDS, RunFailed, measured
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from benchmarks.figures import Cost
     from nornir_etcd.lab import Lab, Node
 
 PKI = "/etc/kubernetes/pki"
@@ -32,14 +33,17 @@ ETCDCTL = (
 )
 COMPARE = "tar -df - -C / >/dev/null 2>&1; true"
 PLACE = f"umask 077 && tar -xpf - -C / && mv /{STAGED} /{MANIFEST}"
-AWAIT = f"n=0; until {ETCDCTL} --command-timeout=1s endpoint health; do sleep 0.1; n=$((n+1)); [ $n -lt 600 ]; done"
+# The timeout starts short, for a quick answer, and grows, for an overloaded lab.
+AWAIT = (
+    f"n=0; until {ETCDCTL} --command-timeout=$((1+n/5))s endpoint health; "
+    "do sleep 0.1; n=$((n+1)); [ $n -lt 600 ] || exit 1; done"
+)
 # The data that nornir-etcd reads from a host too, with the same commands.
 LOOK = (
     f"{ETCDCTL} endpoint health && {ETCDCTL} endpoint status -w json && {ETCDCTL} member list -w json && "
     f"sha256sum {PKI}/ca.pem {PKI}/etcd.pem {PKI}/etcd-key.pem /{MANIFEST} && "
     "crictl ps -a -o json && crictl images -o json"
 )
-SECONDS = 120
 
 
 class Floor:
@@ -97,7 +101,7 @@ class Floor:
                 ends = time.monotonic() + SECONDS
                 while not Path(socket).exists():
                     if master.poll() is not None or time.monotonic() > ends:
-                        raise RuntimeError(f"floor: {node.name}: no SSH connection")
+                        raise RunFailed(f"floor: {node.name}: no SSH connection")
                     time.sleep(0.005)
                 for command in commands:
                     files = self._files[node.name] if command in {PLACE, COMPARE} else b""
@@ -109,7 +113,7 @@ class Floor:
         argv = ["ssh", *self._options, *options, address, command]
         done = subprocess.run(argv, input=stdin, capture_output=True, timeout=SECONDS, check=False)  # noqa: S603 - as above
         if done.returncode:
-            raise RuntimeError(f"floor: {address}: exit code {done.returncode}: {done.stderr.decode()}")
+            raise RunFailed(f"floor: {address}: exit code {done.returncode}: {done.stderr.decode()}")
         return done.stdout
 
 

@@ -1,29 +1,37 @@
-"""`python -m benchmarks.imports`: CPU time to import the packages that `verify` needs, and then our own modules."""
+"""CPU time of imports: of a whole program, and of the packages that `verify` needs beside our own modules."""
 
 from __future__ import annotations
 
-import os
 import re
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 from statistics import median
+from typing import TYPE_CHECKING
 
-from benchmarks.subject import PROGRAM, TIMEOUT
+from benchmarks.cost import SECONDS, environment
+from benchmarks.subject import PROGRAM
+from benchmarks.tables import markdown, spread
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 RUNS = 30
 HOSTS = "node-1: {hostname: 127.0.0.1, port: 9, groups: [etcd]}\n"  # nothing listens there, so verify ends at once
-MEASURED = """
-import gc, importlib, time
+RARE_COLLECTIONS = "import gc; gc.set_threshold(300_000, 10, 10)"
+"""As nornir-etcd sets its garbage collector."""
+LOAD = """
+import importlib, os, time
 from contextlib import suppress
-gc.set_threshold(300_000, 10, 10)  # as the program does
 def load(names):
     began = time.process_time()
     for name in names:
         with suppress(ImportError):  # some modules exist only inside others
             importlib.import_module(name)
     return time.process_time() - began
+"""
+IN_TWO_STEPS = """
 packages = load({packages})
 from pydantic import BaseModel
 type("First", (BaseModel,), {{}})  # with its first model, pydantic searches for plugins
@@ -31,33 +39,42 @@ print(packages, load({own}))
 """
 
 
-def loaded(directory: Path) -> list[str]:
-    """Return the modules that `verify` loads, in this order."""
-    for name, content in {"config.yaml": "{}\n", "hosts.yaml": HOSTS, "groups.yaml": "etcd: {}\n"}.items():
-        (directory / name).write_text(content, encoding="utf-8")
-    said = python("-X", "importtime", str(PROGRAM), "verify", cwd=directory).stderr
-    return re.findall(r"^import time: +\d+ \| +\d+ \| +(\S+)$", said, re.MULTILINE)
+def bare_start(command: Sequence[str], directory: Path, prelude: str = "") -> list[str]:
+    """Run a Python program once, and return a command that only starts Python and imports the same modules."""
+    python = str(Path(command[0]).with_name("python"))
+    return [python, "-c", f"{prelude}{LOAD}load({_loaded(python, command, directory)})\nos._exit(0)"]
 
 
-def python(*words: str, cwd: Path) -> subprocess.CompletedProcess[str]:
-    """Run Python as users do: without variables that prevent it from caching bytecode."""
-    env = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
-    return subprocess.run(  # noqa: S603 - our own code
-        [sys.executable, *words], cwd=cwd, env=env, capture_output=True, text=True, timeout=TIMEOUT, check=False
+def measure() -> dict[str, list[float]]:
+    """Return the CPU seconds of each run for the packages, and then for our own modules. It needs no lab."""
+    with tempfile.TemporaryDirectory(prefix="bench-") as folder:
+        directory = Path(folder)
+        for name, content in {"config.yaml": "{}\n", "hosts.yaml": HOSTS, "groups.yaml": "etcd: {}\n"}.items():
+            (directory / name).write_text(content, encoding="utf-8")
+        modules = _loaded(sys.executable, [str(PROGRAM), "verify"], directory)
+        own = [name for name in modules if name.split(".")[0] == "nornir_etcd"]
+        steps = IN_TWO_STEPS.format(packages=[name for name in modules if name not in own], own=own)
+        command = [sys.executable, "-c", RARE_COLLECTIONS + LOAD + steps]
+        runs = [_run(command, directory).stdout.split() for _ in range(RUNS)]
+    return {"packages": [float(run[0]) for run in runs], f"our own {len(own)} modules": [float(run[1]) for run in runs]}
+
+
+def table(seconds: dict[str, list[float]]) -> str:
+    """Return the figures as a table, with the median ratio to the packages in the same run."""
+    rows = []
+    for what, values in seconds.items():
+        ratio = median(value / packages for value, packages in zip(values, seconds["packages"], strict=True))
+        rows.append([what, spread(values), f"{ratio:.2f}"])
+    return markdown(["imports", "CPU s", "ratio"], rows)
+
+
+def _loaded(python: str, command: Sequence[str], directory: Path) -> list[str]:
+    """Return the modules that a command loads, in this order."""
+    log = _run([python, "-X", "importtime", *command], directory).stderr
+    return re.findall(r"^import time: +\d+ \| +\d+ \| +(\S+)$", log, re.MULTILINE)
+
+
+def _run(argv: Sequence[str], directory: Path) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(  # noqa: S603 - the programs under test
+        argv, cwd=directory, env=environment(), capture_output=True, text=True, timeout=SECONDS, check=False
     )
-
-
-def main() -> None:
-    """Print the lowest and the median time of each part, and their ratio in the same run."""
-    with tempfile.TemporaryDirectory(prefix="bench-") as name:
-        modules = loaded(Path(name))
-        own = [one for one in modules if one.split(".")[0] == "nornir_etcd"]
-        code = MEASURED.format(packages=[one for one in modules if one not in own], own=own)
-        runs = [[float(one) for one in python("-c", code, cwd=Path(name)).stdout.split()] for _ in range(RUNS)]
-    for what, costs in zip(("packages", f"our own {len(own)} modules"), zip(*runs, strict=True), strict=True):
-        print(f"{what}: {min(costs):.3f} s, median {median(costs):.3f} s")
-    print(f"ratio: {median(own / packages for packages, own in runs):.2f}")
-
-
-if __name__ == "__main__":
-    main()

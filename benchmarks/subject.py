@@ -4,21 +4,23 @@ from __future__ import annotations
 
 import os
 import shutil
-import subprocess
 import sys
+import tempfile
+from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from benchmarks.cost import Cost, measured
+import yaml
+
+from benchmarks.cost import PATIENCE, SECONDS, measured, run
+from benchmarks.figures import MEMBERS, Cost
+from nornir_etcd.lab import Lab
 from nornir_etcd.lab.inventory import write_inventory
 
 if TYPE_CHECKING:
-    from nornir_etcd.lab import Lab
+    from collections.abc import Iterator, Sequence
 
 PROGRAM = Path(sys.executable).with_name("nornir-etcd")
-TIMEOUT = 600
-MEMBERS = 3
-"""Members of a cluster."""
 
 
 class Subject:
@@ -27,41 +29,64 @@ class Subject:
     Args:
         lab: the hosts.
         directory: its workspace.
+        program: the command that starts it.
     """
 
-    def __init__(self, lab: Lab, directory: Path) -> None:
+    def __init__(self, lab: Lab, directory: Path, program: Sequence[str | Path] = (PROGRAM,)) -> None:
         self.lab = lab
         self.directory = directory
-        names = {node.name: f"cluster-{count // MEMBERS}" for count, node in enumerate(lab.nodes)}
-        self.clusters = list(dict.fromkeys(names.values()))
-        hosts: dict[str, dict[str, Any] | None] = {name: {"deploy_name": cluster} for name, cluster in names.items()}
+        self.program = program
+        hosts = {node.name: {"deploy_name": f"cluster-{count // MEMBERS}"} for count, node in enumerate(lab.nodes)}
         write_inventory(lab, directory, hosts=hosts)
+
+    def be_patient(self) -> None:
+        """Wait as long as the other programs do, and work on all hosts of the lab at once, as they do."""
+        paths = [self.directory / "groups.yaml", self.directory / "config.yaml"]
+        groups, config = (yaml.safe_load(path.read_text(encoding="utf-8")) for path in paths)
+        groups["etcd"]["data"] = {"etcd_timeout": PATIENCE, "etcd_health_timeout": SECONDS // 2}
+        extras = groups["etcd"]["connection_options"]["netmiko"]["extras"]
+        extras |= dict.fromkeys(("conn_timeout", "banner_timeout", "auth_timeout"), PATIENCE)
+        runner = config["runner"]["options"]
+        runner["num_workers"] = max(runner["num_workers"], self.lab.hosts)
+        for path, content in zip(paths, (groups, config), strict=True):
+            path.write_text(yaml.safe_dump(content), encoding="utf-8")
 
     def forget(self) -> None:
         """Remove CA and certificates, as before a first deployment."""
         shutil.rmtree(self.directory / "certs", ignore_errors=True)
 
-    def run(self, *words: str) -> Cost:
+    def deploy(self) -> Cost:
+        """Create a CA and certificates, and deploy to empty hosts."""
+        self.forget()
+        return self.run("deploy")
+
+    def deploy_again(self) -> Cost:
+        """Deploy to hosts that have everything."""
+        return self.run("deploy")
+
+    def verify(self) -> Cost:
+        """Run all checks."""
+        return self.run("verify")
+
+    def run(self, *words: str, seconds: float = SECONDS) -> Cost:
         """Run nornir-etcd and return the cost.
 
         Raises:
-            RuntimeError: the exit code was not 0.
+            RunFailed: the exit code was not 0.
         """
-        # Without variables that prevent Python from caching bytecode: users do not set them.
-        env = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
         with measured(self.lab) as cost:
-            done = subprocess.run(  # noqa: S603 - the program under test
-                [str(PROGRAM), *words],
-                cwd=self.directory,
-                env=env,
-                stdin=subprocess.DEVNULL,
-                capture_output=True,
-                text=True,
-                timeout=TIMEOUT,
-                check=False,
-            )
-        if done.returncode:
-            raise RuntimeError(
-                f"nornir-etcd {' '.join(words)}: exit code {done.returncode}\n{done.stdout}{done.stderr}"
-            )
+            own = run([*self.program, *words], self.directory, seconds)
+            cost.wall, cost.memory = own.wall, own.memory
         return cost
+
+
+@contextmanager
+def on_new_lab(hosts: int) -> Iterator[Subject]:
+    """Create a lab with its images on every host, and a workspace. Other programs put their folders beside it."""
+    lab = Lab(f"bench-{os.getpid()}", hosts, preload=True, until_exit=True)
+    lab.up()
+    try:
+        with tempfile.TemporaryDirectory(prefix="bench-") as directory:
+            yield Subject(lab, Path(directory, "nornir-etcd"))
+    finally:
+        lab.down()

@@ -1,0 +1,78 @@
+"""What a part of the benchmark has measured, and its file. The plot reads it too, so it needs no packages."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+RESULTS = Path(__file__).parent / "results"
+MEMBERS = 3
+"""Members of a cluster."""
+OURS, ANSIBLE, PYINFRA, FLOOR = PROGRAMS = ("nornir-etcd", "ansible-core", "pyinfra", "floor")
+FIRST, SECOND, VERIFY = CASES = ("first deploy", "second deploy", "verify")
+IMPORTS = "imports"
+WITH_SSH, WITHOUT_SSH = MODES = ("with SSH", "without SSH")
+START, FLEET = "one cluster", "all clusters"
+
+
+@dataclass
+class Cost:
+    """The cost of one run."""
+
+    wall: float = 0.0
+    cpu: float = 0.0  # seconds of the controller with all its children
+    host_cpu: float = 0.0  # seconds of the SSH sessions on all hosts, with their commands
+    memory: float = 0.0  # peak RSS of the controller's largest process in MiB; not measured for the floor
+    handshakes: int = 0  # the highest count of any host
+    commands: int = 0  # the same
+
+
+@dataclass
+class Figures:
+    """The runs with one number of hosts.
+
+    Attributes:
+        hosts: in the inventory.
+        setting: date, machine and versions.
+        runs: by case and program, or by mode and inventory. Runs at the same index belong to one round.
+        failures: who failed, once for each attempt that was discarded.
+    """
+
+    hosts: int
+    setting: str
+    runs: dict[str, dict[str, list[Cost]]] = field(default_factory=dict)
+    failures: list[str] = field(default_factory=list)
+
+    def add(self, case: str, who: str, cost: Cost) -> None:
+        """Store the cost of a run, and print it."""
+        self.runs.setdefault(case, {}).setdefault(who, []).append(cost)
+        print(f"{self.hosts} hosts, {case}, {who}: {cost.wall:.2f} s, CPU {cost.cpu:.2f} s", flush=True)
+
+    def values(self, case: str, who: str, quantity: str) -> list[float]:
+        """Return one field of `Cost` for each round."""
+        return [getattr(cost, quantity) for cost in self.runs[case][who]]
+
+    def per_host(self, mode: str, quantity: str) -> list[float]:
+        """Return for each round of a scale run what one more host costs, beyond a run with one cluster."""
+        rounds = zip(self.values(mode, FLEET, quantity), self.values(mode, START, quantity), strict=True)
+        return [(fleet - start) / (self.hosts - MEMBERS) for fleet, start in rounds]
+
+
+def save(name: str, content: dict[str, Any], folder: Path) -> None:
+    """Replace the file of a part."""
+    folder.mkdir(exist_ok=True)
+    rounded = json.loads(json.dumps(content), parse_float=lambda text: round(float(text), 4))
+    (folder / f"{name}.json").write_text(json.dumps(rounded) + "\n", encoding="utf-8")
+
+
+def load(part: str, folder: Path) -> list[Figures]:
+    """Return the saved figures of `compare` or `scale`, fewest hosts first."""
+    saved = []
+    for path in folder.glob(f"{part}-*.json"):
+        content = json.loads(path.read_text(encoding="utf-8"))
+        for sides in content["runs"].values():
+            sides.update({who: [Cost(**cost) for cost in costs] for who, costs in sides.items()})
+        saved.append(Figures(**content))
+    return sorted(saved, key=lambda figures: figures.hosts)

@@ -1,0 +1,107 @@
+"""The benchmark's tables and page, from made-up figures. Nothing is measured here."""
+
+from dataclasses import asdict
+from pathlib import Path
+
+import pytest
+
+from benchmarks import tables
+from benchmarks.figures import (
+    CASES,
+    FLEET,
+    IMPORTS,
+    OURS,
+    PROGRAMS,
+    PYINFRA,
+    START,
+    WITHOUT_SSH,
+    Cost,
+    Figures,
+    load,
+    save,
+)
+from benchmarks.page import with_block
+
+PAGE = Path(__file__).parents[2] / "docs/performance.md"
+
+
+def compared(hosts: int, ours: list[float], others: list[float], imports: float = 0.5) -> Figures:
+    """Return rounds in which wall and CPU seconds are the same in every case."""
+    runs = {
+        case: {who: [Cost(seconds, seconds) for seconds in (ours if who == OURS else others)] for who in PROGRAMS}
+        for case in CASES
+    }
+    return Figures(hosts, "today", runs | {IMPORTS: {who: [Cost(cpu=imports)] for who in (OURS, PYINFRA)}})
+
+
+def scaled(hosts: int, seconds_a_host: float) -> Figures:
+    seconds = 1 + (hosts - 3) * seconds_a_host
+    return Figures(hosts, "today", {WITHOUT_SSH: {START: [Cost(1, 1, memory=90)], FLEET: [Cost(seconds, seconds)]}})
+
+
+def row(table: str, start: str) -> list[str]:
+    (line,) = [line for line in table.splitlines() if line.startswith(f"| {start}")]
+    return [cell.strip() for cell in line.split("|")[2:-1]]
+
+
+def test_a_ratio_is_the_median_of_the_rounds_and_not_of_the_medians() -> None:
+    table = tables.comparison(compared(3, ours=[1, 2, 9], others=[2, 1, 10]))
+    assert row(table, "verify: wall") == ["1", "0.90 (0.50 to 2.00)", "met"]
+    assert row(table, "second deploy: wall") == ["0.5", "0.90 (0.50 to 2.00)", "**not met**"]
+
+
+@pytest.mark.parametrize(("hosts", "expected"), [(3, False), (15, True), (30, True)])
+def test_only_many_clusters_have_an_aim_against_the_first_deploy_of_pyinfra(hosts: int, expected: bool) -> None:
+    assert ("first deploy: wall, ours / pyinfra" in tables.comparison(compared(hosts, [1], [1]))) is expected
+
+
+def test_imports_that_cost_more_than_the_run_meet_no_aim() -> None:
+    table = tables.comparison(compared(3, ours=[2], others=[0.4]))
+    assert row(table, "verify: CPU beyond imports")[-1] == "**not met**"
+
+
+def test_discarded_attempts_are_reported() -> None:
+    figures = compared(30, [1], [1])
+    figures.failures += [OURS, OURS]
+    assert "discarded and repeated: nornir-etcd 2." in tables.comparison(figures)
+
+
+@pytest.mark.parametrize(("seconds", "result"), [(0.005, "met"), (0.0119, "met"), (0.0121, "**not met**")])
+def test_flat_means_that_no_larger_size_costs_a_fifth_more_for_each_host(seconds: float, result: str) -> None:
+    table = tables.scale([scaled(9, 1), scaled(99, 0.01), scaled(999, seconds), scaled(5001, 0.005)])
+    assert row(table, "without SSH: CPU a host")[-1] == result
+
+
+def test_an_aim_without_runs_is_not_measured() -> None:
+    table = tables.scale([scaled(99, 0.01)])
+    assert [row(table, aim)[-1] for aim in ("without SSH: CPU", "with SSH: CPU", "1,000")] == ["not measured"] * 3
+
+
+def test_the_cpu_of_a_thousand_clusters_includes_the_start() -> None:
+    assert row(tables.scale([scaled(3000, 0.015)]), "1,000 clusters") == ["15", "15.32", "**not met**"]
+
+
+def test_saved_figures_load_with_the_fewest_hosts_first(tmp_path: Path) -> None:
+    labs = [compared(hosts, [1.5], [2]) for hosts in (3, 15, 120)]
+    for figures in labs:
+        save(f"compare-{figures.hosts}", asdict(figures), tmp_path)
+    assert load("compare", tmp_path) == labs
+    assert load("scale", tmp_path) == []
+
+
+@pytest.mark.parametrize("name", ["plot", "compare-3", "compare-30", "scale", "imports", "restarts"])
+def test_a_part_replaces_only_its_own_block_of_the_page(name: str) -> None:
+    page = PAGE.read_text(encoding="utf-8")
+    before, after = page.partition(f"<!-- {name} -->")[0], page.partition(f"<!-- /{name} -->")[2]
+    written = with_block(with_block(page, name, "old"), name, r"new \1")
+    assert written == f"{before}<!-- {name} -->\n\nnew \\1\n\n<!-- /{name} -->{after}"
+
+
+def test_another_number_of_hosts_is_added_in_order() -> None:
+    page = with_block("<!-- compare-3 --><!-- /compare-3 --><!-- compare-30 --><!-- /compare-30 -->", "compare-15", "x")
+    assert page.index("/compare-3 ") < page.index("compare-15") < page.index("compare-30")
+
+
+def test_a_page_without_the_marker_is_refused() -> None:
+    with pytest.raises(ValueError, match="<!-- scale -->"):
+        with_block("# Performance\n", "scale", "table")
