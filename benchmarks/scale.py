@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import yaml
 
-from benchmarks.cost import SECONDS, RunFailed, retried, sshd_pids
+from benchmarks.cost import SECONDS, retried, sshd_pids
 from benchmarks.figures import FLEET, MEMBERS, OURS, START, WITH_SSH, WITHOUT_SSH, Figures
 from benchmarks.subject import Subject, on_new_lab
 from benchmarks.tables import THOUSAND_CLUSTERS
@@ -39,14 +39,14 @@ def measure(sizes: Sequence[int], runs: int, setting: str) -> Iterator[Figures]:
         _accept_many_logins(real.lab)
         real.run("deploy", "--set", f'etcd_extra_sans=["*.{DOMAIN}"]')
         start = _aliases(real, MEMBERS)
-        output = _output(start)
+        start.run("verify")  # fills the caches of the machine
         for hosts in sizes:
-            fleet, figures = _aliases(real, hosts), Figures(hosts, " ".join([f"{setting}; verify", *output]))
+            fleet, figures = _aliases(real, hosts), Figures(hosts, " ".join([f"{setting}; verify", *STREAMED]))
             rounds = min([runs, *(most for size, most in MOST_RUNS.items() if hosts >= size)])
             for mode in [WITHOUT_SSH] if hosts == THOUSAND_CLUSTERS else OPTIONS:
                 for _ in range(rounds):
                     for who, subject in {START: start, FLEET: fleet}.items():
-                        verify = partial(subject.run, "verify", *OPTIONS[mode], *output, seconds=SECONDS + 2 * hosts)
+                        verify = partial(subject.run, "verify", *OPTIONS[mode], *STREAMED, seconds=SECONDS + 2 * hosts)
                         figures.add(mode, who, retried(OURS, verify, figures.failures))
             yield figures
 
@@ -57,17 +57,6 @@ def _accept_many_logins(lab: Lab) -> None:
     for pid in sshd_pids(lab):
         os.kill(pid, signal.SIGHUP)
     lab.each(Node.wait)
-
-
-def _output(subject: Subject) -> tuple[str, ...]:
-    """Return the option for streamed results, if this version has it. The run also fills the caches."""
-    try:
-        subject.run("verify", *STREAMED)
-    except RunFailed as error:
-        if "expected a name that ends in" not in str(error):
-            raise
-        return ()
-    return STREAMED
 
 
 def _aliases(real: Subject, hosts: int) -> Subject:

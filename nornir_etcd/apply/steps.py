@@ -128,7 +128,7 @@ def on_hosts(context: Context, wave: Sequence[Step], observation: ClusterObserva
     steps = {worker(context, step, observation): _Running(step, context) for step in wave}
     nr.data.reset_failed_hosts()
     chosen = nr.filter(filter_func=lambda host: host.name in steps)
-    results = chosen.run(task=_carry_out, steps=steps, observation=observation)
+    results = chosen.run(task=_carry_out, on_failed=True, steps=steps, observation=observation)
     errors = {name: error_line(name, multi) for name, multi in results.items() if multi.failed}
     not_started = sorted(name for name in errors if steps[name].step.action.starts)
     logs, remedy = _container_logs(context) if not_started else ({}, "")

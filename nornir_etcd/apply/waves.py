@@ -4,6 +4,8 @@ If a step fails, it is undone if that is safe; otherwise the step's error explai
 """
 
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from itertools import takewhile
 
 from nornir_etcd.apply.apiserver.turns import await_turn
 from nornir_etcd.apply.applied import Applied
@@ -40,8 +42,39 @@ def apply(context: Context, plan: Plan, observation: ClusterObservation) -> Appl
         observation: the observation that the plan is based on.
     """
     applied = Applied(images=image_digests(cluster_state(context.cluster, observation)))
+    numbers = range(len(plan.waves))
+    if first := _before_first_start(plan):
+        (pull,) = (number for number in first if plan.waves[number][0].action is Action.PULL_IMAGE)
+        pulled = Applied()
+        with ThreadPoolExecutor(max_workers=1, thread_name_prefix="pull") as pool:
+            pulling = pool.submit(_in_order, context, plan, [pull], observation, pulled)
+            _in_order(context, plan, [number for number in first if number != pull], observation, applied)
+        pulling.result()
+        position = sum(map(len, plan.waves[:pull]))
+        applied.steps[position:position] = pulled.steps
+        applied.images |= pulled.images
+        applied.stopped |= pulled.stopped
+    _in_order(context, plan, numbers[len(first) :], observation, applied)
+    return applied
+
+
+def _before_first_start(plan: Plan) -> range:
+    """Return the waves that give new hosts image, certificates and files, if the plan begins with all of these.
+
+    No member runs there yet, and only its start needs the image. So it is pulled beside the others.
+    """
+    actions = [wave[0].action for wave in plan.waves[: plan.horizon]]
+    issuing = len(list(takewhile(lambda action: action.touches == "controller", actions)))
+    return range(issuing + 2 if actions[issuing : issuing + 2] == [Action.PULL_IMAGE, Action.PREPARE_MEMBER] else 0)
+
+
+def _in_order(
+    context: Context, plan: Plan, numbers: Sequence[int], observation: ClusterObservation, applied: Applied
+) -> None:
+    """Carry out the waves with these numbers."""
     changed_hosts: set[str] = set()
-    for number, wave in enumerate(plan.waves):
+    for number in numbers:
+        wave = plan.waves[number]
         if number == plan.horizon and not (applied.failed or applied.stopped):  # later waves are planned again
             break
         hosts = {step.host for step in wave if _changes_member(step)}
@@ -55,7 +88,6 @@ def apply(context: Context, plan: Plan, observation: ClusterObservation) -> Appl
         changed_hosts |= hosts
         context.announce("wave-started")
         observation = _run_wave(context, wave, observation, applied)
-    return applied
 
 
 def _run_wave(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
@@ -36,6 +36,7 @@ class ClusterFacts:
     client: bytes | None = None  # PEM of the controller's client certificate for etcd
     concern: Concern = field(default_factory=Concern)  # the planned changes (preflight)
     backups: Maybe[Newest] | None = None  # in the store; None if it was not read
+    left_out: Collection[str] = ()  # codes of the checks that do not run, because the hosts were not read
 
     @cached_property
     def statuses(self) -> dict[str, MemberStatus]:

@@ -173,7 +173,7 @@ class Check:
 
     def showing(self, /, **evidence: object) -> Check:
         """Return this check with more evidence, which all its findings include."""
-        return replace(self, evidence={**self.evidence, **evidence})
+        return replace(self, evidence={**self.evidence, **evidence}) if evidence else self
 
     def plural(self, verb: str) -> Check:
         """Return this check for a message that begins with a verb, given in the plural: "are" for "is down".
@@ -289,7 +289,7 @@ class Checks:
         runs = [(kind, member.name, [member]) for member in facts.state.members for kind in of_members]
         runs += [(kind, facts.state.name, []) for kind in self.kinds if not kind.of_member]
         for kind, subject, members in runs:
-            if kind.only(facts, subject):
+            if kind.code not in facts.left_out and kind.only(facts, subject):
                 check = Check(kind.code, subject, facts)
                 yield from _findings(check, partial(self._functions[kind.code], check, *members))
 

@@ -60,15 +60,20 @@ def expired_waivers(cluster: Cluster, today: date) -> Iterator[Finding]:
         yield Finding(code=KIND.code, severity=Severity.OK, subject=cluster.name, message="every waiver is valid")
 
 
-def unmatched_waivers(cluster: Cluster, kinds: Sequence[Kind], clusters: Iterable[Cluster] = ()) -> Iterator[str]:
+def subject_names(clusters: Iterable[Cluster]) -> set[str]:
+    """Return the names of clusters and of their hosts."""
+    return {name for cluster in clusters for name in (cluster.name, *(host.name for host in cluster.hosts))}
+
+
+def unmatched_waivers(cluster: Cluster, kinds: Sequence[Kind], names: Collection[str] = ()) -> Iterator[str]:
     """Yield a line for each waiver that never applies, because its code or its subject does not exist.
 
     Args:
         cluster: the cluster with the waivers.
         kinds: all kinds of findings.
-        clusters: the other clusters of the inventory: they may share a group, and so its waivers.
+        names: the `subject_names` of all clusters: they may share a group, and so its waivers.
     """
-    names = {name for each in (cluster, *clusters) for name in (each.name, *(host.name for host in each.hosts))}
+    names = names or subject_names([cluster])
     for rule in rules(cluster):
         for problem in (selection.unmatched_pattern(rule.code, kinds), _unmatched_subject(rule.subject, names)):
             if problem:
@@ -77,7 +82,7 @@ def unmatched_waivers(cluster: Cluster, kinds: Sequence[Kind], clusters: Iterabl
 
 def _unmatched_subject(subject: str, names: Collection[str]) -> str:
     """Return an error with the remedy if a waiver's subject is neither a host nor a cluster; empty if it is one."""
-    if subject in (EVERY, *names):
+    if subject == EVERY or subject in names:
         return ""
     if "," in subject or " " in subject:
         remedy = "write one waiver for each"

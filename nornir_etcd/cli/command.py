@@ -100,7 +100,7 @@ def run_app(app: typer.Typer) -> None:
 
     Typer exits on a usage error before it has parsed the options.
     """
-    OPTIONS.update(option_names())
+    OPTIONS.update(option_names(), executor="--dask")
     outlive_readers()
     try:
         app()
@@ -134,6 +134,7 @@ def run_as_script(runbook: Callable[..., Report]) -> None:
 def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, values: Mapping[str, Any]) -> int:
     """Run a runbook, write and print its report, and return the exit code."""
     from nornir_etcd.cli import last_run
+    from nornir_etcd.cli.fleet import Lines, executor_for
     from nornir_etcd.run.interruption import RunInterrupted
     from nornir_etcd.workspace import working_in
 
@@ -145,19 +146,27 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
         last_report = session.only_changes and last_run.checked(session.only_changes)
         check_command_options(session, values)
         with locked(session.lock) if session.lock else nullcontext():
-            with session.nornir(UNCHANGED if only_reads else CONTINUES) as nr:
-                arguments = arguments_for(runbook, nr, session, values)
+            stream = Lines(session.output or [], whole=session.verbose or bool(session.only_changes))
+            with (
+                executor_for(session.processes, session.dask) as executor,
+                session.nornir(UNCHANGED if only_reads else CONTINUES) as nr,
+            ):
+                fleet = {"executor": executor, "results": stream if stream.paths else None}
+                arguments = arguments_for(runbook, nr, session, {**values, **fleet})
                 try:
                     with working_in(session.workspace()):
                         report = runbook(nr, **arguments)
                 except RunInterrupted as error:
                     report, interrupted = error.report, True
             on_interrupt("the run was complete, but its report is not")
+            report = stream.completed(report)
+            if stream.has_begun:
+                session = session._replace(output=[path for path in session.output or [] if path not in stream.paths])
             if session.config != CommonOptions().config:
                 report = _with_config(report, session.config)
             if interrupted:  # its report shows nothing about the clusters
                 session = session._replace(only_changes=None)
-            code = _finish(session, report)  # before another run may write the same files
+            code = _finish(session, report, stream.failures)  # before another run may write the same files
         return _print_failure(style, INTERRUPTED, f"interrupted; {CONTINUES}") if interrupted else code
     except LockHeld as error:
         return _print_failure(style, NOT_CHECKED, str(error))
@@ -179,7 +188,7 @@ def _with_config(report: Report, config: Path) -> Report:
     return from_json(re.sub(advised, lambda command: command[0] + option, report.model_dump_json()))
 
 
-def _finish(session: CommonOptions, report: Report) -> int:
+def _finish(session: CommonOptions, report: Report, unwritten: Mapping[Path, str]) -> int:
     """Write and print the report, and return the exit code."""
     from nornir_etcd.cli import last_run
     from nornir_etcd.report.console import print_report
@@ -188,7 +197,8 @@ def _finish(session: CommonOptions, report: Report) -> int:
     from nornir_etcd.report.outputs import write_outputs
     from nornir_etcd.report.problems import verdict
 
-    failures = list(write_outputs(session.output or [], report))
+    failures = [f"--output: {path}: {reason}" for path, reason in unwritten.items()]
+    failures += write_outputs(session.output or [], report)
     code = exit_code(report, session.exit_style)
     if failures:
         code = _print_failure(session.exit_style, USAGE, *failures)

@@ -19,6 +19,9 @@ from nornir_etcd.report.model import Report, Severity
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
+_LATER = ("executor", "results", "canary", "batch", "max_failures")
+"""These scripts pass the same arguments to several runbooks, which do not all take these."""
+
 
 class Options:
     """The options of a script, as its main function uses them. Each option is also an attribute."""
@@ -92,8 +95,9 @@ def script(main: Callable[[Any], Report], kind: type[Options] | None = None) -> 
         return main(kind(nr, options, keywords))
 
     offered = signature(kind.runbook)
+    known = [parameter for name, parameter in offered.parameters.items() if name not in _LATER]
     everything = Parameter("options", Parameter.KEYWORD_ONLY)
-    runbook.__signature__ = offered.replace(parameters=[*offered.parameters.values(), everything])  # type: ignore[attr-defined]  # as functools.wraps leaves it
+    runbook.__signature__ = offered.replace(parameters=[*known, everything])  # type: ignore[attr-defined]  # as functools.wraps leaves it
     runbook.__name__, runbook.__doc__ = kind.runbook.__name__, main.__doc__
     run_script(runbook)
 

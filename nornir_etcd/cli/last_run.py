@@ -35,7 +35,7 @@ def news_since(path: Path, report: Report) -> Iterator[list[str]]:
     """
     from nornir_etcd.report.news import news
 
-    before = _read(path)
+    before = read(path)
     if before and (error := _failure(before)):
         yield [report.headline, f"the run works again; before: {error}"]
     else:
@@ -45,7 +45,7 @@ def news_since(path: Path, report: Report) -> Iterator[list[str]]:
 
 def is_new_failure(path: Path, runbook: str, lines: Sequence[str]) -> bool:
     """Keep why a run has no report, and return whether the last run did not fail for the same reason."""
-    before, error, now = _read(path), "; ".join(lines), datetime.now(tz=timezone.utc)
+    before, error, now = read(path), "; ".join(lines), datetime.now(tz=timezone.utc)
     failed = ClusterReport(name=NO_CLUSTER, outcome=Outcome.FAILED, members=[], error=error)
     report = Report(
         tool="nornir-etcd", runbook=runbook, dry_run=False, started_at=now, finished_at=now, clusters=[failed]
@@ -55,7 +55,7 @@ def is_new_failure(path: Path, runbook: str, lines: Sequence[str]) -> bool:
     return before is None or _failure(before) != error
 
 
-def _read(path: Path) -> Report | None:
+def read(path: Path) -> Report | None:
     """Return the last report; None if there is none, or it cannot be read. Then every problem is new."""
     from nornir_etcd.report.document import from_json
 

@@ -31,8 +31,10 @@ SettingsOption = Annotated[
 ]
 """Options of commands that run no runbook."""
 _Answer = TypeVar("_Answer")
-NEEDS = {"filters": "hosts", "ask_ca_passphrase": "dry_run"} | dict.fromkeys(
-    ("endpoints", "cacert", "cert", "key", "lock", "quiet", "only_changes"), "ssh"
+NEEDS = (
+    {"filters": "hosts", "ask_ca_passphrase": "dry_run"}
+    | dict.fromkeys(("endpoints", "cacert", "cert", "key", "lock", "quiet", "only_changes"), "ssh")
+    | dict.fromkeys(("processes", "dask"), "executor")
 )
 """The argument that a runbook must have for an option of `Session`. All runbooks have the others."""
 ALSO = {("members_plan", "ask_ca_passphrase")}
@@ -54,8 +56,14 @@ class CommonOptions(NamedTuple):
     key: Annotated[Path | None, Option("Private key of the client certificate. Requires --endpoints.", "FILE")] = None
     output: Annotated[
         list[Path] | None,
-        Option("Write the report to a .json, .md, .html, .xml (JUnit) or .prom (Prometheus) file. Repeatable.", "FILE"),
+        Option(
+            "Write the report to a .json, .md, .html, .xml (JUnit) or .prom (Prometheus) file. A .jsonl file gets each "
+            "cluster as it finishes. Repeatable.",
+            "FILE",
+        ),
     ] = None
+    processes: Annotated[int | None, Option("Run the clusters in this many processes.", "N")] = None
+    dask: Annotated[str, Option("Run the clusters on the workers of this Dask scheduler.", "ADDRESS")] = ""
     lock: Annotated[
         Path | None, Option("Lock this file during the run. Exit if another run holds the lock.", "FILE")
     ] = None
@@ -157,6 +165,11 @@ def _version_problems(version: str | None, values: Mapping[str, Any]) -> Iterato
 def _session_problems(session: CommonOptions, values: Mapping[str, Any]) -> Iterator[str]:
     if values.get("pause") and not prompts.is_there():
         yield "--pause: there is no terminal to ask on"
+    if session.processes or session.dask:
+        option, names = "--dask" if session.dask else "--processes", option_names()
+        here = {name: getattr(session, name) for name in ("endpoints", "ask_sudo_password", "ask_ca_passphrase")}
+        here |= {"pause": values.get("pause"), "processes": session.dask and session.processes}
+        yield from (f"{option}: cannot be used with {names[name]}" for name, value in here.items() if value)
     files = {"--cacert": session.cacert, "--cert": session.cert, "--key": session.key}
     if not session.endpoints:
         yield from (f"{option}: requires --endpoints" for option, path in files.items() if path)
@@ -181,7 +194,9 @@ def arguments_for(
     Raises:
         InventoryError: an option is malformed, or the file for --events cannot be written.
     """
-    can_ask, get = prompts.is_there(), values.get
+    from nornir_etcd.cli import last_run
+
+    can_ask, get, parameters = prompts.is_there(), values.get, signature(runbook).parameters
     arguments = {**values, "options": SimpleNamespace(**session._asdict(), **values)} | {
         "hosts": _selected_hosts(nr, split_names(get("hosts") or ""), session.filters),
         "overrides": dict(split_pairs("--set", get("overrides"))),
@@ -196,7 +211,9 @@ def arguments_for(
         "skip": get("skip") or (),
         "ssh": not (get("ssh") or session.endpoints),
     }
-    return {name: arguments[name] for name in signature(runbook).parameters if name in arguments}
+    if session.only_changes and "last" in parameters:
+        arguments["last"] = last_run.read(session.only_changes)
+    return {name: arguments[name] for name in parameters if name in arguments}
 
 
 def _annotated(runbook: Callable[..., Any]) -> dict[str, Parameter]:
@@ -263,7 +280,7 @@ def _typer_option(parameter: Parameter, *, hidden: bool = False) -> Parameter:
         *_names(parameter),
         metavar=option.value,
         help=option.text,
-        min=0 if int in get_args(kind) else None,
+        min=0 if int in (kind, *get_args(kind)) else None,
         hidden=hidden,
     )
     return parameter.replace(kind=Parameter.KEYWORD_ONLY, default=typer_option, annotation=kind)

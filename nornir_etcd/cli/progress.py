@@ -15,7 +15,7 @@ from typing import Any
 
 from nornir.core.inventory import Host
 from nornir.core.task import AggregatedResult, MultiResult, Task
-from rich.console import Console
+from rich.console import Console, RenderableType
 from rich.progress import (
     BarColumn,
     DownloadColumn,
@@ -26,10 +26,13 @@ from rich.progress import (
     TimeElapsedColumn,
     TransferSpeedColumn,
 )
+from rich.text import Text
 
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.console import STYLES
 from nornir_etcd.report.events import Event
 from nornir_etcd.report.figures import plural, size
+from nornir_etcd.report.fleet import Standing
 from nornir_etcd.report.text import harmless
 
 LABELS = {action.value: action.value for action in Action} | {
@@ -42,6 +45,9 @@ LABELS = {action.value: action.value for action in Action} | {
 }
 """The text to show while a task of that name runs; for a step, the same text as in the plan. Other tasks are not
 shown."""
+
+FEW_CLUSTERS = 5
+"""With more, only the running clusters have a line, and no host: they would not fit on a terminal."""
 
 HARMLESS = tuple(f"/{action}" for action in Action if action.touches in {"controller", "image"})
 """How the IDs of steps end that can be broken off at any time."""
@@ -139,6 +145,7 @@ class ProgressProcessor:
         self._counts: defaultdict[str, _Count] = defaultdict(_Count)
         self._transfers: defaultdict[str, _Transfer] = defaultdict(_Transfer)
         self._changing = False
+        self._standing = Standing(0)
 
     def __enter__(self) -> ProgressProcessor:  # noqa: PYI034 - Self came with Python 3.11
         self._picture.start()
@@ -187,6 +194,13 @@ class ProgressProcessor:
             if event.event == "run-started":
                 self._counts.clear()
                 self._transfers.clear()
+                self._standing = Standing(event.total)
+                self._picture.begin(self._standing)
+            if event.event == "cluster-sent":
+                self._changing |= bool(event.status)
+            if event.event == "cluster-finished":
+                self._standing.add(event.cluster, event.text)
+                self._picture.ended(event.cluster, self._standing)
             if event.event not in {"planned", "step-finished"} or event.status == "skipped":
                 return
             count = self._counts[event.cluster]
@@ -229,12 +243,31 @@ class ProgressProcessor:
 
 
 class _Terminal(_Lines):
-    """A line for each cluster and each host."""
+    """A line for each cluster and each host, below the standing of the clusters that have ended."""
+
+    standing: Sequence[tuple[str, str]] = ()
+    _are_many = False
 
     def __init__(self) -> None:
         super().__init__(TimeElapsedColumn(), TextColumn("{task.fields[doing]}", markup=False))
         self._hosts: dict[str, TaskID] = {}
         self._clusters: dict[str, TaskID] = {}
+
+    def get_renderables(self) -> Iterable[RenderableType]:
+        """Return what rich draws."""
+        for word, line in self.standing:
+            yield Text(line, STYLES.get(word, "bold"), no_wrap=True, overflow="ellipsis")
+        yield from super().get_renderables()
+
+    def begin(self, standing: Standing) -> None:
+        """Begin a run."""
+        self.standing, self._are_many = standing.lines(), standing.total > FEW_CLUSTERS
+
+    def ended(self, cluster: str, standing: Standing) -> None:
+        """Show that a cluster has ended."""
+        self.standing = standing.lines()
+        if self._are_many and cluster in self._clusters:
+            self.remove_task(self._clusters.pop(cluster))
 
     def count(self, cluster: str, count: _Count) -> None:
         """Show how far a cluster is."""
@@ -244,6 +277,8 @@ class _Terminal(_Lines):
 
     def draw(self, name: str, doing: Sequence[str]) -> None:
         """Show what a host is doing."""
+        if self._are_many:
+            return
         if name not in self._hosts:
             self._hosts[name] = self.add_task(harmless(name), total=None, doing="")
         elif len(doing) == 1:
@@ -283,7 +318,8 @@ class _Notebook(_Terminal):
 
     def _picture(self) -> str:
         busy = [task for task in self.tasks if task.fields["doing"]]
-        lines = [f"<b>{escape(task.description)}</b> {task.elapsed:.0f} s  {task.fields['doing']}" for task in busy]
+        lines = [escape(line) for _, line in self.standing]
+        lines += [f"<b>{escape(task.description)}</b> {task.elapsed:.0f} s  {task.fields['doing']}" for task in busy]
         return f"<pre>{chr(10).join(lines)}</pre>"
 
 

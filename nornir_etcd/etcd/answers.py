@@ -82,6 +82,18 @@ class Median(NamedTuple):
     samples: int
 
 
+Buckets = dict[float, float]
+"""Number of samples up to a duration, by that duration in seconds."""
+
+
+class Scrape(NamedTuple):
+    """The values from one response to GET /metrics."""
+
+    histograms: dict[tuple[str, str], Buckets]  # by name and by the label To, if there is one
+    singles: dict[str, float]  # by name
+    at: float = 0.0  # seconds since the epoch, by the controller's clock
+
+
 class Metrics(NamedTuple):
     """The values from a member's /metrics that checks use."""
 
@@ -91,6 +103,7 @@ class Metrics(NamedTuple):
     peer_round_trip: Maybe[dict[str, Median]] = NOT_READ  # by ID of the peer (hexadecimal)
     started_at: Maybe[float] = NOT_READ  # process_start_time_seconds, since the epoch
     quota: Maybe[int] = NOT_READ  # etcd_server_quota_backend_bytes; negative: no quota
+    scrape: Scrape | None = None  # the newest one, with which a later run compares its own
 
 
 class Probes(NamedTuple):

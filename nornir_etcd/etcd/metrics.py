@@ -5,13 +5,13 @@ contain is unknown, with the reason.
 """
 
 import math
+import re
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from itertools import pairwise
-from typing import NamedTuple
 
-from nornir_etcd.etcd.answers import SLOWEST, Median, Metrics, Quantile
+from nornir_etcd.etcd.answers import SLOWEST, Buckets, Median, Metrics, Quantile, Scrape
 from nornir_etcd.unknown import Maybe, Unknown
 
 WAL_FSYNC = "etcd_disk_wal_fsync_duration_seconds"
@@ -26,6 +26,8 @@ ENOUGH = 10
 """Fewest samples between two scrapes from which a percentile is computed."""
 BUSY = 0.5
 """Share of that time from which even fewer samples are enough: the disk is so slow that there cannot be more."""
+SUSPECT = 1000
+"""Fewest samples since the start whose percentile may make a disk suspect. Fewer are mostly those of the start."""
 PROBES = 3
 """Fewest round trips to a peer from which a median is computed. The first one includes a TLS handshake."""
 LINES = 10_000
@@ -36,28 +38,25 @@ LINE = 1024
 _HISTOGRAMS = (WAL_FSYNC, BACKEND_COMMIT, ROUND_TRIP)
 _SINGLES = (LEADER_CHANGES, STARTED_AT, QUOTA, f"{WAL_FSYNC}_sum", f"{BACKEND_COMMIT}_sum")
 _RELEVANT = (*(f"{name}_bucket" for name in _HISTOGRAMS), *_SINGLES)
+_RELEVANT_LINE = rf"\n((?:{'|'.join(_RELEVANT)})\b.*)".encode()
+# https://prometheus.io/docs/instrumenting/exposition_formats/. The parser of prometheus_client takes 3 ms for the lines
+# of one member, and 20 ms to import.
+_LABEL = r'(\w+)="((?:[^"\\]|\\.)*)"'
+_NUMBER = r"[-+]?(?:[0-9]+(?:\.[0-9]*)?(?:[eE][-+]?[0-9]+)?|Inf|NaN)"
+_SAMPLE = rf"(?P<name>\w+)(?:\{{(?P<labels>(?:{_LABEL},?)*)\}})?\s+(?P<value>{_NUMBER})(?:\s+-?[0-9]+)?\s*"
 _LIMIT = 2.0**63
 """No count is higher. A quota may be the highest signed number, which equals this as a float."""
 
-Buckets = dict[float, float]
-"""Number of samples up to a duration, by that duration in seconds."""
 
-
-class Scrape(NamedTuple):
-    """The values from one response to GET /metrics."""
-
-    histograms: Mapping[tuple[str, str], Buckets]  # by name and by the label To, if there is one
-    singles: Mapping[str, float]  # by name
-
-
-def parse_metrics(body: bytes) -> Maybe[Scrape]:
+def parse_metrics(body: bytes, at: float = 0.0) -> Maybe[Scrape]:
     """Return the values from one response.
 
     Args:
         body: text in Prometheus' format, or anything else.
+        at: when it arrived, in seconds since the epoch.
     """
     try:
-        return _build_scrape(body)
+        return _build_scrape(body)._replace(at=at)
     except ValueError as error:
         return Unknown(f"/metrics is not in the format of etcd: {error}")
 
@@ -97,7 +96,41 @@ def read_metrics(last: Scrape, first: Scrape | None = None, *, window: float = 0
         peer_round_trip=unclear[0] if unclear else medians,
         started_at=last.singles.get(STARTED_AT, Unknown(f"/metrics has no {STARTED_AT}")),
         quota=_read_count(last, QUOTA),
+        scrape=last,
     )
+
+
+def continues(last: Scrape, first: Scrape) -> bool:
+    """Whether a scrape is of the same process as an earlier one, so that their counters can be compared."""
+    return first.at <= last.at and not any(_went_down(name, last, first) for name in (WAL_FSYNC, BACKEND_COMMIT))
+
+
+def may_be_slow(name: str, limit: float, last: Scrape, first: Scrape | None) -> bool:
+    """Whether a disk is worth a longer look: an operation between two scrapes was slow.
+
+    With a single scrape: many were, since the member's start.
+
+    Args:
+        name: the histogram.
+        limit: seconds that its operation may take.
+        last: the newest scrape.
+        first: an earlier one of the same process.
+    """
+
+    def slow(scrape: Scrape) -> float:
+        buckets = scrape.histograms.get((name, ""), {})
+        return buckets.get(math.inf, 0) - max((buckets[bound] for bound in buckets if bound <= limit), default=0)
+
+    if first is not None:
+        return slow(last) > slow(first)
+    overall = _percentile(name, last, None, 0)
+    return isinstance(overall, Quantile) and overall.samples >= SUSPECT and overall.seconds > limit
+
+
+def _went_down(name: str, last: Scrape, first: Scrape) -> bool:
+    buckets, before = (scrape.histograms.get((name, ""), {}) for scrape in (last, first))
+    restarted = first.singles.get(STARTED_AT) != last.singles.get(STARTED_AT)
+    return restarted or any(buckets.get(bound, 0) < count for bound, count in before.items())
 
 
 def histogram_quantile(quantile: float, buckets: Mapping[float, float]) -> Maybe[float]:
@@ -138,8 +171,7 @@ def _percentile(name: str, last: Scrape, first: Scrape | None, window: float) ->
     covered = 0.0  # the time since the start
     if first is not None:
         before = first.histograms.get((name, ""), {})
-        restarted = first.singles.get(STARTED_AT) != last.singles.get(STARTED_AT)
-        if restarted or any(buckets.get(bound, 0) < count for bound, count in before.items()):
+        if _went_down(name, last, first):
             return Unknown(f"{name} went down between two scrapes: the member was restarted meanwhile")
         between = {bound: count - before.get(bound, 0) for bound, count in buckets.items()}
         spent = last.singles.get(f"{name}_sum", 0.0) - first.singles.get(f"{name}_sum", 0.0)
@@ -164,26 +196,21 @@ def _read_samples(body: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]
     Raises:
         ValueError: the text is invalid; the message has one line.
     """
-    # The import takes 0.1 s of CPU, because it loads an HTTP server. So it happens only when metrics are read.
-    from prometheus_client.parser import text_string_to_metric_families  # noqa: PLC0415
-
-    lines = [line for line in body.decode(errors="replace").split("\n") if line.startswith(_RELEVANT)]
+    lines = [line.decode(errors="replace") for line in re.findall(_RELEVANT_LINE, b"\n" + body)]
     if len(lines) > LINES:
         raise ValueError(f"{len(lines)} lines of etcd's own metrics")
     if any(len(line) > LINE for line in lines):
         raise ValueError(f"a line of more than {LINE} characters")
-    try:
-        families = list(text_string_to_metric_families("\n".join([*lines, ""])))
-        samples = [
-            (sample.name, sample.labels, float(sample.value)) for family in families for sample in family.samples
-        ]
-    except (ValueError, IndexError, KeyError, OverflowError) as error:  # the parser's errors
-        raise ValueError("a line that cannot be read") from error
-    for name, labels, value in samples:
-        if name in _RELEVANT:
-            if not (-1 if name == QUOTA else 0) <= value <= _LIMIT:
-                raise ValueError(f"{name} is {value:g}")
-            yield name, labels, value
+    for line in lines:
+        if not (sample := re.fullmatch(_SAMPLE, line)):
+            raise ValueError("a line that cannot be read")
+        name, value = sample["name"], float(sample["value"])
+        if not (-1 if name == QUOTA else 0) <= value <= _LIMIT:
+            raise ValueError(f"{name} is {value:g}")
+        labels = re.findall(_LABEL, sample["labels"] or "")
+        if len(dict(labels)) < len(labels):
+            raise ValueError(f"a label of {name} more than once")
+        yield name, dict(labels), value
 
 
 def _read_count(scrape: Scrape, name: str) -> Maybe[int]:

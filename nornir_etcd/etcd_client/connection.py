@@ -46,7 +46,7 @@ class Etcd:
     """A gRPC channel to one etcd member.
 
     The channel is lazy: `open` only reads the certificate files. The first call connects. After a restart of etcd, the
-    next call connects again within half a second.
+    next call connects again within 0.2 s.
     """
 
     connection: Etcd3Client
@@ -115,7 +115,7 @@ def _channel_options(connect_timeout: float, server_name: str | None) -> list[tu
         ("grpc.enable_http_proxy", 0),  # a proxy from the environment's https_proxy would get the calls
         ("grpc.use_local_subchannel_pool", 1),  # a new channel must not reuse a failed or outdated connection
         ("grpc.initial_reconnect_backoff_ms", 100),  # reconnect soon after a restart of etcd
-        ("grpc.max_reconnect_backoff_ms", 500),
+        ("grpc.max_reconnect_backoff_ms", 150),
         # Despite its name, this is the maximum time for a connection attempt (MIN_CONNECT_TIMEOUT in grpc's
         # doc/connection-backoff.md). 100 ms would interrupt TLS handshakes with a busy member.
         ("grpc.min_reconnect_backoff_ms", int(connect_timeout * 1000)),

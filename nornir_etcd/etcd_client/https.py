@@ -11,6 +11,7 @@ import ssl
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from functools import lru_cache
 from http.client import HTTPException, HTTPResponse
 from typing import NamedTuple
 
@@ -127,21 +128,24 @@ def session(  # noqa: PLR0913 - address, files, time and connection are separate
 
 
 def _tls_context(files: Mapping[str, str]) -> ssl.SSLContext:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    cacert, certificate, key = load_pem_file("", files["cacert"], certificates.only_certificates), b"", b""
+    if files.get("cert"):
+        certificate = load_pem_file("", files["cert"], certificates.only_certificates)
+        key = load_pem_file("", files["key"], usable_private_key)
     try:
-        context.load_verify_locations(
-            cadata=load_pem_file("", files["cacert"], certificates.only_certificates).decode()
-        )
-        if files.get("cert"):
-            certificate, key = (
-                load_pem_file("", files["cert"], certificates.only_certificates),
-                load_pem_file("", files["key"], usable_private_key),
-            )
-            tls.use_certificate(context, certificate, key)
+        return _context_of(cacert, certificate, key)
     except OSError as error:  # includes ssl.SSLError
         names, expected = ", ".join(filter(None, files.values())), "CAs, a certificate and its key"
         raise PkiError(f"files {names}", expected=expected, found=_one_line(error), remedy=FILES) from error
+
+
+@lru_cache(maxsize=64)  # a context takes 2 ms, and all members of a cluster need the same
+def _context_of(cacert: bytes, certificate: bytes, key: bytes) -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.load_verify_locations(cadata=cacert.decode())
+    if certificate:
+        tls.use_certificate(context, certificate, key)
     return context
 
 

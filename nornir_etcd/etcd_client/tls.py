@@ -1,9 +1,15 @@
 """Checks a port from outside: whether it is open, and which certificate it serves."""
 
+import os
+import select
 import socket
 import ssl
+import time
 from collections.abc import Callable
+from functools import cache
 from tempfile import TemporaryFile
+
+from OpenSSL import SSL, crypto
 
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.exceptions import EtcdTlsError, EtcdUnreachable
@@ -64,7 +70,7 @@ def served_certificate(address: str, port: int, *, timeout: float, dial: Dial = 
     Args:
         address: IP address or name.
         port: TCP port. etcd's client and peer ports both use TLS.
-        timeout: seconds, for the connection and for each answer in the handshake.
+        timeout: seconds for the connection, and again for the handshake.
         dial: how to connect.
 
     Returns:
@@ -75,24 +81,53 @@ def served_certificate(address: str, port: int, *, timeout: float, dial: Dial = 
         EtcdTlsError: the server does not send a certificate.
         NornirEtcdError: any other error of `dial`.
     """
-    context = unverified()
     try:
         plain = dial(address, port, timeout)
     except ConnectionRefusedError as error:
         raise _unreachable(address, port, "connection refused") from error
-    with context.wrap_socket(plain, do_handshake_on_connect=False) as tls:
-        failure = ""
+    return certificate_on(plain, address, port, timeout=timeout)
+
+
+def certificate_on(plain: socket.socket, address: str, port: int, *, timeout: float) -> bytes:
+    """Do the work of `served_certificate` on a new connection to its address and port, and close that."""
+    tls, failure = SSL.Connection(_anonymous(), plain), ""
+    with plain:
         try:
-            tls.do_handshake()
+            _shake_hands(tls, plain, time.monotonic() + timeout)
         except TimeoutError as error:
             raise _unreachable(address, port, f"no TLS handshake within {timeout:g} s") from error
-        except OSError as error:
-            failure = getattr(error, "reason", None) or error.strerror or str(error)
-        pem = _served_leaf(tls)
-    if not pem:
+        except SSL.SysCallError as error:
+            failure = os.strerror(error.args[0]) if error.args[0] > 0 else "the connection was closed"
+        except SSL.Error as error:  # with OpenSSL's errors, each as library, function and reason
+            failure = error.args[0][0][-1] if error.args and error.args[0] else "the connection was closed"
+    if not (chain := tls.get_peer_cert_chain()):
         name, remedy = f"port {url_host(address)}:{port}", "check that etcd serves TLS there"
         raise EtcdTlsError(name, expected="a TLS server", found=failure, remedy=remedy)
-    return pem
+    return crypto.dump_certificate(crypto.FILETYPE_PEM, chain[0])
+
+
+@cache
+def _anonymous() -> SSL.Context:
+    """Return a context that only looks at certificates.
+
+    Unlike the module ssl, pyOpenSSL shows them after a failed handshake. Its OpenSSL also takes half the time of 3.0.
+    """
+    context = SSL.Context(SSL.TLS_CLIENT_METHOD)
+    context.set_min_proto_version(SSL.TLS1_2_VERSION)
+    return context
+
+
+def _shake_hands(tls: SSL.Connection, plain: socket.socket, deadline: float) -> None:
+    plain.setblocking(False)
+    tls.set_connect_state()
+    poller = select.poll()
+    while True:
+        try:
+            return tls.do_handshake()
+        except (SSL.WantReadError, SSL.WantWriteError) as wait:  # noqa: PERF203 - this is how OpenSSL waits
+            poller.register(plain, select.POLLIN if isinstance(wait, SSL.WantReadError) else select.POLLOUT)
+            if (seconds := deadline - time.monotonic()) <= 0 or not poller.poll(1000 * seconds):
+                raise TimeoutError from None
 
 
 def unverified() -> ssl.SSLContext:
@@ -123,14 +158,6 @@ def use_certificate(context: ssl.SSLContext, certificate: bytes, key: bytes) -> 
         file.flush()
         # An encrypted key must not prompt for its password on the terminal.
         context.load_cert_chain(f"/proc/self/fd/{file.fileno()}", password=lambda: "")
-
-
-def _served_leaf(tls: ssl.SSLSocket) -> bytes:
-    """Return the peer's certificate as PEM, even if the peer ended the handshake; empty if it sent none."""
-    # After a failed handshake, getpeercert() raises an error. SSLSocket.get_unverified_chain() does not, but is public
-    # only from Python 3.13 on. The method that it calls is the same in all versions since 3.10.
-    chain = tls._sslobj.get_unverified_chain()  # type: ignore[attr-defined] # noqa: SLF001 - see above
-    return chain[0].public_bytes().encode() if chain else b""
 
 
 def _unreachable(address: str, port: int, reason: str) -> EtcdUnreachable:

@@ -147,8 +147,12 @@ def load_clusters(
     if not hosts:
         problems.append(VariableProblem("inventory", "", "expected at least one host in the group etcd, found none"))
     clusters = _clusters(checked)
+    # A host with an invalid deploy_name may belong to any cluster.
+    relied_on = {"deploy_name", "etcd_initial_cluster", "etcd_address"}
+    are_known = all(host.faulty.isdisjoint(relied_on) for host in checked.values())
     for cluster in clusters:
         faults, advice = _check_cluster(cluster, checked)
+        faults += _disagreements(cluster) if are_known else ()
         problems += faults
         warnings += advice
     problems += _shared_folders(clusters, checked)
@@ -248,10 +252,6 @@ def _check_cluster(
     elif count % 2 == 0:
         text = f"{count} members tolerate no more failures than {count - 1}; use an odd number (1, 3, 5 or 7)"
         warnings.append(VariableProblem(subject, "", text))
-    # A host with an invalid deploy_name may belong to this cluster.
-    relied_on = {"deploy_name", "etcd_initial_cluster", "etcd_address"}
-    if all(host.faulty.isdisjoint(relied_on) for host in checked.values()):
-        problems += _disagreements(cluster)
     return problems, warnings
 
 

@@ -2,13 +2,14 @@
 
 import logging
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any
 
 from nornir.core import Nornir
 
+from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.manifest import advertised_address
@@ -18,6 +19,7 @@ from nornir_etcd.model.state import without_replaced
 from nornir_etcd.observe.connect import reroute
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.member import observe_deeper, observe_endpoint, silent, unexamined, wants_tunnel
+from nornir_etcd.observe.metrics import observe_metrics
 from nornir_etcd.unknown import NOT_ASKED, Unknown
 
 Hosts = dict[str, HostObservation]
@@ -34,6 +36,7 @@ def observe(  # noqa: PLR0913 - one keyword for each part
     ssh: bool = True,
     deep: bool = False,
     measure: bool = False,
+    earlier: Mapping[str, Scrape] | None = None,
 ) -> ClusterObservation:
     """Observe a whole cluster: hosts and endpoints in parallel.
 
@@ -44,20 +47,24 @@ def observe(  # noqa: PLR0913 - one keyword for each part
         ssh: whether to read the hosts. If not, their state is unknown, and members are only queried directly.
         deep: also read a hash of the members' keys at one revision, /metrics, the probes, the cluster's version, and
             whether authentication is on. This needs no additional SSH round trip.
-        measure: with `deep`, also measure the members' disks for `etcd_metrics_window` seconds.
+        measure: with `deep`, also measure the members' disks between two scrapes of their metrics.
+        earlier: the scrapes of an earlier run, by host name. They serve as the first ones.
     """
     nr.data.reset_failed_hosts()
     read_hosts = partial(_observe_hosts, nr, cluster, host_details=host_details, ssh=ssh)
-    with ThreadPoolExecutor(max_workers=2) as pool:
+    scrapes = dict(earlier or {})
+    with ThreadPoolExecutor(max_workers=1) as pool:
         reading = pool.submit(read_hosts, nr.inventory.hosts)
-        querying = pool.submit(run_on_hosts, nr, observe_endpoint, _not_queried, cluster=cluster, tunnel=False)
-    hosts, endpoints = reading.result(), querying.result()
+        endpoints = run_on_hosts(nr, observe_endpoint, _not_queried, cluster=cluster, tunnel=False)
+        if deep and measure and ssh:  # without the hosts, no time would pass until the second scrape
+            scrapes |= _first_scrapes(nr, cluster, endpoints, scrapes)
+    hosts = reading.result()
     if ssh:
         endpoints |= _query_through_ssh(nr, cluster, hosts, endpoints)
     hosts |= read_hosts(read_too_early(cluster, hosts, endpoints))
     endpoints = without_replaced(hosts, endpoints)
     if deep:
-        endpoints = _query_deeper(nr, cluster, endpoints, measure=measure)
+        endpoints = _query_deeper(nr, cluster, endpoints, scrapes if measure else None)
     return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints)
 
 
@@ -169,7 +176,15 @@ def _listening_address(member: Member, host: HostObservation) -> str:
     return advertised_address(host.texts.get(layout(member.settings).manifest, "")) or member.address
 
 
-def _query_deeper(nr: Nornir, cluster: Cluster, endpoints: Endpoints, *, measure: bool) -> Endpoints:
+def _first_scrapes(nr: Nornir, cluster: Cluster, endpoints: Endpoints, known: Collection[str]) -> dict[str, Scrape]:
+    """Scrape the metrics of the members that have answered, unless there is an earlier scrape."""
+    measured = [member.name for member in cluster.members if member.settings.etcd_metrics_window != 0]
+    names = [name for name in measured if name not in known and not isinstance(endpoints[name].status, Unknown)]
+    scrapes = run_on_hosts(nr, observe_metrics, hosts=names, cluster=cluster)
+    return {name: scrape for name, scrape in scrapes.items() if not isinstance(scrape, Unknown)}
+
+
+def _query_deeper(nr: Nornir, cluster: Cluster, endpoints: Endpoints, earlier: dict[str, Scrape] | None) -> Endpoints:
     """Run the deep queries on every member in parallel. Hashes are for the newest revision that all of them have."""
     statuses = [endpoint.status for endpoint in endpoints.values()]
     revisions = {status.revision for status in statuses if not isinstance(status, Unknown)} - {0}
@@ -180,5 +195,5 @@ def _query_deeper(nr: Nornir, cluster: Cluster, endpoints: Endpoints, *, measure
         cluster=cluster,
         endpoints=endpoints,
         revision=min(revisions, default=None),
-        measure=measure,
+        earlier=earlier,
     )

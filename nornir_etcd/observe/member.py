@@ -5,7 +5,6 @@
 
 import json
 import logging
-import time
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
@@ -15,8 +14,7 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
-from nornir_etcd.etcd.answers import HashKv, Metrics, Probes
-from nornir_etcd.etcd.metrics import Scrape, parse_metrics, read_metrics
+from nornir_etcd.etcd.answers import HashKv, Probes, Scrape
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
 from nornir_etcd.etcd_client import tls
 from nornir_etcd.etcd_client.https import HttpAnswer
@@ -24,6 +22,7 @@ from nornir_etcd.exceptions import EtcdError, EtcdTimeout, EtcdTlsError, NornirE
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.observe.connect import LOOK_SHARE, Route, disconnect, maybe, reroute
+from nornir_etcd.observe.metrics import METRICS_PATH, measured, scrape
 from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown
 
@@ -71,7 +70,12 @@ def observe_endpoint(task: Task, cluster: Cluster, *, tunnel: bool = True, deep:
 
 
 def observe_deeper(
-    task: Task, cluster: Cluster, *, endpoints: Mapping[str, EndpointObservation], revision: int | None, measure: bool
+    task: Task,
+    cluster: Cluster,
+    *,
+    endpoints: Mapping[str, EndpointObservation],
+    revision: int | None,
+    earlier: Mapping[str, Scrape] | None,
 ) -> EndpointObservation:
     """Run the queries of `examine` on an observed member, through the same connection.
 
@@ -80,7 +84,7 @@ def observe_deeper(
         cluster: the host's cluster.
         endpoints: the previous observations, by host name.
         revision: hash the keys up to this revision, which all members have; None if there is none.
-        measure: read /metrics twice, `etcd_metrics_window` seconds apart.
+        earlier: earlier scrapes of the metrics, by host name; None if the disk is not measured.
 
     Returns:
         The previous observation with the additional values.
@@ -88,7 +92,7 @@ def observe_deeper(
     host = task.host
     member = cluster.member(host.name)
     route = Route(host, task.nornir.config, member, opened_tunnel(host))
-    return examine(endpoints[host.name], route, revision, member.settings.etcd_metrics_window if measure else 0)
+    return examine(endpoints[host.name], route, revision, (earlier or {}).get(host.name), measure=earlier is not None)
 
 
 def wants_tunnel(member: Member, endpoint: EndpointObservation) -> bool:
@@ -124,12 +128,13 @@ def _check_port(route: Route, port: int | None, seconds: float) -> tuple[Maybe[b
     """Return whether a port is open, which may take some seconds, and the certificate that it serves."""
     if port is None:
         return NO_PEER_PORT, NO_PEER_PORT
-    is_open = maybe(lambda: tls.port_open(route.address, port, timeout=seconds, dial=route.dial))
-    if isinstance(is_open, Unknown):
-        return is_open, is_open
-    if not is_open:
+    try:
+        connection = route.dial(route.address, port, seconds)
+    except ConnectionRefusedError:
         return False, Unknown(f"port {port} refuses connections")
-    return True, maybe(lambda: tls.served_certificate(route.address, port, timeout=route.timeout, dial=route.dial))
+    except NornirEtcdError as error:
+        return Unknown(str(error)), Unknown(str(error))
+    return True, maybe(lambda: tls.certificate_on(connection, route.address, port, timeout=route.timeout))
 
 
 def served_certificates(host: Host, config: Config, member: Member) -> dict[int, Maybe[bytes]]:
@@ -189,14 +194,22 @@ def silent(cause: object) -> EndpointObservation:
     )
 
 
-def examine(endpoint: EndpointObservation, route: Route, revision: int | None, window: int = 0) -> EndpointObservation:
+def examine(
+    endpoint: EndpointObservation,
+    route: Route,
+    revision: int | None,
+    first: Scrape | None = None,
+    *,
+    measure: bool = False,
+) -> EndpointObservation:
     """Return the observation of a member with hash, /metrics, probes and more, if it can be reached.
 
     Args:
         endpoint: the previous observation.
         route: the route to the member.
         revision: hash the keys up to this revision; None if no revision is common to all members.
-        window: seconds between two scrapes of /metrics; 0: a single one.
+        first: an earlier scrape of its metrics.
+        measure: whether to measure the disk between two scrapes.
     """
     if endpoint.blind is not None or endpoint.client_port is not True or endpoint.replaced_cluster:
         causes = (endpoint.blind, endpoint.replaced_cluster and endpoint.status, endpoint.client_port, REFUSED)
@@ -205,9 +218,9 @@ def examine(endpoint: EndpointObservation, route: Route, revision: int | None, w
 
     status, read_seconds = endpoint.status, endpoint.read_seconds
     version, size = ("", 0) if isinstance(status, Unknown) else (status.version, status.db_size)
-    first, begun = maybe(lambda: _scrape(route)), time.monotonic()
     paths = probe_paths(version)
     answers = maybe(lambda: _get(route, [VERSION_PATH, *paths]))
+    last = maybe(lambda: scrape(route, None if isinstance(answers, Unknown) else answers.get(METRICS_PATH)))
     if isinstance(answers, Unknown):
         endpoint = endpoint._replace(probes=answers, cluster_version=answers)
     else:
@@ -222,7 +235,7 @@ def examine(endpoint: EndpointObservation, route: Route, revision: int | None, w
         endpoint = endpoint._replace(auth=read_seconds)
     else:
         endpoint = endpoint._replace(auth=maybe(lambda: rpc.auth_enabled(route.client(), timeout=route.timeout)))
-    metrics = maybe(lambda: _metrics(route, first, begun, window))  # last: the other queries take part of the window
+    metrics = maybe(lambda: measured(route, last, first, measure=measure))  # last: it may have to wait
     return endpoint._replace(hash=hash_kv, metrics=metrics)
 
 
@@ -246,31 +259,14 @@ def probe_paths(version: str) -> list[str]:
     return [path for path in dict.fromkeys(paths) if path != "/metrics"]
 
 
-def _metrics(route: Route, first: Maybe[Scrape], begun: float, window: int) -> Maybe[Metrics]:
-    """Return what the first scrape shows, or what has changed until a second one after the window."""
-    if isinstance(first, Unknown):
-        return first
-    if not window:
-        return read_metrics(first)
-    time.sleep(max(0.0, window - (time.monotonic() - begun)))
-    last = _scrape(route)
-    return last if isinstance(last, Unknown) else read_metrics(last, first, window=window)
-
-
-def _scrape(route: Route) -> Maybe[Scrape]:
-    with route.session() as session:
-        answer = session.get("/metrics")
-    if answer.status != HTTPStatus.OK:
-        return Unknown(f"/metrics: expected HTTP status 200, found {answer.status}")
-    return parse_metrics(answer.body)
-
-
 def _get(route: Route, paths: list[str]) -> dict[str, HttpAnswer]:
-    """Request several paths in sequence, on one connection and within the time limit of one request."""
+    """Request several paths and then the metrics, on one connection and within the time limit of one request."""
     answers: dict[str, HttpAnswer] = {}
     with route.session() as session, suppress(EtcdTimeout):
         for path in paths:
             answers[path] = session.get(path)
+        with suppress(EtcdError):  # then they get a connection of their own
+            answers[METRICS_PATH] = session.get(METRICS_PATH)
     return answers
 
 

@@ -24,6 +24,9 @@ _MAX_CERTIFICATES = 8
 """Maximum certificates to check in a chain, and maximum CAs with the same name. Verifying a signature takes up to a
 millisecond, and a file on a host may have hundreds of certificates."""
 
+_KEPT_BYTES = 16 * 1024
+"""Each check reads the same certificates again. So short texts are kept with their result, unless they have a key."""
+
 ANY_USAGE = "2.5.29.37.0"
 """anyExtendedKeyUsage (RFC 5280, 4.2.1.12)."""
 
@@ -87,11 +90,15 @@ def load_all(pem: bytes) -> list[x509.Certificate]:
     Raises:
         PkiError: there is none or one is unreadable.
     """
+    is_kept = len(pem) <= _KEPT_BYTES and b"PRIVATE" not in pem
     try:
-        return x509.load_pem_x509_certificates(pem)
+        return list(_kept(pem)) if is_kept else x509.load_pem_x509_certificates(pem)
     except (ValueError, x509.InvalidVersion) as error:
         reason = str(error).partition(" See http")[0]
         raise PkiError("certificate", expected="a certificate in PEM", found=reason) from error
+
+
+_kept = lru_cache(maxsize=256)(x509.load_pem_x509_certificates)
 
 
 def load_certificate(pem: bytes) -> x509.Certificate:
@@ -112,7 +119,7 @@ def describe(pem: bytes) -> CertificateInfo:
     return _certificate_info(load_certificate(pem))
 
 
-@lru_cache(maxsize=256)  # each check reads the same certificates again; a PEM text is not kept, it may have a key too
+@lru_cache(maxsize=256)
 def _certificate_info(certificate: x509.Certificate) -> CertificateInfo:
     usage_names = {oid: name for name, oid in USAGES.items()}
     try:
@@ -176,6 +183,7 @@ def trust_anchors(leaf_pem: bytes, ca_pem: bytes, between: Sequence[bytes] = ())
     return [ca.public_bytes(Encoding.PEM) for ca in anchors]
 
 
+@lru_cache(maxsize=256)
 def _is_named(issuer: x509.Certificate, issued: x509.Certificate) -> bool:
     """Return whether a certificate names the other one as its issuer. Each access parses the names."""
     try:
@@ -211,6 +219,7 @@ def fingerprints(pem: bytes) -> frozenset[str]:
     return frozenset(certificate.fingerprint(hashes.SHA256()).hex() for certificate in load_all(pem))
 
 
+@lru_cache(maxsize=256)
 def issued_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
     """Return whether one certificate was issued by another. Checks issuer name and signature."""
     try:

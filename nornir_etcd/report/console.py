@@ -17,6 +17,7 @@ from rich.text import Text
 from nornir_etcd.report import figures
 from nornir_etcd.report.attributes import member_table
 from nornir_etcd.report.authority import authority_line
+from nornir_etcd.report.fleet import FLEET, detailed, worst_first
 from nornir_etcd.report.model import ClusterReport, Report, Severity, StepReport
 from nornir_etcd.report.problems import Problem, diff_hosts, headline, member_names, problems
 from nornir_etcd.report.summary import run_name, summary, wrong
@@ -82,10 +83,26 @@ def report_view(report: Report, *, verbose: bool = False) -> RenderableType:
         verbose: also show findings that are ok, all reasons, diffs, connections between members, and certificates. A
             dry run always shows reasons and diffs.
     """
-    report = Report.model_validate(_harmless(report.model_dump()))
-    warnings = [Text(f"warning: {warning}", style="yellow") for warning in report.warnings]
-    clusters = [_cluster(report, cluster, verbose=verbose) for cluster in report.clusters]
-    return Group(*warnings, *([Text()] if warnings else []), *clusters, _summary(report))
+    shown = report.clusters if verbose else detailed(report)
+    part = Report.model_validate(_harmless(report.model_copy(update={"clusters": shown}).model_dump()))
+    warnings = [Text(f"warning: {warning}", style="yellow") for warning in part.warnings]
+    clusters = [_cluster(part, cluster, verbose=verbose) for cluster in part.clusters]
+    others = list(_others(report, shown))
+    total = _summary(report.model_copy(update={"runbook": part.runbook}))
+    return Group(*warnings, *([Text()] if warnings else []), *clusters, *others, *([Text()] if others else []), total)
+
+
+def _others(report: Report, shown: Sequence[ClusterReport]) -> Iterator[Text]:
+    """Yield a line for each state of the clusters that are not shown."""
+    names = {cluster.name for cluster in shown}
+    others = worst_first(cluster for cluster in report.clusters if cluster.name not in names)
+    for word, group in groupby(others, lambda cluster: headline(cluster)[0]):
+        alike = list(group)
+        listed = f"{', '.join(cluster.name for cluster in alike[:FLEET])}{', ...' if len(alike) > FLEET else ''}"
+        text = _harmless(f": {listed}{alike[0].error and f'; {alike[0].error}'}")
+        yield Text.assemble(
+            (figures.plural(len(alike), "cluster"), "bold"), " ", (word.upper(), STYLES[word]), str(text)
+        )
 
 
 def _harmless(value: object, *, keep_lines: bool = False) -> object:

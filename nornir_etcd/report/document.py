@@ -14,17 +14,34 @@ DERIVED = ("changed", "exit_code", "summary")
 
 def to_json(report: Report) -> str:
     """Return the report as indented JSON, with its exit code, and the summary at the end."""
+    return json.dumps(_document(report), indent=2, ensure_ascii=False) + "\n"
+
+
+def to_json_lines(report: Report) -> str:
+    """Return a line for each cluster: the JSON of a report with only this cluster."""
+    parts = (report.model_copy(update={"clusters": [cluster]}) for cluster in report.clusters)
+    return "".join(f"{json.dumps(_document(part))}\n" for part in parts)
+
+
+def _document(report: Report) -> dict[str, Any]:
     derived = {"changed": report.changed, "exit_code": report.exit_code, "summary": summary_line(report)}
-    document = report.model_dump(mode="json") | derived
-    return json.dumps(document, indent=2, ensure_ascii=False) + "\n"
+    return report.model_dump(mode="json") | derived
 
 
 def from_json(text: str) -> Report:
-    """Return a report from the output of `to_json`.
+    """Return a report from the output of `to_json` or `to_json_lines`.
 
     Raises:
         ValueError: the text is not such a report. The message has one line.
     """
+    lines = text.strip().split("\n")
+    if len(lines) == 1 or not all(line.startswith('{"') for line in lines):
+        return _report(text)
+    parts = list(map(_report, lines))
+    return parts[-1].model_copy(update={"clusters": [cluster for part in parts for cluster in part.clusters]})
+
+
+def _report(text: str) -> Report:
     try:
         document = json.loads(text)
     except (json.JSONDecodeError, RecursionError) as error:

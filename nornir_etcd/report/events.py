@@ -15,7 +15,8 @@ from nornir_etcd.exceptions import InventoryError, argument
 logger = logging.getLogger(__name__)
 
 Boundary = Literal[
-    "run-started",
+    "run-started",  # total: the clusters
+    "cluster-sent",  # to another process, whose events follow when it ends; status: may-change, or empty
     "observed",
     "planned",  # status: refused, or empty
     "notice",  # text: what the operator should know before the first step
@@ -26,7 +27,7 @@ Boundary = Literal[
     "step-finished",  # status: done, failed or skipped
     "wave-finished",
     "verified",
-    "cluster-finished",  # status: the cluster's outcome in the report
+    "cluster-finished",  # status: the cluster's outcome in the report; text: its state and the cause
     "run-finished",  # status: the exit code
 ]
 
@@ -48,9 +49,9 @@ class Event:
         status: the result.
         steps: only with `planned`: the IDs of all steps that remain. Empty if some of them are planned later.
         done: only with `step-progress`: the bytes that were transferred.
-        total: only with `step-progress`: all bytes of the transfer.
+        total: with `step-progress`: all bytes of the transfer. With `run-started`: the number of clusters.
         time: the controller's time, in UTC, as ISO 8601 with milliseconds.
-        text: only with `notice`: one line.
+        text: only with `notice` and `cluster-finished`: one line.
     """
 
     event: Boundary
@@ -103,7 +104,13 @@ class Announcer(NamedTuple):
         """Send an event. The arguments are the same as for `Event`."""
         if not event.startswith("wave") and event != "step-progress":
             outcome = f"exit code {status}" if event == "run-finished" else status
-            parts = (f"{self.runbook} {self.cluster}".strip(), event.replace("-", " "), step, outcome, text)
+            parts = (
+                f"{self.runbook} {self.cluster}".strip(),
+                event.replace("-", " "),
+                step,
+                outcome,
+                "" if status else text,
+            )
             logger.log(logging.ERROR if status == "failed" else logging.INFO, ": ".join(filter(None, parts)))
         if self.events is not None:
             self.events(Event(event, self.runbook, self.cluster, host, step, status, steps, done, total, text=text))

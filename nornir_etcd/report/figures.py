@@ -32,9 +32,13 @@ def duration(seconds: float) -> str:
 
 def percentile(quantile: Quantile) -> str:
     """Return a high percentile with its number of samples: up to 12.3 ms in 99 % of 4711 since start."""
-    span = f"over {quantile.window:g} s" if quantile.window else "since start"
+    span = f"over {_span(quantile.window)}" if quantile.window else "since start"
     share = f"except for the {SLOWEST} slowest" if quantile.samples < 100 * SLOWEST else "in 99 %"
     return f"up to {duration(quantile.seconds)} {share} of {quantile.samples} {span}"
+
+
+def _span(seconds: float) -> str:
+    return f"{seconds:g} s" if seconds < MINUTE else duration(seconds)
 
 
 def since(begun: datetime, now: datetime | None = None) -> str:

@@ -12,7 +12,8 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from nornir_etcd.report import attributes, figures, problems, summary
 from nornir_etcd.report.authority import authority_line
-from nornir_etcd.report.model import ClusterReport, Finding, Report, StepReport
+from nornir_etcd.report.fleet import worst_first
+from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Report, StepReport
 from nornir_etcd.report.table import Table
 from nornir_etcd.report.tables import cell_text
 from nornir_etcd.report.text import harmless
@@ -73,6 +74,7 @@ def page_environment() -> Environment:
         lstrip_blocks=True,
     )
     templates.globals |= {"attributes": attributes, "figures": figures, "problems": problems, "summary": summary}
+    templates.globals |= {"worst_first": worst_first, "with_details": with_details}
     functions = (authority_line, cell_text, is_calm, problems.ordered_problems, remedy_parts, severity_counts, timeline)
     templates.globals |= {function.__name__: function for function in functions}
     templates.globals |= {"LOOKS": LOOKS, "SYMBOLS": SYMBOLS, "MANY": MANY, "LONG": LONG}
@@ -94,7 +96,13 @@ def remedy_parts(remedy: str) -> list[tuple[str, list[str]]]:
 
 def is_calm(cluster: ClusterReport) -> bool:
     """Whether the cluster has no problems."""
-    return LOOKS[problems.headline(cluster)[0]] in ("ok", "info")
+    return LOOKS[problems.headline(cluster)[0]] in ("ok", "info", "dim")
+
+
+def with_details(clusters: Sequence[ClusterReport]) -> list[ClusterReport]:
+    """Return the clusters that get a section. One without problems needs none, if its details are in another file."""
+    started = (cluster for cluster in clusters if cluster.outcome is not Outcome.SKIPPED)
+    return [cluster for cluster in started if not (cluster.omitted_ok and is_calm(cluster))]
 
 
 class Bar(NamedTuple):

@@ -12,6 +12,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy
 from nornir_etcd.pki.certificate import CertificateInfo, days_left, describe, split_certificates
+from nornir_etcd.report.disk_counters import disk_counters
 from nornir_etcd.report.model import CertificateReport, MemberReport
 from nornir_etcd.unknown import Maybe, Unknown
 
@@ -84,6 +85,7 @@ def _row(member: MemberState, state: ClusterState, *, changed: bool, now: dateti
         disk_window_seconds=max((quantile.window for quantile in (fsync, commit) if quantile), default=0.0),
         clock_offset_seconds=(offset.low + offset.high) / 2 if offset else None,
         image=_image(member),
+        disk_counters=disk_counters(metrics.scrape),
         **fields,
     )
 

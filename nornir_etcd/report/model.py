@@ -51,6 +51,7 @@ class Outcome(str, Enum):
     REFUSED = "refused"  # the request is not safe; nothing was changed
     FAILED = "failed"  # a step failed, or the cluster could not be processed
     CHECKED = "checked"  # verify: it changes nothing
+    SKIPPED = "skipped"  # it was not started, because another cluster was not well
 
     __str__ = str.__str__
 
@@ -155,6 +156,22 @@ class AuthorityReport(_Part):
     trusted: Annotated[list[str], Field(description="Common names of the trusted CAs, the old one first")]
 
 
+class Histogram(_Part):
+    """How long an operation of a member took, from its start on."""
+
+    counts: Annotated[dict[str, int], Field(description="Operations by the seconds that they took at most, or inf")]
+    seconds: Annotated[float, Field(description="Of all operations together")]
+
+
+class DiskCounters(_Part):
+    """The counters of a member's disk. A later run measures the disk from here on."""
+
+    read_at: Annotated[float, Field(description="Seconds since the epoch")]
+    started_at: Annotated[float, Field(description="When the member started, in seconds since the epoch")]
+    wal_fsync: Histogram
+    backend_commit: Histogram
+
+
 class MemberReport(_Part):
     """A member in the inventory, even if it was unreachable. An empty string or null means unknown."""
 
@@ -191,6 +208,7 @@ class MemberReport(_Part):
         float | None, Field(description="Host's clock minus the controller's: middle of the possible range")
     ] = None
     image: Annotated[str, Field(description="Tag, or digest if the tag is unknown")] = ""
+    disk_counters: DiskCounters | None = None
 
 
 class Link(_Part):
@@ -229,11 +247,12 @@ class ClusterReport(_Part):
     mesh: Annotated[list[Link], Field(description="Peer ports, from the controller and from every member")] = []
     backup: Annotated[BackupReport | None, Field(description="Null if there is none, or it was not looked for")] = None
     error: Annotated[str, Field(description="Why the run of this cluster ended early; empty if it did not")] = ""
+    omitted_ok: Annotated[int, Field(description="Findings that are ok, and only in the cluster's own report")] = 0
 
     @property
     def stopped(self) -> bool:
-        """Whether a step failed or was refused, or the cluster could not be processed."""
-        return self.outcome in (Outcome.FAILED, Outcome.REFUSED)
+        """Whether a step failed or was refused, or the cluster was not processed."""
+        return self.outcome in (Outcome.FAILED, Outcome.REFUSED, Outcome.SKIPPED)
 
     @property
     def changed(self) -> bool:
@@ -243,7 +262,13 @@ class ClusterReport(_Part):
 
     def count(self, severity: Severity) -> int:
         """Return the number of findings with this severity that count."""
-        return sum(finding.severity is severity and finding.counts for finding in self.findings)
+        omitted = self.omitted_ok if severity is Severity.OK else 0
+        return omitted + sum(finding.severity is severity and finding.counts for finding in self.findings)
+
+    @property
+    def exit_code(self) -> int:
+        """The exit code of a report with only this cluster."""
+        return 3 if self.stopped else 1 if self.count(Severity.CRITICAL) else 4 if self.count(Severity.UNKNOWN) else 0
 
     @property
     def owned(self) -> list[tuple[str, CertificateReport]]:
@@ -323,13 +348,8 @@ class Report(_Part):
         usage or inventory error, which has no report.) Failures take precedence over findings, and critical findings
         over unknown ones, because operators must act in this order.
         """
-        if any(cluster.stopped for cluster in self.clusters):
-            return 3
-        if self.count(Severity.CRITICAL):
-            return 1
-        if self.count(Severity.UNKNOWN):
-            return 4
-        return 0
+        codes = {cluster.exit_code for cluster in self.clusters}
+        return next((code for code in (3, 1, 4) if code in codes), 0)
 
     @property
     def headline(self) -> str:

@@ -20,6 +20,12 @@ def _json(report: Report) -> str:
     return to_json(report)
 
 
+def _json_lines(report: Report) -> str:
+    from nornir_etcd.report.document import to_json_lines  # noqa: PLC0415
+
+    return to_json_lines(report)
+
+
 def _markdown(report: Report) -> str:
     from nornir_etcd.report.markdown import to_markdown  # noqa: PLC0415
 
@@ -46,6 +52,7 @@ def _prometheus(report: Report) -> str:
 
 FORMS: dict[str, Callable[[Report], str]] = {
     ".json": _json,
+    ".jsonl": _json_lines,
     ".md": _markdown,
     ".html": _html,
     ".xml": _junit,

@@ -18,7 +18,7 @@ MARGIN = "cluster.quorum"
 """How many more members may fail is shown with the problem that costs a member."""
 SPLIT = "cluster.split"
 """Always comes first: while two clusters run, other findings may be about the wrong one."""
-URGENCY = ("failed", "refused", "critical", "unknown", "warning", "changed", "planned", "unchanged", "ok")
+URGENCY = ("failed", "refused", "critical", "unknown", "warning", "changed", "planned", "skipped", "unchanged", "ok")
 """The words of `headline`, the most urgent first."""
 MOST_NAMES = 4
 """A headline counts more clusters than this instead of naming them."""
@@ -150,10 +150,10 @@ def verdict(report: Report) -> tuple[str, str]:
     if count or len(headlines) <= 1:
         also = f"; {plural(count - 1, 'other cluster')} with problems" if count > 1 else ""
         return word, f"{name}: {text}{also}"
-    alike = [name for name, state, _ in headlines if state == word]
+    alike = [cluster for cluster, (_, state, _) in zip(report.clusters, headlines, strict=True) if state == word]
     unchanged = [name for name, state, _ in headlines if state != word]
     also = f"; {_cluster_names(unchanged)} unchanged" if unchanged else ""
-    return word, f"{_cluster_names(alike)}: {_calm([part for part in report.clusters if part.name in alike])}{also}"
+    return word, f"{_cluster_names([cluster.name for cluster in alike])}: {_calm(alike)}{also}"
 
 
 def _cluster_names(names: Sequence[str]) -> str:

@@ -89,8 +89,11 @@ def summary(report: Report) -> list[tuple[str, Severity | None]]:
         changed = f", {plural(len(report.plan), 'step')} planned" if report.plan else ", nothing to change"
     elif all(cluster.outcome is Outcome.CHECKED for cluster in report.clusters):
         changed = ""
+    skipped = sum(cluster.outcome is Outcome.SKIPPED for cluster in report.clusters)
+    changed += f", {plural(skipped, 'cluster')} not started" if skipped else ""
+    members = sum(len(cluster.members) for cluster in report.clusters if cluster.outcome is not Outcome.SKIPPED)
     return [
-        (f"{run_name(report)}: {healthy(report)} of {len(report.members)} members healthy{changed}", None),
+        (f"{run_name(report)}: {healthy(report)} of {members} members healthy{changed}", None),
         *finding_counts(report),
         (f"{(report.finished_at - report.started_at).total_seconds():.1f} s", None),
     ]

@@ -1,39 +1,35 @@
-"""Runs a runbook on all clusters in parallel. If one fails, the others continue."""
+"""Runs a runbook on all selected clusters, and combines their reports."""
 
-import logging
-from collections.abc import Callable, Collection
-from concurrent.futures import ThreadPoolExecutor, wait
+from collections.abc import Callable, Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from datetime import datetime, timezone
-from importlib.metadata import version
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.checks import KINDS, VERIFY_KINDS, waivers
 from nornir_etcd.checks.selection import select
-from nornir_etcd.exceptions import InventoryError, NornirEtcdError
-from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.events import Announcer, to_all
 from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
-from nornir_etcd.report.members import member_reports
-from nornir_etcd.report.model import ClusterReport, Outcome, Report, Severity
+from nornir_etcd.report.fleet import FLEET, brief
+from nornir_etcd.report.model import ClusterReport, Report, Severity
+from nornir_etcd.report.problems import headline
 from nornir_etcd.run.checks_list import added_kinds
-from nornir_etcd.run.interruption import RunInterrupted, interrupt, interruptible
+from nornir_etcd.run.fleet import QUEUED, Fleet, Threads, Workers, side_by_side, threads_for
+from nornir_etcd.run.interruption import RunInterrupted, interruptible
 from nornir_etcd.run.inventory import check_selection, clusters_in, host_names, whole_inventory
-from nornir_etcd.run.isolation import isolated
 from nornir_etcd.run.mistakes import check_access, common_refusal
-from nornir_etcd.run.one_cluster import run_cluster
-from nornir_etcd.run.runbook import Options, Run, Runbook
-from nornir_etcd.unknown import NOT_ASKED
+from nornir_etcd.run.one_cluster import read_members
+from nornir_etcd.run.runbook import Options, Run, Runbook, tool
 from nornir_etcd.workspace import templates, workspace_folder
 
-logger = logging.getLogger(__name__)
-
-MAX_SESSIONS = 50
-"""Maximum SSH sessions at the same time for all clusters (30 hosts take 0.42 s with 20 sessions, 0.37 s with 50)."""
+IN_THIS_PROCESS = Fleet()
 
 
-def run_clusters(runbook: Runbook, nr: Nornir, options: Options) -> Report:
+def run_clusters(runbook: Runbook, nr: Nornir, options: Options, fleet: Fleet = IN_THIS_PROCESS) -> Report:
     """Run every cluster that has one of the selected hosts.
 
     A run always observes and plans whole clusters. The selection only limits what may change.
@@ -42,6 +38,7 @@ def run_clusters(runbook: Runbook, nr: Nornir, options: Options) -> Report:
         runbook: what to run.
         nr: Nornir; if it is filtered, its hosts are the selection.
         options: the options of this run.
+        fleet: where and in which order the clusters run.
 
     Raises:
         InventoryError: with every problem in the inventory, or if all hosts refuse the operator for the same reason;
@@ -49,13 +46,15 @@ def run_clusters(runbook: Runbook, nr: Nornir, options: Options) -> Report:
         RunInterrupted: the run was interrupted.
     """
     with interruptible() as interrupted:
-        report = _run_clusters(runbook, nr, options, interrupted.is_set)
+        report = _run_clusters(runbook, nr, options, fleet, interrupted.is_set)
     if interrupted.is_set():
         raise RunInterrupted(report)
     return report
 
 
-def _run_clusters(runbook: Runbook, nr: Nornir, options: Options, interrupted: Callable[[], bool]) -> Report:
+def _run_clusters(
+    runbook: Runbook, nr: Nornir, options: Options, fleet: Fleet, interrupted: Callable[[], bool]
+) -> Report:
     started = datetime.now(tz=timezone.utc)
     users_kinds = added_kinds()
     check, skip, min_severity = options.findings
@@ -79,26 +78,23 @@ def _run_clusters(runbook: Runbook, nr: Nornir, options: Options, interrupted: C
     texts = templates(workspace_folder(inventory.defaults.data))
     run = Run(runbook, options, frozenset(hosts), dry_run, texts, selection, {}, interrupted)
     selected = [cluster for cluster in clusters if any(host.name in run.scope for host in cluster.hosts)]
-    members_by_host = {inventory.hosts[member.name]: member for cluster in selected for member in _read(cluster, run)}
-    check_access(members_by_host, nr.config, ssh=options.ssh and all(cluster.declared for cluster in selected))
-    announce = Announcer(options.events, runbook.name)
-    announce("run-started")
+    members_by_host = {
+        inventory.hosts[member.name]: member for cluster in selected for member in read_members(cluster, run)
+    }
+    if _is_here(fleet):  # workers have their own keys
+        check_access(members_by_host, nr.config, ssh=options.ssh and all(cluster.declared for cluster in selected))
+    names = waivers.subject_names(clusters)
+    kinds, announce = (*KINDS, *users_kinds), Announcer(options.events, runbook.name)
+    warnings += tuple(line for cluster in selected for line in waivers.unmatched_waivers(cluster, kinds, names))
     report = Report(
-        tool=f"nornir-etcd {version('nornir-etcd')}",
-        runbook=runbook.name,
-        dry_run=dry_run,
-        started_at=started,
-        warnings=[
-            *warnings,
-            *(
-                line
-                for cluster in selected
-                for line in waivers.unmatched_waivers(cluster, (*KINDS, *users_kinds), clusters)
-            ),
-        ],
-        clusters=_side_by_side(nr, inventory, selected, run),
-        finished_at=datetime.now(tz=timezone.utc),
+        tool=tool(), runbook=runbook.name, dry_run=dry_run, started_at=started, finished_at=started, clusters=[]
     )
+    kept: dict[str, ClusterReport] = {}
+    for result in _results(nr, inventory, selected, run, fleet):
+        if fleet.results:
+            fleet.results(_finished(report, [result]))
+        kept[result.name] = brief(result) if fleet.results and len(selected) > FLEET else result
+    report = _finished(report, [kept[cluster.name] for cluster in selected], warnings)
     begun = any(step.started_at for step in report.plan)
     sick = report.count(Severity.CRITICAL) and any(member.member_id for member in report.members)  # etcd itself answers
     refusal = "" if begun or sick else common_refusal(run.refused, members_by_host)
@@ -117,47 +113,37 @@ def _listed(names: str | Collection[str]) -> list[str]:
     return [names] if isinstance(names, str) else list(names)
 
 
-def _side_by_side(nr: Nornir, inventory: Inventory, clusters: list[Cluster], run: Run) -> list[ClusterReport]:
-    parallel = max(1, MAX_SESSIONS // max(len(cluster.members) for cluster in clusters))
-    pool = ThreadPoolExecutor(max_workers=min(parallel, len(clusters)), thread_name_prefix="cluster")
-    reports = [pool.submit(_run_cluster, nr, inventory, cluster, run) for cluster in clusters]
-    pool.shutdown(wait=False)
-    try:
-        # Python handles a signal that arrives just before a wait only after it, which may be long after Ctrl-C.
-        while wait(reports, timeout=0.5).not_done:
-            pass
-    except KeyboardInterrupt:  # the second one: it no longer waits for the running steps
-        interrupt()
-    unfinished = "interrupted while it was running; run the same command again"
-    return [
-        report.result() if report.done() else _failed(cluster, f"{cluster.name}: {unfinished}")
-        for report, cluster in zip(reports, clusters, strict=True)
-    ]
+def _finished(report: Report, clusters: list[ClusterReport], warnings: Collection[str] = ()) -> Report:
+    now = datetime.now(tz=timezone.utc)
+    return report.model_copy(update={"clusters": clusters, "warnings": list(warnings), "finished_at": now})
 
 
-def _run_cluster(nr: Nornir, inventory: Inventory, cluster: Cluster, run: Run) -> ClusterReport:
-    """Run one cluster. Errors only affect its own report."""
-    try:
-        if run.interrupted():  # it has waited for other clusters
-            report = _failed(cluster, f"{cluster.name}: not started: the run was interrupted")
-        else:
-            hosts = [inventory.hosts[member.name] for member in _read(cluster, run)]
-            with isolated(nr, hosts, dry_run=run.dry_run) as limited:
-                report = run_cluster(limited, cluster, run)
-    except NornirEtcdError as error:
-        report = _failed(cluster, str(error))
-    except Exception as error:  # a bug must not prevent the reports of the other clusters
-        logger.exception("cluster %s", cluster.name)
-        report = _failed(cluster, f"{cluster.name}: internal error: {type(error).__name__}: {error}; see the log")
-    run.announcer(cluster)("cluster-finished", status=report.outcome.value)
-    return report
+def _is_here(fleet: Fleet) -> bool:
+    """Whether the clusters run in this process."""
+    return fleet.executor is None or isinstance(fleet.executor, ThreadPoolExecutor)
 
 
-def _failed(cluster: Cluster, reason: str) -> ClusterReport:
-    members = member_reports(cluster, None, changed=(), now=datetime.now(tz=timezone.utc), error=NOT_ASKED)
-    return ClusterReport(name=cluster.name, outcome=Outcome.FAILED, members=members, error=reason)
+def _results(
+    nr: Nornir, inventory: Inventory, clusters: list[Cluster], run: Run, fleet: Fleet
+) -> Iterator[ClusterReport]:
+    """Run the clusters, and yield their reports as they finish."""
+    rollout, executor = fleet.rollout(run), fleet.executor
+    # What an executor has got, it runs. So it gets few clusters, if a bad one must keep the others from starting.
+    at_once = threads_for(clusters) if executor is None or run.changes_hosts else QUEUED
+    with ExitStack() as stack:
+        if executor is None:
+            executor = ThreadPoolExecutor(max_workers=max(at_once, rollout.batch), thread_name_prefix="cluster")
+            stack.callback(executor.shutdown, wait=False)
+        workers: Workers = Threads(executor, nr, inventory, run)
+        if not _is_here(fleet):
+            from nornir_etcd.run.dask import Sites  # noqa: PLC0415 - most runs stay in this process
+            from nornir_etcd.run.workers import OtherProcesses  # noqa: PLC0415 - as above
 
-
-def _read(cluster: Cluster, run: Run) -> tuple[Member, ...]:
-    """Return the members whose hosts the run reads. Hosts that leave the cluster matter only if membership does."""
-    return cluster.hosts if run.runbook.unlisted else cluster.members
+            if type(executor).__module__.startswith("distributed."):
+                executor = stack.enter_context(Sites(executor._client))  # type: ignore[attr-defined] # noqa: SLF001 - no other way to it
+            workers = OtherProcesses(executor, inventory, run)
+        Announcer(run.options.events, run.runbook.name)("run-started", total=len(clusters))
+        for result in side_by_side(clusters, workers, rollout, at_once, run):
+            announce = Announcer(run.options.events, run.runbook.name, result.name)
+            announce("cluster-finished", status=result.outcome.value, text=": ".join(headline(result)))
+            yield result

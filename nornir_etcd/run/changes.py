@@ -1,5 +1,6 @@
 """Plans the changes of a runbook on one cluster, and carries them out. Runbooks that change nothing do not load it."""
 
+import time
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -35,6 +36,9 @@ from nornir_etcd.run.preflight import preflighted
 from nornir_etcd.run.runbook import Run
 from nornir_etcd.run.sources import with_backup, with_disks
 
+LOCK_PAUSE = 3.0
+"""Seconds between two attempts of a run that waits for locks."""
+
 
 def change(nr: Nornir, cluster: Cluster, run: Run) -> Progress:
     """Observe a cluster, plan, and carry out the plan unless this is a dry run.
@@ -47,6 +51,13 @@ def change(nr: Nornir, cluster: Cluster, run: Run) -> Progress:
     Returns:
         The progress. Unless this is a dry run, it has everything that the runbook's checks need.
     """
+    end = time.monotonic() + run.options.lock_seconds
+    while (progress := _change(nr, cluster, run)).is_locked_out and time.monotonic() < end and not run.interrupted():
+        time.sleep(LOCK_PAUSE)
+    return progress
+
+
+def _change(nr: Nornir, cluster: Cluster, run: Run) -> Progress:
     deep = run.runbook.deep
     # A dry run does not check at its end. Plans for a new version or membership need all available information.
     look = look_for_changes(nr, cluster, run, deep=deep and (not run.dry_run or _needs_all(run)))
@@ -225,7 +236,7 @@ def _apply(progress: Progress, confirmed: set[tuple[str, str]]) -> Progress:
             progress = _rounds(look, locks, confirmed)
             return replace(progress, notes=(*locks.notes, *progress.notes))
     except LocksRefused as error:
-        return replace(progress, plan=Plan(refusals=error.problems))
+        return replace(progress, plan=Plan(refusals=error.problems), is_locked_out=True)
     finally:
         if look.desired.restoration is not None:
             discard_backup(look.cluster)

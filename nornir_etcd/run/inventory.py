@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from nornir.core import Nornir
-from nornir.core.inventory import Host, Inventory
+from nornir.core.inventory import Host, Hosts, Inventory
 from nornir.init_nornir import load_inventory
 
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, load_pem_file
@@ -22,16 +22,20 @@ from nornir_etcd.workspace import workspace_folder
 
 GROUP = "etcd"
 """Hosts in this group are members."""
+_MOST_NAMES = 30
 
 
 class _KnownInventory(Inventory):
     """An inventory whose filtered copies know all hosts."""
 
     unfiltered: Inventory | None = None
+    config_file: Path | None = None
+    """The configuration from which it was loaded."""
 
     def filter(self, *rules: Any, **values: Any) -> Inventory:
         """Return some of the hosts, as Nornir does."""
         part = _KnownInventory(super().filter(*rules, **values).hosts, self.groups, self.defaults)
+        part.config_file = self.config_file
         part.unfiltered = self if self.unfiltered is None else self.unfiltered
         return part
 
@@ -72,7 +76,9 @@ def whole_inventory(nr: Nornir) -> Inventory:
     if loaded.hosts.keys() <= nr.inventory.hosts.keys():
         return nr.inventory
     ordered = {**loaded.hosts, **nr.inventory.hosts}
-    return Inventory(hosts=ordered, groups=nr.inventory.groups, defaults=nr.inventory.defaults)  # type: ignore[arg-type]  # a dict is what Hosts is
+    whole = _KnownInventory(Hosts(ordered), nr.inventory.groups, nr.inventory.defaults)
+    whole.config_file = getattr(nr.inventory, "config_file", None)
+    return whole
 
 
 def clusters_in(
@@ -158,8 +164,9 @@ def check_selection(inventory: Inventory, hosts: Collection[str]) -> None:
         InventoryError: lists every name that is not a member.
     """
     members = [name for name, host in inventory.hosts.items() if host.has_parent_group(GROUP)]
-    known = f"in the group {GROUP}; it contains {', '.join(members)}"
-    if unknown := [name for name in hosts if name not in members]:
+    some = f"{', '.join(members[:_MOST_NAMES])}{', ...' if len(members) > _MOST_NAMES else ''}"
+    known, names = f"in the group {GROUP}; it contains {some}", set(members)
+    if unknown := [name for name in hosts if name not in names]:
         raise InventoryError(*(f"{argument('hosts')}: {name} is not {known}" for name in unknown))
     if not hosts:
         raise InventoryError(f"the selection matches no host {known}")

@@ -93,7 +93,8 @@ class Look:
         if cluster.declared and content.trusted is not None and not named_ca(inventory, cluster):
             cluster = replace(cluster, ca=content.trusted)  # the CAs with which the controller now verifies its members
         state, now = cluster_state(cluster, observation), datetime.now(tz=timezone.utc)
-        return ClusterFacts(state, issued, now, manifests, authority, client, backups=self.backups)
+        left_out = frozenset(self.run.selection.left_out)
+        return ClusterFacts(state, issued, now, manifests, authority, client, backups=self.backups, left_out=left_out)
 
 
 @dataclass(frozen=True)
@@ -106,6 +107,7 @@ class Progress:
         preflight: the findings of preflight for that plan.
         applied: the results of all plans so far.
         notes: other information for the operator.
+        is_locked_out: whether the plan was refused because the locks could not be taken.
     """
 
     look: Look
@@ -113,6 +115,7 @@ class Progress:
     preflight: Sequence[Finding] = ()
     applied: Applied = field(default_factory=Applied)
     notes: tuple[str, ...] = ()
+    is_locked_out: bool = False
 
 
 def look_at(nr: Nornir, cluster: Cluster, run: Run, *, deep: bool, host_details: bool = True) -> Look:
@@ -130,7 +133,8 @@ def look_at(nr: Nornir, cluster: Cluster, run: Run, *, deep: bool, host_details:
     ssh = run.options.ssh and cluster.declared
     # After a change, a member's start would be measured, not its disk.
     measure = not runbook.changes
-    observation = observe(nr, cluster, host_details=host_details, deep=deep, ssh=ssh, measure=measure)
+    earlier = run.options.scrapes
+    observation = observe(nr, cluster, host_details=host_details, deep=deep, ssh=ssh, measure=measure, earlier=earlier)
     if runbook.unlisted:
         from nornir_etcd.observe.peers import observe_unlisted  # noqa: PLC0415 - `verify` does not need it
 
@@ -207,6 +211,8 @@ def manifests_of(
         observation: the hosts' known state.
         trusting_hosts: if the controller has no CA, for example because it only verifies, use the CA on each host.
     """
+    if not run.options.ssh and not run.runbook.changes:  # there are none to compare them with
+        return {}
     members = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
     manifests = {}
     for member in members:

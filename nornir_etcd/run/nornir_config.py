@@ -71,7 +71,8 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
     except Exception as error:  # a Nornir plugin may raise anything at its start
         raise InventoryError(f"{path}: Nornir cannot use it: {one_line(error)}") from error
     log.make_readable(nr.config.logging.loggers)
-    nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
+    whole = nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
+    whole.config_file = path.absolute()
     if (absolute := folder.resolve()) != Path.cwd():  # the user sees these paths in messages and reports
         _anchor_paths(nr, absolute)
     return nr

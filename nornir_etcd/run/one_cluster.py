@@ -1,20 +1,22 @@
 """Runs a runbook on one cluster: observe, plan, apply, check, report."""
 
+import logging
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime, timezone
 
 from nornir.core import Nornir
+from nornir.core.inventory import Inventory
 
 from nornir_etcd.checks import KINDS, SUBJECTS, plugins, waivers
-from nornir_etcd.checks.causes import explained
+from nornir_etcd.checks.causes import RANKS, explained
 from nornir_etcd.checks.data import backups
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus
 from nornir_etcd.checks.onset import with_onset
 from nornir_etcd.etcd.versions import parse_version
-from nornir_etcd.exceptions import argument
-from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.exceptions import NornirEtcdError, argument
+from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.plan.deployment.releases import running_releases
 from nornir_etcd.report.authority import authority_report
@@ -24,9 +26,39 @@ from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Severity, 
 from nornir_etcd.report.problems import SPLIT
 from nornir_etcd.report.summary import only_rehearsed
 from nornir_etcd.run.backup_ages import backup_line, backup_report, reading
+from nornir_etcd.run.isolation import isolated
 from nornir_etcd.run.look import Look, Progress, look_at
 from nornir_etcd.run.runbook import Run
 from nornir_etcd.signers.store import store_of
+from nornir_etcd.unknown import NOT_ASKED
+
+logger = logging.getLogger(__name__)
+
+
+def run_alone(nr: Nornir, inventory: Inventory, cluster: Cluster, run: Run) -> ClusterReport:
+    """Run one cluster of an inventory. Errors only affect its own report."""
+    if run.interrupted():  # it has waited for a thread
+        return unfinished(cluster, f"{cluster.name}: not started: the run was interrupted")
+    try:
+        hosts = [inventory.hosts[member.name] for member in read_members(cluster, run)]
+        with isolated(nr, hosts, dry_run=run.dry_run) as limited:
+            return run_cluster(limited, cluster, run)
+    except NornirEtcdError as error:
+        return unfinished(cluster, str(error))
+    except Exception as error:  # a bug must not prevent the reports of the other clusters
+        logger.exception("cluster %s", cluster.name)
+        return unfinished(cluster, f"{cluster.name}: internal error: {type(error).__name__}: {error}; see the log")
+
+
+def unfinished(cluster: Cluster, reason: str, outcome: Outcome = Outcome.FAILED) -> ClusterReport:
+    """Return the report of a cluster about which nothing is known."""
+    members = member_reports(cluster, None, changed=(), now=datetime.now(tz=timezone.utc), error=NOT_ASKED)
+    return ClusterReport(name=cluster.name, outcome=outcome, members=members, error=reason)
+
+
+def read_members(cluster: Cluster, run: Run) -> tuple[Member, ...]:
+    """Return the members whose hosts the run reads. Hosts that leave the cluster matter only if membership does."""
+    return cluster.hosts if run.runbook.unlisted else cluster.members
 
 
 def run_cluster(nr: Nornir, cluster: Cluster, run: Run) -> ClusterReport:
@@ -102,7 +134,7 @@ def _selected_findings(look: Look, findings: list[Finding], now: datetime) -> li
         splits = consensus.clusters(look.evidence)
         findings = [*findings, *(finding for finding in splits if finding.severity is Severity.CRITICAL)]
     findings = [finding for finding in findings if selection.selects(finding.code)]
-    if any(finding.severity is not Severity.OK for finding in findings):
+    if any(finding.severity in RANKS for finding in findings):
         findings = explained(findings, look.evidence, (*KINDS, *plugins.check.kinds), shipped_checks)
     expired = (finding for finding in waivers.expired_waivers(cluster, now.date()) if selection.selects(finding.code))
     findings = [*waivers.waive(findings, cluster, now.date()), *expired]

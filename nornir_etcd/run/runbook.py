@@ -1,11 +1,14 @@
 """What a runbook is, the options of a run, and what all clusters of a run share."""
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from functools import cache
+from importlib.metadata import version
 from pathlib import Path
 from typing import NamedTuple
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.selection import MinSeverity, Selection
+from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.exceptions import RemoteError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState
@@ -16,6 +19,12 @@ from nornir_etcd.report.model import Finding
 
 ROUNDS = 100
 """More than a cluster with seven members can need: a join takes four, clearing a host takes two."""
+
+
+@cache
+def tool() -> str:
+    """Return the name and the version of this program."""
+    return f"nornir-etcd {version('nornir-etcd')}"
 
 
 class Runbook(NamedTuple):
@@ -118,6 +127,8 @@ class Options(NamedTuple):
         pause: asks whether to continue, before each member except the first is stopped.
         all_members: give the API servers on the hosts all members, also those that have only one.
         rehearsal: whether an upgrade is tried on copies of the members' data.
+        scrapes: the members' metrics in the last report, by host name.
+        lock_seconds: how long to wait if another run has locked a cluster.
     """
 
     hosts: object = None
@@ -139,6 +150,8 @@ class Options(NamedTuple):
     pause: Callable[[str], bool] | None = None
     all_members: bool = False
     rehearsal: Rehearsal = "first"
+    scrapes: Mapping[str, Scrape] | None = None
+    lock_seconds: float = 0
 
 
 class Run(NamedTuple):
@@ -152,6 +165,11 @@ class Run(NamedTuple):
     selection: Selection  # the findings to report
     refused: dict[str, RemoteError]  # why hosts refuse the operator, as the clusters find out
     interrupted: Callable[[], bool] = bool  # whether no further step may start
+
+    @property
+    def changes_hosts(self) -> bool:
+        """Whether it may change a host. A backup does not."""
+        return bool(self.runbook.changes - {"backup"}) and not self.dry_run
 
     def announcer(self, cluster: Cluster) -> Announcer:
         """Return the function that reports the stages of a cluster's run."""

@@ -2,7 +2,19 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, Option, Overrides, runbook
+from nornir_etcd.runbooks.arguments import (
+    Batch,
+    Canary,
+    DryRun,
+    EventListener,
+    Hosts,
+    MaxFailures,
+    OnExecutor,
+    Option,
+    Overrides,
+    Results,
+    runbook,
+)
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -20,6 +32,11 @@ def apiservers(
     update_kubeadm_config: Annotated[
         bool, Option("Also write the members into kubeadm's configuration, so that `kubeadm upgrade` keeps them.")
     ] = False,
+    canary: Canary = 0,
+    batch: Batch = 0,
+    max_failures: MaxFailures = 0,
+    executor: OnExecutor = None,
+    results: Results = None,
     events: EventListener = None,
 ) -> "Report":
     """Give the API servers all members as endpoints.
@@ -30,7 +47,11 @@ def apiservers(
     """
     from nornir_etcd.checks.deployment import apiserver
     from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.run.fleet import Fleet
     from nornir_etcd.run.runbook import Options, Runbook
 
     options = Options(hosts, overrides, dry_run, events, all_members=True, update_kubeadm_config=update_kubeadm_config)
-    return run_clusters(Runbook("apiservers", frozenset({"apiservers"}), (apiserver.check,), deep=False), nr, options)
+    fleet = Fleet(executor, results, canary, batch, max_failures)
+    return run_clusters(
+        Runbook("apiservers", frozenset({"apiservers"}), (apiserver.check,), deep=False), nr, options, fleet
+    )

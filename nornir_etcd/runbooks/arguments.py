@@ -11,8 +11,12 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple, TypeVar, get_args
 from nornir_etcd.report.events import Events
 
 if TYPE_CHECKING:
+    from concurrent.futures import Executor
+
     from nornir.core import Nornir
     from nornir.core.inventory import Host
+
+    from nornir_etcd.report.model import Report
 
 _RESULT = """Returns:
     The report. It includes errors on hosts, which are not raised.
@@ -94,6 +98,21 @@ Offer = Annotated[
         "", python="Called with a question if API servers would stop with their member. True gives them all members."
     ),
 ]
+OnExecutor = Annotated[
+    "Executor | None",
+    Option("", python="Runs the clusters: threads, spawned processes, or `get_executor()` of a Dask client."),
+]
+Results = Annotated[
+    "Callable[[Report], None] | None",
+    Option(
+        "",
+        python="Called with the report of each cluster as it finishes. Of more than 20 clusters, the report that is "
+        "returned then keeps only what is wrong and what was done.",
+    ),
+]
+Canary = Annotated[int, Option("Change this many clusters first, and the others only if these are well.", "N")]
+Batch = Annotated[int, Option("Change this many clusters together, and the next ones when all have ended.", "N")]
+MaxFailures = Annotated[int, Option("Go on until more than this many clusters have failed or are not well.", "N")]
 Ssh = Annotated[
     bool,
     Option(

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, Overrides, Ssh, runbook
+from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, OnExecutor, Overrides, Results, Ssh, runbook
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -18,6 +18,8 @@ def backup(
     overrides: Overrides = None,
     dry_run: DryRun = None,
     ssh: Ssh = True,
+    executor: OnExecutor = None,
+    results: Results = None,
     events: EventListener = None,
 ) -> "Report":
     """Save a backup of each cluster in its store (etcd_backup_store). Changes nothing on the hosts.
@@ -28,7 +30,8 @@ def backup(
     (etcd_backup_keep_...).
     """
     from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.run.fleet import Fleet
     from nornir_etcd.run.runbook import Options, Runbook
 
     create = Runbook("backup create", frozenset({"backup"}), checks=(), deep=False)
-    return run_clusters(create, nr, Options(hosts, overrides, dry_run, events, ssh=ssh))
+    return run_clusters(create, nr, Options(hosts, overrides, dry_run, events, ssh=ssh), Fleet(executor, results))

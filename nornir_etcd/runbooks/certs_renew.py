@@ -2,7 +2,19 @@
 
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, Option, Overrides, runbook
+from nornir_etcd.runbooks.arguments import (
+    Batch,
+    Canary,
+    DryRun,
+    EventListener,
+    Hosts,
+    MaxFailures,
+    OnExecutor,
+    Option,
+    Overrides,
+    Results,
+    runbook,
+)
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -21,6 +33,11 @@ def certs_renew(
         int | None, Option("Renew what expires within this time. Defaults to etcd_renew_days.", "DAYS")
     ] = None,
     force: Annotated[bool, Option("Renew certificates that are not due.")] = False,
+    canary: Canary = 0,
+    batch: Batch = 0,
+    max_failures: MaxFailures = 0,
+    executor: OnExecutor = None,
+    results: Results = None,
     events: EventListener = None,
 ) -> "Report":
     """Renew certificates early and check that each port serves the new one. No member is restarted.
@@ -31,7 +48,9 @@ def certs_renew(
     from nornir_etcd.checks.certificates import authorities, served
     from nornir_etcd.plan.desired import Renewal
     from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.run.fleet import Fleet
     from nornir_etcd.run.runbook import Options, Runbook
 
     renew = Runbook("certs renew", frozenset({"certificates"}), (served.check, authorities.check), deep=False)
-    return run_clusters(renew, nr, Options(hosts, overrides, dry_run, events, renewal=Renewal(within, force)))
+    fleet = Fleet(executor, results, canary, batch, max_failures)
+    return run_clusters(renew, nr, Options(hosts, overrides, dry_run, events, renewal=Renewal(within, force)), fleet)

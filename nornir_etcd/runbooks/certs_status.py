@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.runbooks.arguments import EventListener, Hosts, Overrides, runbook
+from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results, runbook
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -16,12 +16,15 @@ def certs_status(
     *,
     hosts: Hosts = None,
     overrides: Overrides = None,
+    executor: OnExecutor = None,
+    results: Results = None,
     events: EventListener = None,
 ) -> "Report":
     """Show all certificates of the members and of this machine, and any problems. Changes nothing."""
     from nornir_etcd.checks.certificates import authorities, served
     from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.run.fleet import Fleet
     from nornir_etcd.run.runbook import Options, Runbook
 
     status = Runbook("certs status", frozenset(), (served.check, authorities.check), deep=False)
-    return run_clusters(status, nr, Options(hosts, overrides, events=events))
+    return run_clusters(status, nr, Options(hosts, overrides, events=events), Fleet(executor, results))

@@ -5,11 +5,16 @@ from typing import TYPE_CHECKING
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     AcceptNoMargin,
+    Batch,
+    Canary,
     DryRun,
     EventListener,
     Hosts,
+    MaxFailures,
     Offer,
+    OnExecutor,
     Overrides,
+    Results,
     runbook,
 )
 
@@ -29,6 +34,11 @@ def deploy(
     accept_downtime: AcceptDowntime = False,
     accept_no_margin: AcceptNoMargin = False,
     offer: Offer = None,
+    canary: Canary = 0,
+    batch: Batch = 0,
+    max_failures: MaxFailures = 0,
+    executor: OnExecutor = None,
+    results: Results = None,
     events: EventListener = None,
 ) -> "Report":
     """Create or update etcd clusters to match the inventory.
@@ -41,9 +51,11 @@ def deploy(
     from nornir_etcd.plan.apiserver.endpoints import apiserver_lines
     from nornir_etcd.plan.desired import Difference
     from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.run.fleet import Fleet
     from nornir_etcd.run.runbook import ROUNDS, Confirmations, Options, Runbook
 
     changes = frozenset[Difference]({"certificates", "manifests"})
     confirmed = Confirmations(accept_no_margin, offer=offer)
     options = Options(hosts, overrides, dry_run, events, accept_downtime=accept_downtime, confirmations=confirmed)
-    return run_clusters(Runbook("deploy", changes, SUBJECTS, ROUNDS, notes=(apiserver_lines,)), nr, options)
+    fleet = Fleet(executor, results, canary, batch, max_failures)
+    return run_clusters(Runbook("deploy", changes, SUBJECTS, ROUNDS, notes=(apiserver_lines,)), nr, options, fleet)

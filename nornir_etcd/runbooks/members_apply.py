@@ -6,11 +6,16 @@ from typing import TYPE_CHECKING, Annotated
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     AcceptNoMargin,
+    Batch,
+    Canary,
     DryRun,
     EventListener,
     Hosts,
+    MaxFailures,
+    OnExecutor,
     Option,
     Overrides,
+    Results,
     runbook,
 )
 
@@ -42,6 +47,11 @@ def members_apply(
         Callable[[str], bool] | None,
         Option("", python="Called with a question before such a member is removed, if `repair` is not set."),
     ] = None,
+    canary: Canary = 0,
+    batch: Batch = 0,
+    max_failures: MaxFailures = 0,
+    executor: OnExecutor = None,
+    results: Results = None,
     events: EventListener = None,
 ) -> "Report":
     """Add, remove, replace or repair members to match the inventory.
@@ -54,9 +64,11 @@ def members_apply(
     from nornir_etcd.plan.apiserver.endpoints import apiserver_lines
     from nornir_etcd.plan.certificates.existing import inventory_lines
     from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.run.fleet import Fleet
     from nornir_etcd.run.runbook import ROUNDS, Confirmations, Options, Runbook
 
     notes = (apiserver_lines, inventory_lines)
+    fleet = Fleet(executor, results, canary, batch, max_failures)
     return run_clusters(
         Runbook("members apply", frozenset({"members"}), SUBJECTS, ROUNDS, unlisted=True, notes=notes),
         nr,
@@ -71,4 +83,5 @@ def members_apply(
             remove_joining=remove_joining,
             update_apiserver=update_apiserver,
         ),
+        fleet,
     )

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.runbooks.arguments import EventListener, Hosts, Overrides, runbook
+from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results, runbook
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -16,6 +16,8 @@ def members_status(
     *,
     hosts: Hosts = None,
     overrides: Overrides = None,
+    executor: OnExecutor = None,
+    results: Results = None,
     events: EventListener = None,
 ) -> "Report":
     """Compare the current members with the inventory. Changes nothing."""
@@ -23,9 +25,10 @@ def members_status(
     from nornir_etcd.plan.apiserver.endpoints import apiserver_lines
     from nornir_etcd.plan.members.planner import member_lines
     from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.run.fleet import Fleet
     from nornir_etcd.run.runbook import Options, Runbook
 
     status = Runbook(
         "members status", frozenset(), (membership.check,), unlisted=True, notes=(apiserver_lines, member_lines)
     )
-    return run_clusters(status, nr, Options(hosts, overrides, events=events))
+    return run_clusters(status, nr, Options(hosts, overrides, events=events), Fleet(executor, results))

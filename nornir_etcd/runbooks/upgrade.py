@@ -5,12 +5,17 @@ from typing import TYPE_CHECKING, Annotated
 
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
+    Batch,
+    Canary,
     DryRun,
     EventListener,
     Hosts,
+    MaxFailures,
     Offer,
+    OnExecutor,
     Option,
     Overrides,
+    Results,
     runbook,
 )
 
@@ -50,6 +55,11 @@ def upgrade(
         bool, Option("Do not try the new release on copies first, for example if a disk has no space for one.")
     ] = False,
     offer: Offer = None,
+    canary: Canary = 0,
+    batch: Batch = 0,
+    max_failures: MaxFailures = 0,
+    executor: OnExecutor = None,
+    results: Results = None,
     events: EventListener = None,
 ) -> "Report":
     """Upgrade etcd one member at a time, without losing quorum.
@@ -61,6 +71,7 @@ def upgrade(
     from nornir_etcd.checks import SUBJECTS
     from nornir_etcd.exceptions import InventoryError, argument
     from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.run.fleet import Fleet
     from nornir_etcd.run.runbook import Confirmations, Options, Runbook
 
     if rehearse_only and (skip_rehearsal or update_kubeadm_config):
@@ -75,4 +86,5 @@ def upgrade(
         rehearsal="only" if rehearse_only else "skip" if skip_rehearsal else "first",
     )
     checks = () if rehearse_only else SUBJECTS  # they would report that the members run another release
-    return run_clusters(Runbook("upgrade", frozenset({"manifests", "version"}), checks), nr, options)
+    fleet = Fleet(executor, results, canary, batch, max_failures)
+    return run_clusters(Runbook("upgrade", frozenset({"manifests", "version"}), checks), nr, options, fleet)

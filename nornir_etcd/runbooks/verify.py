@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Literal
 
-from nornir_etcd.runbooks.arguments import EventListener, Hosts, Option, Overrides, Ssh, runbook
+from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh, runbook
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -31,6 +31,11 @@ def verify(
             "Hide less severe findings, except unknown ones. Metrics keep all.", "warning|critical", kind=str | None
         ),
     ] = None,
+    last: Annotated[
+        "Report | None", Option("", python="An earlier report. The disks are then measured from that run to this one.")
+    ] = None,
+    executor: OnExecutor = None,
+    results: Results = None,
     events: EventListener = None,
 ) -> "Report":
     """Check the health and configuration of etcd clusters. Changes nothing.
@@ -38,9 +43,11 @@ def verify(
     Always checks whole clusters: --hosts and --filter select the clusters of these hosts.
     """
     from nornir_etcd.checks import SUBJECTS
+    from nornir_etcd.report.disk_counters import scrapes_in
     from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.run.fleet import Fleet
     from nornir_etcd.run.runbook import FindingFilter, Options, Runbook
 
-    findings = FindingFilter(check, skip, min_severity)
-    options = Options(hosts, overrides, events=events, ssh=ssh, findings=findings)
-    return run_clusters(Runbook("verify", frozenset(), SUBJECTS), nr, options)
+    findings, scrapes = FindingFilter(check, skip, min_severity), scrapes_in(last.members if last else ())
+    options = Options(hosts, overrides, events=events, ssh=ssh, findings=findings, scrapes=scrapes)
+    return run_clusters(Runbook("verify", frozenset(), SUBJECTS), nr, options, Fleet(executor, results))

@@ -210,8 +210,9 @@ class Settings(BaseModel):
     """99th percentile of a WAL fsync above which the disk is a warning."""
     etcd_backend_commit_warning_ms: Milliseconds = 25
     """99th percentile of a backend commit above which the disk is a warning."""
-    etcd_metrics_window: Annotated[int, BeforeValidator(values.whole_number(0, 300, "seconds"))] = 2
-    """Seconds during which verify measures the disk. A longer time finds a slow disk under less load. 0: not at all."""
+    etcd_metrics_window: Annotated[int, BeforeValidator(values.whole_number(0, 300, "seconds"))] | None = None
+    """Least seconds during which verify measures the disk. A longer time finds a slow disk under less load. 0: it is
+    not measured. Default: verify only waits, for 2 s, if the disk looks slow."""
     etcd_read_warning_ms: Milliseconds = 500
     """Milliseconds of a linearizable read above which the member is a warning."""
     etcd_index_lag_warning: Entries = 1000

@@ -22,7 +22,7 @@ _INVENTORY_ALONE = ("etcd_sudo_password_env",)
 """Variables that are needed to connect to a host. They are read unchanged from Nornir's host."""
 WORKSPACE = "nornir_etcd_workspace"
 """The key in the inventory's defaults with the folder of the workspace. Without it, that is the working directory."""
-_CONTROLLER_PATHS = (
+CONTROLLER_PATHS = (
     *("generate_certs_dir", "cfssl_dir", "etcd_programs", "etcd_ca_passphrase_file"),
     *("etcd_backup_store", "etcd_backup_identity"),
 )
@@ -123,7 +123,7 @@ def _check_host(host: HostVariables, overrides: Mapping[str, str]) -> HostSettin
 
 def _in_folder(settings: Settings, folder: str) -> Settings:
     """Return the settings with the controller's relative paths below a folder."""
-    paths = {name: path for name in _CONTROLLER_PATHS if (path := getattr(settings, name)) and not path.startswith(S3)}
+    paths = {name: path for name in CONTROLLER_PATHS if (path := getattr(settings, name)) and not path.startswith(S3)}
     return settings.model_copy(update={name: posixpath.join(folder, path) for name, path in paths.items()})
 
 

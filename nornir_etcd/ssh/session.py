@@ -158,6 +158,8 @@ class LeanLinux(LinuxSSH):
         known_kinds, algorithms = self.host_key_check.kinds(self.destination.key_name), transport.get_security_options()
         names = {"rsa-sha2-512": "ssh-rsa", "rsa-sha2-256": "ssh-rsa"}
         algorithms.key_types = sorted(algorithms.key_types, key=lambda name: names.get(name, name) not in known_kinds)
+        # With other ciphers, paramiko compares the checksum of each packet byte by byte, in Python.
+        algorithms.ciphers = sorted(algorithms.ciphers, key=lambda name: "-gcm@" not in name)
         return transport
 
     def _connect_params_dict(self) -> dict[str, Any]:

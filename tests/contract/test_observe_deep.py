@@ -5,15 +5,18 @@ from __future__ import annotations
 import signal
 import time
 from contextlib import closing
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.etcd.answers import HashKv, Metrics, Probes, Quantile
+from nornir_etcd.etcd.answers import HashKv, Metrics, Probes, Quantile, Scrape
+from nornir_etcd.etcd.metrics import STARTED_AT
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.etcd_client.rpc import hash_kv, member_status
 from nornir_etcd.exceptions import EtcdRefused
 from nornir_etcd.model.observation import EndpointObservation
+from nornir_etcd.observe import metrics
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.member import observe_endpoint
 from nornir_etcd.unknown import NOT_READ, Unknown
@@ -129,15 +132,42 @@ def test_without_a_quorum_the_cluster_version_is_told_and_authentication_is_not_
     assert seen.auth is seen.read_seconds
 
 
-def test_a_window_measures_what_came_in_it_or_all_where_nothing_came(tmp_path: Path) -> None:
-    with EtcdCluster(tmp_path) as cluster:
+def test_a_disk_is_measured_since_an_earlier_scrape_and_only_waited_for_if_it_looks_slow(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    waits: list[float] = []
+    monkeypatch.setattr(metrics, "time", SimpleNamespace(time=time.time, sleep=waits.append))
+
+    def measured(earlier: Scrape | None, limit: int = 60000, **data: Any) -> tuple[Quantile, Scrape]:
+        limits = {"etcd_wal_fsync_warning_ms": limit, "etcd_backend_commit_warning_ms": limit}
+        nr, found = nornir(cluster, **limits, **data)
+        seen = observe(nr, found, ssh=False, deep=True, measure=True, earlier=earlier and {"m1": earlier})
+        nr.inventory.hosts["m1"].close_connections()
+        read = seen.endpoints["m1"].metrics
+        assert isinstance(read, Metrics)
+        assert isinstance(read.wal_fsync, Quantile)
+        assert read.scrape is not None
+        return read.wal_fsync, read.scrape
+
+    with EtcdCluster(tmp_path, flags=["--unsafe-no-fsync=false"]) as cluster:
         cluster.wait_healthy()
-        metrics = observed(cluster, etcd_metrics_window=1).endpoints["m1"].metrics
-    assert isinstance(metrics, Metrics)
-    assert isinstance(metrics.wal_fsync, Quantile)
-    assert metrics.wal_fsync.window in {0.0, 1.0}
-    assert metrics.wal_fsync.samples > 0
-    assert metrics.peer_round_trip == {}
+        alone, first = measured(None)
+        assert (alone.window, waits) == (0, [])
+        write(cluster, 20)
+        hour_ago = first._replace(at=first.at - 3600)
+        since, _ = measured(hour_ago, limit=1)
+        assert since.window >= 3600
+        assert 20 <= since.samples < alone.samples + 30
+        of_another_process = hour_ago._replace(singles={**first.singles, STARTED_AT: 1.0})
+        assert measured(of_another_process)[0].window == 0
+        assert measured(hour_ago, etcd_metrics_window=0)[0].window == 0
+        assert waits == []
+        assert measured(first, etcd_metrics_window=300)[0].window == 300
+        assert len(waits) == 1
+        monkeypatch.setattr(metrics, "CLOSER_LOOK", 200)
+        monkeypatch.setattr(metrics, "may_be_slow", lambda *_: True)  # no disk here can be made slow
+        assert measured(first)[0].window == 200
+        assert len(waits) == 2
 
 
 def test_hashes_at_one_revision_agree_also_where_members_are_written_to_and_a_compacted_one_is_told(

@@ -30,7 +30,7 @@ SAID = {
     "Verify, and set the exit code": (1, "cert.expiring"),
     "Send a summary to a chat": (0, ""),
     "Renew certificates that expire soon": (0, "nothing was due"),
-    "Change one cluster after the other": (0, "deploy (dry run): 3 of 3 members healthy, nothing to change"),
+    "Change one cluster after the other": (0, "CRITICAL example: "),
     "Interrupt a run": (0, "deploy: 3 of 3 members healthy, nothing changed"),
     "Save a backup": (0, ".tar.zst\n"),
     "Use tables": (0, "node-1  10."),

@@ -88,7 +88,9 @@ class Survey(NamedTuple):
         list_containers = f"list_containers() {{\n{runtime.list_containers()}\n}}"
         list_images = f"list_images() {{ {runtime.list_images()}; }}"
         survey = f"{host_details_script(paths, runtime)}\npreflight" if self.host_details else "survey"
-        return f"{listeners.functions()}\n{functions}\n{list_containers}\n{list_images}\n{survey}"
+        script = f"{listeners.functions()}\n{functions}\n{list_containers}\n{list_images}\n{survey}"
+        # Otherwise, each of some hundred lines is a packet, which sshd encrypts and paramiko decrypts.
+        return f"{{\n{script}\n}} | {{ dd obs=65536 2>/dev/null || cat; }}"
 
     def parse(self, host: str, stdout: bytes, times: tuple[float, float] | None = None) -> HostObservation:
         """Return a host's observation. Missing parts are unknown.

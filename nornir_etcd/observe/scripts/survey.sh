@@ -18,16 +18,33 @@ sums() {
     for path in $observed; do [ ! -f "$path" ] || set -- "$@" "$path"; done
     [ $# -eq 0 ] || sha256sum -- "$@"
 }
-links() { for path in $observed; do [ ! -L "$path" ] || printf '%s|%s\n' "$path" "$(readlink "$path")"; done; }
+# targets OPTION PATH...: prints a line for each path, with what readlink says. That of busybox takes only one path.
+targets() {
+    option=$1; shift
+    found=$(readlink "$option" "$@" 2>/dev/null) || found=
+    lines=0
+    while read -r _; do lines=$((lines + 1)); done <<END
+$found
+END
+    if [ -n "$found" ] && [ "$lines" = $# ]; then printf '%s\n' "$found"; return; fi
+    for path; do printf '%s\n' "$(readlink "$option" "$path" | head -n 1)"; done
+}
+links() {
+    for path in $observed; do [ ! -L "$path" ] || set -- "$@" "$path"; done
+    [ $# -eq 0 ] || targets -- "$@" | while IFS= read -r target; do printf '%s|%s\n' "$1" "$target"; shift; done
+}
 # Prints where each path really is, and the mode and owner of each folder above one.
 above() {
+    for path in $observed; do [ ! -e "$path" ] || set -- "$@" "$path"; done
+    [ $# -eq 0 ] || targets -f "$@" | folders_above "$@"
+}
+folders_above() {
     folders=
-    set --
-    for path in $observed; do
-        [ -e "$path" ] || continue
-        at=$(readlink -f "$path")
+    for path; do
+        shift
+        IFS= read -r at
         printf '%s|%s\n' "$at" "$path"
-        while at=${at%/*}; [ -n "$at" ]; do
+        while case $at in */*) at=${at%/*} ;; *) at= ;; esac; [ -n "$at" ]; do
             case $folders in *"|$at|"*) break ;; esac
             folders="$folders|$at|"
             set -- "$@" "$at"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
@@ -125,3 +126,23 @@ def test_after_an_interrupt_no_wave_starts_unless_no_member_would_run(
     assert worked_on == done
     assert applied.stopped is (done == ["node-1"])
     assert [step.status for step in applied.steps].count(StepStatus.SKIPPED) == 3 - len(done)
+
+
+@pytest.mark.parametrize("failing", [None, Action.PULL_IMAGE, Action.PREPARE_MEMBER])
+def test_a_new_host_gets_image_and_files_side_by_side_and_starts_only_with_both(
+    failing: Action | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world, both = deployed(3), threading.Barrier(2, timeout=20)
+
+    def on_hosts(_: Context, steps: list[Step], __: object, applied: Applied) -> None:
+        if steps[0].action is not Action.START_MEMBER:
+            both.wait()
+        status = StepStatus.FAILED if steps[0].action is failing else StepStatus.DONE
+        applied.steps += [step_report(step, status=status) for step in steps]
+
+    monkeypatch.setattr(waves, "on_hosts", on_hosts)
+    actions = [Action.PULL_IMAGE, Action.PREPARE_MEMBER, Action.START_MEMBER]
+    run = context()._replace(desired=SimpleNamespace(cluster=world.cluster))  # type: ignore[arg-type]
+    applied = waves.apply(run, Plan(tuple((Step("master-1", one, "new"),) for one in actions)), world.observe())
+    assert [step.action for step in applied.steps] == actions
+    assert applied.steps[-1].status is (StepStatus.SKIPPED if failing else StepStatus.DONE)

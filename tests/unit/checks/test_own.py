@@ -88,7 +88,7 @@ def test_a_package_that_cannot_be_loaded_is_named_in_one_line(workspace: Path) -
     form = run(PROGRAM, "verify", "--output", "x.csv", cwd=workspace, env=env)
     assert (form.code, form.err) == (2, f"error: --output: x.csv: acme:to_csv {reason}\n")
     other = run(PROGRAM, "verify", "--output", "x.pdf", cwd=workspace, env=env)
-    assert "expected a name that ends in .json, .md, .html, .xml, .prom, .csv, found x.pdf" in other.err
+    assert "expected a name that ends in .json, .jsonl, .md, .html, .xml, .prom, .csv, found x.pdf" in other.err
 
 
 def test_a_code_that_is_in_use_is_refused(workspace: Path) -> None:

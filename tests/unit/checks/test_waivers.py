@@ -119,4 +119,4 @@ def test_a_waiver_of_a_host_that_there_is_not_is_named_with_the_remedy(subject: 
 def test_a_waiver_may_be_of_another_cluster_that_shares_the_group() -> None:
     made = cluster(rule("cert", subject="blue-1"), rule("cert", subject="example"), rule("cert", subject="master-3"))
     (other,), _ = load_clusters([HostVariables("blue-1", "192.0.2.50", (("group", {"deploy_name": "blue"}),))])
-    assert list(waivers.unmatched_waivers(made, KINDS, [other])) == []
+    assert list(waivers.unmatched_waivers(made, KINDS, waivers.subject_names([made, other]))) == []

@@ -174,12 +174,11 @@ def test_a_runbook_offers_every_option_that_says_something_to_it_and_no_other(nr
     runbook = getattr(runbooks, name)
     keywords = set(signature(runbook).parameters) - {"nr"}
     shown = {option.name: option.default.default for option in offered(runbook) if not option.default.hidden}
-    assert set(shown) - set(CommonOptions._fields) == keywords - {"ask", "offer"}, "those of a terminal"
+    assert set(shown) - set(CommonOptions._fields) == keywords - {"ask", "offer", "executor", "results", "last"}
     session = {option for option in shown if option in CommonOptions._fields and (name, option) not in ALSO}
     assert session == {option for option in CommonOptions._fields if NEEDS.get(option, "events") in keywords}
-    assert (
-        set(given(nr, runbook=runbook, **{option: shown[option] for option in keywords - {"ask", "offer"}})) == keywords
-    )
+    values = {option: shown.get(option) for option in keywords - {"ask", "offer", "last"}}
+    assert set(given(nr, runbook=runbook, session=CommonOptions(only_changes=Path("none.json")), **values)) == keywords
 
 
 def test_a_function_of_a_user_has_the_options_of_its_arguments() -> None:

@@ -95,7 +95,7 @@ def test_without_ssh_no_finding_is_about_it_and_a_note_names_what_is_left_out(wo
         (("--skip", "*"), "the selection matches no check; "),
         (("--check", "host", "--no-ssh"), "the selection matches no check without SSH (host."),
         (("--min-severity", "bad"), "--min-severity: expected warning or critical, found 'bad'"),
-        (("--output", "report.pdf"), "--output: expected a name that ends in .json, .md, .html, .xml, .prom, "),
+        (("--output", "report.pdf"), "--output: expected a name that ends in .json, .jsonl, .md, .html, .xml, .prom, "),
         (("--output", "a.json", "--output", "no/b.md"), "--output: expected a file in a folder that can be written, "),
         (("--endpoints", "10.0.0.1"), "--endpoints: requires --cacert"),
         (("--key", "k.pem"), "--key: requires --endpoints"),

@@ -19,11 +19,13 @@ from nornir_etcd.etcd.metrics import (
     parse_metrics,
     read_metrics,
 )
+from nornir_etcd.report.disk_counters import disk_counters, scrapes_in
+from nornir_etcd.report.model import MemberReport
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
 
 if TYPE_CHECKING:
-    from nornir_etcd.etcd.metrics import Scrape
+    from nornir_etcd.etcd.answers import Scrape
 
 INF = math.inf
 
@@ -261,3 +263,41 @@ def test_whatever_is_said_gives_figures_or_says_why_not(lines: list[tuple[str, s
 @examples(40)
 def test_whatever_bytes_come_they_are_metrics_or_not(body: bytes) -> None:
     assert parse_metrics(body + b"\n" + text()) is not None
+
+
+def counted(fast: int, slow: int, **others: str) -> Scrape:
+    return parsed(text(fsync={"0.008": fast, "0.016": fast + slow, "+Inf": fast + slow}, **others))
+
+
+@pytest.mark.parametrize(
+    ("first", "last", "expected"),
+    [
+        ((100, 0), (200, 0), False),
+        ((100, 0), (100, 1), True),
+        ((1000, 1000), (1010, 1000), False),  # it was slow earlier
+        (None, (1000, 1000), True),
+        (None, (5, 20), False),  # only its start
+        (None, (5000, 3), False),
+    ],
+)
+def test_a_disk_is_worth_a_longer_look_if_it_was_just_slow_or_nothing_newer_is_known(
+    first: tuple[int, int] | None, last: tuple[int, int], expected: bool
+) -> None:
+    assert metrics.may_be_slow(WAL_FSYNC, 0.01, counted(*last), first and counted(*first)) is expected
+
+
+def test_a_scrape_continues_only_an_earlier_one_of_its_own_process() -> None:
+    first = counted(100, 0)._replace(at=10)
+    assert metrics.continues(counted(100, 1)._replace(at=11), first)
+    assert not metrics.continues(counted(100, 1)._replace(at=9), first)
+    assert not metrics.continues(counted(99, 0)._replace(at=11), first)
+    assert not metrics.continues(counted(200, 0, started="1.8e+09")._replace(at=11), first)
+
+
+def test_a_scrape_that_a_saved_report_has_kept_measures_like_the_original() -> None:
+    first, last = counted(100, 0)._replace(at=10), counted(150, 50)._replace(at=70)
+    saved = MemberReport(name="a", address="", ssh="ok", disk_counters=disk_counters(first)).model_dump_json()
+    kept = scrapes_in([MemberReport.model_validate_json(saved)])["a"]
+    assert kept.at == 10
+    assert read_metrics(last, kept, window=60) == read_metrics(last, first, window=60)
+    assert disk_counters(parsed(b"go_goroutines 9\n")) is None

@@ -307,7 +307,7 @@ def test_every_field_of_a_member_has_its_place() -> None:
     """A field that the model gets later is not left out of the page for want of a thought."""
     full = pages.full_member("master-1", "10.0.0.1", alarms=["NOSPACE"], changed=True)
     blank = MemberReport(name="master-1", address="", ssh="no answer")
-    beside = {"name", "certificates", "db_quota", "hash_revision", "disk_window_seconds"}
+    beside = {"name", "certificates", "db_quota", "hash_revision", "disk_window_seconds", "disk_counters"}
     for field in MemberReport.model_fields.keys() - beside:
         assert getattr(full, field) != getattr(blank, field)
         without = full.model_copy(update={field: getattr(blank, field)})

@@ -75,11 +75,11 @@ def test_the_suffix_decides_whatever_its_case(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["report", "report.txt", "json", ".json", "report.json.gz"])
-def test_another_suffix_is_refused_with_the_five_that_there_are(tmp_path: Path, name: str) -> None:
+def test_another_suffix_is_refused_with_those_that_there_are(tmp_path: Path, name: str) -> None:
     with pytest.raises(InventoryError) as caught:
         check_outputs([tmp_path / name])
     assert caught.value.problems == (
-        f"output: expected a name that ends in .json, .md, .html, .xml, .prom, found {tmp_path / name}",
+        f"output: expected a name that ends in .json, .jsonl, .md, .html, .xml, .prom, found {tmp_path / name}",
     )
 
 

@@ -18,7 +18,7 @@ from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd import RunInterrupted, WholeInventory, deploy, interrupt
 from nornir_etcd.report.model import ClusterReport, Outcome
-from nornir_etcd.run import all_clusters
+from nornir_etcd.run import fleet, one_cluster
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -33,7 +33,7 @@ CLUSTERS = ("east", "north", "west")
 def nr(tmp_path: Any, monkeypatch: pytest.MonkeyPatch) -> Nornir:
     """Nornir with three clusters, two of which run at the same time."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(all_clusters, "MAX_SESSIONS", 2)
+    monkeypatch.setattr(fleet, "MAX_SESSIONS", 2)
     etcd, defaults = Group("etcd"), Defaults()
     hosts = Hosts()
     for number, name in enumerate(CLUSTERS, 1):
@@ -75,7 +75,7 @@ class Steps:
 @pytest.fixture
 def steps(monkeypatch: pytest.MonkeyPatch) -> Iterator[Steps]:
     found = Steps()
-    monkeypatch.setattr(all_clusters, "run_cluster", found.run)
+    monkeypatch.setattr(one_cluster, "run_cluster", found.run)
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
     yield found
     found.may_end.set()

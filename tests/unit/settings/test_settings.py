@@ -116,7 +116,7 @@ def test_the_defaults_are_the_roles() -> None:
         "etcd_ca_critical_days": 30,
         "etcd_wal_fsync_warning_ms": 10,
         "etcd_backend_commit_warning_ms": 25,
-        "etcd_metrics_window": 2,
+        "etcd_metrics_window": None,
         "etcd_read_warning_ms": 500,
         "etcd_index_lag_warning": 1000,
         "etcd_leader_changes_warning": 10,
@@ -497,13 +497,14 @@ RIGHT = {
 }
 
 
+RIGHT |= {("etcd_metrics_window", None)}
 WRONG = (None, True, [], {}, ["a"], {"a": "b"}, 0, -5, 1.5, 10**5000, "a\x00b", b"x", {1, 2})
 
 
 @pytest.mark.parametrize("key", [name for name in Settings.model_fields if name not in NOT_SCALAR])
 def test_a_value_of_the_wrong_type_is_a_problem(key: str) -> None:
     for value in WRONG:
-        if isinstance(value, int) and (key, value) in RIGHT:
+        if isinstance(value, int | None) and (key, value) in RIGHT:
             assert load(**{key: value}).model_dump()[key] == value
             continue
         lines = problems(**{key: value})

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 RECORDED = Path(__file__).parents[3] / "data" / "crictl"
 CONTAINERD = runtime("containerd")
 TOKEN = "0123456789abcdef"  # noqa: S105 - a mark between parts
-TOOLS = ("id", "uname", "date", "stat", "sha256sum", "readlink", "cat", "head", "ls", "od")
+TOOLS = ("id", "uname", "date", "stat", "sha256sum", "readlink", "cat", "head", "ls", "od", "dd")
 NODE_ID, CLUSTER_ID = 0xEB9D09678A271E33, 0x1C95EE24BA881A25
 IMAGE = "sha256:9747768c9be01a94e45125d9493e74bfb5743261c894bb855c039b9eab6e4c90"
 

@@ -1,0 +1,61 @@
+"""Reports of many clusters: what is kept of each, and in which order they are shown. Pure: no I/O."""
+
+from collections import Counter
+from collections.abc import Iterable
+
+from nornir_etcd.report.model import ClusterReport, Report, Severity
+from nornir_etcd.report.problems import URGENCY, headline
+from nornir_etcd.report.text import harmless
+
+FLEET = 20
+"""A report with more clusters than this prints details only of those that need a look."""
+WORST = 5
+"""Clusters with problems that are shown while a run lasts."""
+
+
+def brief(cluster: ClusterReport) -> ClusterReport:
+    """Return a report with what is wrong and what was done. It takes a tenth of the memory."""
+    findings = [finding for finding in cluster.findings if finding.severity is not Severity.OK]
+    members = [member.model_copy(update={"certificates": [], "disk_counters": None}) for member in cluster.members]
+    kept = {"findings": findings, "members": members, "omitted_ok": cluster.count(Severity.OK)}
+    return cluster.model_copy(update=kept | {name: [] for name in ("hidden", "certificates", "mesh")})
+
+
+def worst_first(clusters: Iterable[ClusterReport]) -> list[ClusterReport]:
+    """Return clusters in the order in which they need attention."""
+    return sorted(clusters, key=lambda cluster: URGENCY.index(headline(cluster)[0]))
+
+
+def detailed(report: Report) -> list[ClusterReport]:
+    """Return the clusters whose details are printed. `certs status` and `members status` are asked for just these."""
+    if len(report.clusters) <= FLEET or report.runbook.endswith(" status"):
+        return report.clusters
+    plain = {"ok", "unchanged", "changed", "skipped"}
+    return worst_first(cluster for cluster in report.clusters if headline(cluster)[0] not in plain)
+
+
+class Standing:
+    """How many clusters of a run have ended in each state, and the worst of them.
+
+    Args:
+        total: the number of clusters.
+    """
+
+    def __init__(self, total: int) -> None:
+        self.total = total
+        self._states: Counter[str] = Counter()
+        self._worst: list[tuple[str, str]] = []
+
+    def add(self, cluster: str, state_and_cause: str) -> None:
+        """Count a cluster, by the text of its event `cluster-finished`."""
+        word, _, cause = state_and_cause.partition(": ")
+        self._states[word] += 1
+        if word in URGENCY[: URGENCY.index("changed")]:
+            self._worst.append((word, harmless(f"  {word.upper():8}  {cluster}  {' '.join(cause.split())}")))
+            self._worst = sorted(self._worst, key=lambda line: URGENCY.index(line[0]))[:WORST]
+
+    def lines(self) -> list[tuple[str, str]]:
+        """Return the totals and the worst clusters, each line with its state; nothing for a single cluster."""
+        counts = "".join(f" · {self._states[word]} {word}" for word in URGENCY if self._states[word])
+        totals = f"{self._states.total()} of {self.total} clusters{counts}"
+        return [("", totals), *self._worst] if self.total > 1 else []
