@@ -231,4 +231,7 @@ def main() -> None:
         from nornir_etcd.cli.completion import complete_words
 
         raise SystemExit(complete_words(app, sys.argv[1:]))
+    # Typer would build the options of all commands, which takes 30 ms.
+    if called := [info for info in app.registered_commands if [info.name] == sys.argv[1:2]]:
+        app.registered_commands, app.registered_groups = called, []
     run_app(app)
