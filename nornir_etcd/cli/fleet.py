@@ -28,6 +28,7 @@ def executor_for(processes: int | None, scheduler: str) -> Iterator[Executor | N
         from concurrent.futures import ProcessPoolExecutor
         from multiprocessing import get_context
 
+        os.environ.setdefault("PYTHONWARNINGS", "ignore")  # as in this process; Python's own would follow a Ctrl-C
         with ProcessPoolExecutor(processes, get_context("spawn"), _prepare_worker) as pool:
             yield pool
     else:

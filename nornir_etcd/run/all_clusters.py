@@ -128,8 +128,10 @@ def _results(
 ) -> Iterator[ClusterReport]:
     """Run the clusters, and yield their reports as they finish."""
     rollout, executor = fleet.rollout(run), fleet.executor
-    # What an executor has got, it runs. So it gets few clusters, if a bad one must keep the others from starting.
-    at_once = threads_for(clusters) if executor is None or run.changes_hosts else QUEUED
+    # An executor runs what it has got. So none may wait there, if a bad cluster must keep the others from starting.
+    at_once = getattr(executor, "_max_workers", threads_for(clusters))
+    if executor is not None and not run.changes_hosts:
+        at_once = QUEUED
     with ExitStack() as stack:
         if executor is None:
             executor = ThreadPoolExecutor(max_workers=max(at_once, rollout.batch), thread_name_prefix="cluster")

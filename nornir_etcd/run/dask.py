@@ -89,6 +89,8 @@ class Sites(Executor):
         executor = self._client.get_executor(pure=False, resources={resource: 1} if resource else None)
         sent, result = executor.submit(function, job), Future[Any]()
         self._pending[result] = sent, resource
+        if job.run.changes_hosts:  # Dask does not stop a job that is cancelled. It would only lose its report.
+            result.set_running_or_notify_cancel()
         result.add_done_callback(lambda _: sent.cancel())
         sent.add_done_callback(lambda _: self._end(result, sent))
         return result
@@ -99,7 +101,7 @@ class Sites(Executor):
 
     def _end(self, result: Future[Any], outcome: Future[Any] | str) -> None:
         """Pass on what a worker has answered, or why none will."""
-        if self._pending.pop(result, None) is None or not result.set_running_or_notify_cancel():
+        if self._pending.pop(result, None) is None or not (result.running() or result.set_running_or_notify_cancel()):
             return
         if isinstance(outcome, str):
             result.set_exception(NornirEtcdError(outcome))

@@ -92,7 +92,7 @@ def side_by_side(
                 break
             # Python handles a signal that arrives just before a wait only after it, which may be long after Ctrl-C.
             wait(running, timeout=0.5, return_when=FIRST_COMPLETED)
-            if run.interrupted() and not run.changes_hosts:
+            if run.interrupted():
                 waiting.extend(running.pop(future) for future in list(running) if future.cancel())
             for future in [future for future in running if future.done()]:
                 report = workers.report(running[future], future)
