@@ -17,6 +17,7 @@ from nornir_etcd.report.exit_codes import INTERRUPTED, USAGE
 from nornir_etcd.report.fleet import FLEET, brief
 from nornir_etcd.report.model import ClusterReport, Report, Severity
 from nornir_etcd.report.problems import headline
+from nornir_etcd.run.backup_ages import IdleStores
 from nornir_etcd.run.checks_list import added_kinds
 from nornir_etcd.run.fleet import QUEUED, Fleet, Threads, Workers, side_by_side, threads_for
 from nornir_etcd.run.interruption import RunInterrupted, interruptible
@@ -76,7 +77,7 @@ def _run_clusters(
     listeners = (getattr(processor, "show_event", None) for processor in nr.processors)
     options = options._replace(events=to_all(options.events, *listeners))
     texts = templates(workspace_folder(inventory.defaults.data))
-    run = Run(runbook, options, frozenset(hosts), dry_run, texts, selection, {}, interrupted)
+    run = Run(runbook, options, frozenset(hosts), dry_run, texts, selection, {}, interrupted, IdleStores())
     selected = [cluster for cluster in clusters if any(host.name in run.scope for host in cluster.hosts)]
     members_by_host = {
         inventory.hosts[member.name]: member for cluster in selected for member in read_members(cluster, run)

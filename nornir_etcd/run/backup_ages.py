@@ -1,23 +1,48 @@
 """Reads how old the backups of a cluster are, while its hosts are observed."""
 
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from datetime import datetime
 from queue import Empty, SimpleQueue
-from threading import Thread
+from threading import Lock, Thread
 
 from nornir_etcd.backups.catalogue import Newest
 from nornir_etcd.backups.manifest import Backup
+from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.figures import duration
 from nornir_etcd.report.model import BackupReport
+from nornir_etcd.settings import Settings
 from nornir_etcd.unknown import Maybe, Unknown
 
 PATIENCE = 5.0
 """Seconds to wait for the store after the hosts have answered."""
+MOST_IDLE = 16
 
 
-def reading(cluster: Cluster) -> Callable[[], Maybe[Newest] | None]:
+class IdleStores:
+    """Stores that clusters of a run have finished reading. A folder has a process, which takes 60 ms to start."""
+
+    def __init__(self) -> None:
+        self._idle: deque[tuple[object, Store]] = deque(maxlen=MOST_IDLE)
+        self._lock = Lock()
+
+    @contextmanager
+    def lent(self, settings: Settings) -> Iterator[Store]:
+        """Yield a store that no other cluster is reading. If it works, it is kept for the next one."""
+        place = settings.etcd_backup_store, settings.etcd_backup_endpoint
+        with self._lock:
+            if entry := next((entry for entry in self._idle if entry[0] == place), None):
+                self._idle.remove(entry)
+        entry = entry or (place, backup_store(settings))
+        yield entry[1]
+        with self._lock:
+            self._idle.append(entry)
+
+
+def reading(cluster: Cluster, stores: IdleStores | None = None) -> Callable[[], Maybe[Newest] | None]:
     """Start to read the cluster's store. Return a function that returns the result, and waits for it if necessary.
 
     The result is None if the store is a folder that this user may not read: such a user only verifies.
@@ -27,10 +52,10 @@ def reading(cluster: Cluster) -> Callable[[], Maybe[Newest] | None]:
 
     def read() -> Maybe[Newest] | None:
         from nornir_etcd.backups.catalogue import newest  # noqa: PLC0415 - only verify needs it
-        from nornir_etcd.backups.store import backup_store  # noqa: PLC0415 - as above
 
         try:
-            return newest(backup_store(settings), cluster.name)
+            with (stores or IdleStores()).lent(settings) as store:
+                return newest(store, cluster.name)
         except BackupError as error:
             return None if isinstance(error.__cause__, PermissionError) else Unknown(str(error))
 

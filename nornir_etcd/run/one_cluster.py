@@ -77,7 +77,7 @@ def run_cluster(nr: Nornir, cluster: Cluster, run: Run) -> ClusterReport:
 
         progress = change(nr, cluster, run)
     else:
-        ages = reading(cluster) if backups.check in run.runbook.checks and cluster.declared else None
+        ages = reading(cluster, run.stores) if backups.check in run.runbook.checks and cluster.declared else None
         look = look_at(nr, cluster, run, deep=run.runbook.deep)
         progress = Progress(replace(look, backups=ages and ages()))
     hosts = progress.look.observation.hosts

@@ -16,6 +16,7 @@ from nornir_etcd.plan.desired import AS_DUE, UNSAID, Difference, Recovery, Rehea
 from nornir_etcd.plan.step import Consent
 from nornir_etcd.report.events import Announcer, Events
 from nornir_etcd.report.model import Finding
+from nornir_etcd.run.backup_ages import IdleStores
 
 ROUNDS = 100
 """More than a cluster with seven members can need: a join takes four, clearing a host takes two."""
@@ -165,6 +166,7 @@ class Run(NamedTuple):
     selection: Selection  # the findings to report
     refused: dict[str, RemoteError]  # why hosts refuse the operator, as the clusters find out
     interrupted: Callable[[], bool] = bool  # whether no further step may start
+    stores: IdleStores | None = None  # of backups
 
     @property
     def changes_hosts(self) -> bool:

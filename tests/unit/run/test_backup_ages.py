@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.backups import store as stores
 from nornir_etcd.backups.catalogue import Newest, save_proof
 from nornir_etcd.backups.manifest import Backup, Proof
 from nornir_etcd.exceptions import BackupError
@@ -57,7 +56,7 @@ def test_a_store_that_hangs_ends_no_run_and_a_folder_of_another_user_is_not_ours
         raise BackupError("too late")
 
     monkeypatch.setattr(backup_ages, "PATIENCE", 0.01)
-    monkeypatch.setattr(stores, "backup_store", hang)
+    monkeypatch.setattr(backup_ages, "backup_store", hang)
     found = reading(cluster)()
     assert isinstance(found, Unknown)
     assert found.reason.endswith("/store: expected an answer within 0.01 s, found none")
@@ -69,8 +68,8 @@ def test_a_store_that_hangs_ends_no_run_and_a_folder_of_another_user_is_not_ours
         return store_of
 
     monkeypatch.setattr(backup_ages, "PATIENCE", 20)
-    monkeypatch.setattr(stores, "backup_store", refused(PermissionError()))
+    monkeypatch.setattr(backup_ages, "backup_store", refused(PermissionError()))
     assert reading(cluster)() is None
-    monkeypatch.setattr(stores, "backup_store", refused(TimeoutError()))
+    monkeypatch.setattr(backup_ages, "backup_store", refused(TimeoutError()))
     assert reading(cluster)() == Unknown("the store")
     answers.set()

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd import InventoryError, deploy, load_workspace, runbooks, upgrade, verify
+from nornir_etcd import InventoryError, clusters_in, deploy, load_workspace, runbooks, upgrade, verify
 from nornir_etcd.checks import plugins
 from nornir_etcd.cli.fleet import Lines
 from nornir_etcd.cli.progress import ProgressProcessor
@@ -22,6 +22,7 @@ from nornir_etcd.report.fleet import Standing
 from nornir_etcd.report.html import to_html
 from nornir_etcd.report.model import ClusterReport, Outcome, Severity
 from nornir_etcd.run import fleet, one_cluster, workers
+from nornir_etcd.run.backup_ages import IdleStores
 from tests.unit.program import PROGRAM, full_device, run
 from tests.unit.report import samples
 from tests.unreachable_fleet import PASSWORD, write_fleet
@@ -113,6 +114,18 @@ def test_no_cluster_waits_in_a_pool_from_where_it_would_start_after_a_bad_one(nr
     with ThreadPoolExecutor(1) as pool:
         deploy(nr, executor=pool)
     assert clusters.begun == ["c0", "c1"]
+
+
+def test_clusters_read_their_backups_through_a_store_that_is_idle_and_has_worked(nr: Nornir) -> None:
+    settings, stores = clusters_in(nr.inventory)[0][0].members[0].settings, IdleStores()
+    with stores.lent(settings) as first, stores.lent(settings) as second:
+        assert first is not second
+    with stores.lent(settings.model_copy(update={"etcd_backup_store": "other"})) as other:
+        assert other not in (first, second)
+    with pytest.raises(TimeoutError), stores.lent(settings) as broken:
+        raise TimeoutError
+    with stores.lent(settings) as kept:
+        assert {broken, kept} == {first, second}
 
 
 def test_what_changes_no_host_covers_all_clusters(nr: Nornir, clusters: Clusters) -> None:
