@@ -10,6 +10,7 @@ import pytest
 
 from nornir_etcd.backups.catalogue import Newest, save_proof
 from nornir_etcd.backups.manifest import Backup, Proof
+from nornir_etcd.backups.store import backup_store
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.run import backup_ages
 from nornir_etcd.run.backup_ages import backup_line, backup_report, reading
@@ -32,7 +33,7 @@ def cluster(tmp_path: Path) -> Cluster:
 def test_the_newest_backup_and_the_newest_proven_one_are_found(cluster: Cluster) -> None:
     assert reading(cluster)() == Newest()
     assert backup_report(Newest()) is None
-    store = stores.backup_store(cluster.members[0].settings)
+    store = backup_store(cluster.members[0].settings)
     proof = Proof(at=NOW - timedelta(hours=6), seconds=41)
     for hours in (30, 20, 10):
         backup = Backup(cluster.name, NOW - timedelta(hours=hours))
