@@ -12,6 +12,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
+from nornir_etcd.run.fleet import AGAIN
 from nornir_etcd.settings.addresses import is_loopback
 
 SITE = "site-"
@@ -36,7 +37,7 @@ def connected(address: str) -> Iterator[Executor]:
         from distributed import Client, Security  # noqa: PLC0415 - an extra
     except ImportError as error:
         raise InventoryError(
-            "--dask: expected the package distributed, found none; install nornir-etcd[dask]"
+            "--dask: expected the package distributed, found none; install it with `pip install distributed`"
         ) from error
     try:
         security = Security(require_encryption=address.startswith("tls://"))
@@ -127,4 +128,4 @@ class Sites(Executor):
             for result, (_, resource) in self._pending.copy().items():
                 if now - offered_at.setdefault(resource, now) > WORKER_SECONDS:
                     start = f"start one with --resources {resource}=16" if resource else "start one"
-                    self._end(result, f"expected a worker, found none for {WORKER_SECONDS:g} s; {start}")
+                    self._end(result, f"expected a worker, found none for {WORKER_SECONDS:g} s; {start}, and {AGAIN}")

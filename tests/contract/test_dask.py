@@ -53,7 +53,8 @@ with Client("{dask.address}") as client:
 print(*(cluster.error or cluster.outcome for cluster in report.clusters), sep="\\n")
 """
     done = run(sys.executable, "-c", script, cwd=write_fleet(tmp_path, SITES), env=dask.env)
-    missing = "c5: expected a worker, found none for 1 s; start one with --resources site-north=16"
+    missing = "c5: expected a worker, found none for 1 s; "
+    missing += "start one with --resources site-north=16, and run the same command again"
     assert (done.out.splitlines(), done.err) == (["checked", missing], "")
 
 

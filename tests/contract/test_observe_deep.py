@@ -15,7 +15,7 @@ from nornir_etcd.etcd.metrics import STARTED_AT
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.etcd_client.rpc import hash_kv, member_status
 from nornir_etcd.exceptions import EtcdRefused
-from nornir_etcd.model.observation import EndpointObservation
+from nornir_etcd.model.observation import EndpointObservation, HostObservation
 from nornir_etcd.observe import metrics
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.member import observe_endpoint
@@ -168,6 +168,22 @@ def test_a_disk_is_measured_since_an_earlier_scrape_and_only_waited_for_if_it_lo
         monkeypatch.setattr(metrics, "may_be_slow", lambda *_: True)  # no disk here can be made slow
         assert measured(first)[0].window == 200
         assert len(waits) == 2
+
+
+def test_a_single_run_takes_its_first_scrape_while_it_reads_the_hosts(
+    three: EtcdCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def read_hosts(_nr: object, _cluster: object, names: list[str], **_: bool) -> dict[str, HostObservation]:
+        return {name: HostObservation(name, Unknown("these members have no hosts")) for name in names}
+
+    compared: list[bool] = []
+    monkeypatch.setattr("nornir_etcd.observe.cluster._observe_hosts", read_hosts)
+    monkeypatch.setattr(metrics, "continues", lambda last, first: compared.append(first.at < last.at))
+    nr, found = nornir(three)
+    observe(nr, found, deep=True, measure=True)
+    for host in nr.inventory.hosts.values():
+        host.close_connections()
+    assert compared == [True] * 3
 
 
 def test_hashes_at_one_revision_agree_also_where_members_are_written_to_and_a_compacted_one_is_told(
