@@ -15,6 +15,9 @@ from nornir_etcd.etcd.versions import (
     has_feature,
 )
 
+REQUEST_BYTES: Final = 1536 * 1024
+"""The largest request (default of --max-request-bytes). etcd refuses a write that might exceed the quota."""
+
 
 class FlagLife(NamedTuple):
     """The releases that know a flag."""

@@ -1,5 +1,6 @@
 """The commands of etcd's maintenance guide, as an operator types them on a host. Pure: no I/O."""
 
+from nornir_etcd.etcd.flags import REQUEST_BYTES
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.members.data_directory import returning
 
@@ -29,9 +30,14 @@ def full_at(state: ClusterState) -> int:
     for member in state.members:
         status, metrics = member.status, member.endpoint.metrics
         quota = (status and status.db_size_quota) or getattr(metrics, "quota", None)
-        if status and isinstance(quota, int) and 100 * status.db_size >= CRITICAL_PERCENT * quota:
+        if status and isinstance(quota, int) and _is_full(status.db_size, quota):
             revision = max(revision, status.revision)
     return revision
+
+
+def _is_full(size: int, quota: int) -> bool:
+    """Whether etcd would soon raise the alarm again. Under a small quota, a single request is enough for that."""
+    return quota > 0 and (100 * size >= CRITICAL_PERCENT * quota or size + REQUEST_BYTES >= quota)
 
 
 def on_a_host(state: ClusterState, *commands: str) -> str:

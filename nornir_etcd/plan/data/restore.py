@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from datetime import timedelta
 
 from nornir_etcd.backups.manifest import CONTROLLER, Manifest
+from nornir_etcd.etcd.flags import REQUEST_BYTES
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.model.ids import bootstrap_ids
 from nornir_etcd.model.member_state import MemberState
@@ -28,8 +29,6 @@ from nornir_etcd.unknown import Unknown
 
 LOG_BYTES = 128 * 1024 * 1024
 """Space for two WAL files, which etcd allocates in advance (server/storage/wal/file_pipeline.go)."""
-REQUEST_BYTES = 1536 * 1024
-"""The largest request (--max-request-bytes). etcd refuses a write that might exceed the quota."""
 EXCHANGE = (
     Action.REBUILD_DATA,
     Action.STOP_APISERVER,

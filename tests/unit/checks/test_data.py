@@ -202,14 +202,21 @@ def test_data_that_an_interrupted_restore_needs_is_not_called_foreign() -> None:
 
 
 @pytest.mark.parametrize(
-    ("size", "steps"),
-    [(990, "etcdctl compact 7; etcdctl defrag --command-timeout=10m; etcdctl alarm disarm"), (500, "")],
+    ("mebibytes", "quota", "is_full"),
+    [
+        (990, 1000 * 2**20, True),
+        (940, 1000 * 2**20, False),
+        (3, 4 * 2**20, True),  # 75 %, but one request does not fit
+        (2, 4 * 2**20, False),
+        (990, -1, False),  # no quota
+    ],
 )
-def test_a_full_cluster_is_compacted_unless_its_quota_was_raised(size: int, steps: str) -> None:
+def test_a_full_cluster_is_compacted_unless_its_quota_was_raised(mebibytes: int, quota: int, is_full: bool) -> None:
     world = deployed()
     for name in world.names:
-        status(world, name, db_size=size, db_size_quota=1000, revision=7)
+        status(world, name, db_size=mebibytes * 2**20, db_size_quota=quota, revision=7)
         endpoint(world, name, alarms=(Alarm(0, "NOSPACE"),))
-    remedy = findings(world)["cluster.alarm", CLUSTER].remedy
-    assert remedy.endswith(f"; {steps or 'etcdctl alarm disarm'}`")
-    assert ("compact" in remedy) == bool(steps)
+    alarm = findings(world)["cluster.alarm", CLUSTER]
+    assert alarm.remedy.endswith("; etcdctl alarm disarm`")
+    assert ("; etcdctl compact 7; etcdctl defrag --command-timeout=10m;" in alarm.remedy) == is_full
+    assert ("database full" in alarm.message) == is_full
