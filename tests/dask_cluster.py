@@ -9,6 +9,7 @@ import sys
 import time
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -46,9 +47,11 @@ def dask_cluster(folder: Path, workers: Sequence[tuple[Path, str]]) -> Iterator[
     common += ("--tls-ca-file", cert, "--tls-cert", cert, "--tls-key", key)
     contact, log = folder / "scheduler.json", folder / "log"
     with ExitStack() as stack:
+        # For what killed processes leave. The path of a test's own folder may be too long for the socket of a tunnel.
+        scratch = stack.enter_context(TemporaryDirectory(prefix="dask-"))
 
         def start(*words: str, **variables: str) -> subprocess.Popen[bytes]:
-            env = os.environ | variables | {"DASK_DISTRIBUTED__COMM__REQUIRE_ENCRYPTION": "true", "TMPDIR": str(folder)}
+            env = os.environ | variables | {"DASK_DISTRIBUTED__COMM__REQUIRE_ENCRYPTION": "true", "TMPDIR": scratch}
             output = stack.enter_context(log.open("ab"))
             process = subprocess.Popen((DASK, *words, *common), cwd=folder, env=env, stdout=output, stderr=output)  # noqa: S603
             stack.enter_context(process)

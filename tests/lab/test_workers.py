@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 pytestmark = [pytest.mark.lab, pytest.mark.costly]
 
 HOSTS = {f"node-{number}": {"deploy_name": f"c{number}", "site": "east"} for number in (1, 2, 3)}
+LOCK = "/run/nornir-etcd/lock"
 
 
 @pytest.fixture
@@ -36,6 +37,7 @@ def test_the_clusters_of_a_worker_that_is_killed_are_planned_again_by_the_other(
     workspace: Workspace, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab, folder = workspace.lab, workspace.directory
+    workspace.inventory(hosts=HOSTS | {"node-1": HOSTS["node-1"] | {"etcd_via": "ssh"}})  # workers open tunnels too
     (kubelet,) = lab.run("node-1", "grep -lx kubelet /proc/[0-9]*/comm | cut -d/ -f3").stdout.split()[:1]
     with dask_cluster(folder / "dask", [(folder, "east")] * 2) as dask:
         for name, value in dask.env.items():
@@ -44,9 +46,12 @@ def test_the_clusters_of_a_worker_that_is_killed_are_planned_again_by_the_other(
         try:
             process = workspace.start("deploy", "--dask", dask.address, "--output", "report.json")
             lab.run("node-1", f"until [ -f {MANIFEST} ]; do sleep 0.1; done", timeout=120)
-            holder = lab.run("node-1", "cat /run/nornir-etcd/lock").stdout
+            holder = lab.run("node-1", f"cat {LOCK}").stdout
             (lost,) = [worker for worker in dask.workers if worker.pid == json.loads(holder)["pid"]]
             lost.kill()
+            # The member starts only after the other worker has found it silent, and has taken the lock.
+            (other,) = [worker for worker in dask.workers if worker is not lost]
+            lab.run("node-1", f"until grep -q '\"pid\": {other.pid}\\b' {LOCK}; do sleep 0.1; done", timeout=120)
         finally:
             lab.run("node-1", f"kill -CONT {kubelet}")
         run = workspace.finish(process)
@@ -65,7 +70,7 @@ def test_a_bad_canary_stops_the_others_and_a_worker_waits_for_a_lock_that_is_lef
     assert lab.run("node-2", "ls /etc/kubernetes/manifests").stdout == ""
 
     workspace.inventory(hosts=HOSTS)
-    lock = "mkdir -p -m 700 /run/nornir-etcd; exec 9<>/run/nornir-etcd/lock; flock 9"
+    lock = f"mkdir -p -m 700 /run/nornir-etcd; exec 9<>{LOCK}; flock 9"
     lab.run("node-2", f"{lock}; timeout 200 sh -c 'until rm /root/free; do sleep 0.2; done' >/dev/null 2>&1 &")
     try:
         process = workspace.launch(
