@@ -4,7 +4,7 @@ from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, Finding, Mem
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.versions import Version, parse_version, version_or_none
 from nornir_etcd.model.unit import release_of
-from nornir_etcd.plan.deployment.releases import former_release, remedy_for, tag_of
+from nornir_etcd.plan.deployment.releases import former_release, has_older_program, remedy_for, tag_of
 from nornir_etcd.unknown import Unknown
 
 SECURITY = "etcd's CHANGELOG-3.x.md: denial of service in the TLS handshake"
@@ -79,7 +79,7 @@ def _program(check: Check, member: MemberState) -> Finding:
         return check.ok("no other release has replaced the one that runs")
     check = check.showing(runs=running, disk=on_disk).plural("run")
     change, remedy = f"runs {running}, and another tool has put {on_disk} on its disk", remedy_for(member, check.state)
-    if (version_or_none(on_disk) or ()) < (version_or_none(running) or ()):
+    if has_older_program(member):
         return check.critical(f"{change}: it may not start again", f"do not restart it; {remedy}")
     return check.warning(f"{change}: it changes the release at its next start", remedy)
 

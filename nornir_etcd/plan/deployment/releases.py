@@ -55,11 +55,18 @@ def with_present_releases(state: ClusterState, *, upgrades: bool) -> Cluster:
     for member, present in zip(state.cluster.members, state.members, strict=True):
         settings, (name, _, tag) = member.settings, image_of(present.present or "").rpartition(":")
         is_open = upgrades or not (state.cluster.managed or "etcd_version" in member.given)
-        if is_open and version_or_none(tag) not in {None, parse_version(settings.etcd_version)}:
+        is_other = version_or_none(tag) not in {None, parse_version(settings.etcd_version)}
+        if is_open and is_other and not has_older_program(present):
             name = settings.etcd_image.rpartition(":")[0] if present.paths.is_service else name
             settings = settings.model_copy(update={"etcd_version": tag, "etcd_image": f"{name}:{tag}"})
         members.append(replace(member, settings=settings))
     return replace(state.cluster, members=tuple(members))
+
+
+def has_older_program(member: MemberState) -> bool:
+    """Whether another tool has put an older release on a member's disk than the one that still runs."""
+    running, on_disk = version_or_none(member.other_release), version_or_none(release_of(member.manifest or ""))
+    return running is not None and (on_disk is None or on_disk < running)
 
 
 def former_release(member: MemberState) -> Version | None:

@@ -11,8 +11,21 @@ from nornir_etcd.checks.deployment import versions
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
-from tests.unit.builders import NOW, deployed
-from tests.unit.checks.seen import ADVICE, CRITICAL, DEAD, OK, UNKNOWN, WARNING, endpoint, findings, host, status
+from nornir_etcd.plan.deployment.releases import with_present_releases
+from tests.unit.builders import NOW, World, deployed
+from tests.unit.checks.seen import (
+    ADVICE,
+    CRITICAL,
+    DEAD,
+    OK,
+    UNKNOWN,
+    WARNING,
+    endpoint,
+    evidence,
+    findings,
+    host,
+    status,
+)
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Severity
@@ -125,11 +138,23 @@ def test_where_nothing_is_declared_no_version_is_wanted() -> None:
 def test_a_program_that_another_tool_has_replaced_is_told_while_the_former_one_runs(
     on_disk: str, severity: Severity, remedy: str
 ) -> None:
+    one = findings(with_program(on_disk))["version.program", "master-1"]
+    assert (one.severity, one.remedy) == (severity, remedy)
+
+
+@pytest.mark.parametrize(("on_disk", "expected"), [("3.5.16", "3.5.30-0"), ("3.5.36", "3.5.36")])
+def test_an_older_program_on_the_disk_does_not_become_the_expected_release(on_disk: str, expected: str) -> None:
+    state = evidence(with_program(on_disk)).state
+    cluster = with_present_releases(state, upgrades=True)
+    assert cluster.member("master-1").settings.etcd_version == expected
+
+
+def with_program(on_disk: str) -> World:
+    """Return services that run 3.5.30. The first one has this release on its disk."""
     world = deployed(etcd_deploy_mode="systemd", etcd_version="3.5.30-0")
     (container,) = world[1].containers()
     path = layout(world[1].member.settings).manifest
     unit = f"### {path}\n[Service]\nExecStart=/usr/local/bin/etcd\n### /usr/local/bin/etcd\netcd Version: {on_disk}\n"
     runs = "" if on_disk == "3.5.30" else "etcd:3.5.30"  # the host shows it only if the program was replaced
     host(world, "master-1", containers=(replace(container, image=runs),), texts={path: unit})
-    one = findings(world)["version.program", "master-1"]
-    assert (one.severity, one.remedy) == (severity, remedy)
+    return world
