@@ -9,7 +9,7 @@ import os
 import secrets
 import threading
 from collections.abc import Mapping
-from concurrent.futures import CancelledError, Executor, Future
+from concurrent.futures import Executor, Future
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -101,7 +101,7 @@ class OtherProcesses:
             text, events = future.result()
         except NornirEtcdError as error:
             return unfinished(cluster, f"{cluster.name}: {error}")
-        except (Exception, CancelledError) as error:  # noqa: BLE001 - each executor has its own
+        except Exception as error:  # noqa: BLE001 - each executor has its own
             found = f"{type(error).__name__}: {one_line(error)}".removesuffix(": ")
             return unfinished(cluster, f"{cluster.name}: expected a report from a worker, found {found}; {AGAIN}")
         for event in events:

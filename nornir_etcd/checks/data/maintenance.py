@@ -1,5 +1,6 @@
 """The commands of etcd's maintenance guide, as an operator types them on a host. Pure: no I/O."""
 
+from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.flags import REQUEST_BYTES
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.members.data_directory import returning
@@ -7,6 +8,7 @@ from nornir_etcd.plan.members.data_directory import returning
 GUIDE = "https://etcd.io/docs/v3.5/op-guide/maintenance/"
 CORRUPTION = "https://etcd.io/docs/v3.5/op-guide/data_corruption/"
 DEFRAGMENT = "etcdctl defrag --command-timeout=10m"
+DISARM = "etcdctl alarm disarm"
 CRITICAL_PERCENT = 95
 """Percentage of the quota. The rest fills up quickly, and then etcd rejects writes (alarm NOSPACE)."""
 
@@ -14,14 +16,21 @@ CRITICAL_PERCENT = 95
 def alarm_remedy(kind: str, state: ClusterState) -> str:
     """Return what helps against an alarm of this kind."""
     if kind == "NOSPACE":
-        revision = full_at(state)
-        free_space = (f"etcdctl compact {revision}", DEFRAGMENT) if revision else ()
-        return on_a_host(state, *free_space, "etcdctl alarm disarm")
+        if not (revision := full_at(state)):
+            return on_a_host(state, DISARM)
+        return _precaution(state) + on_a_host(state, f"etcdctl compact {revision}", DEFRAGMENT, DISARM)
     from nornir_etcd.plan.members.corruption import damages  # noqa: PLC0415 - only for this alarm
 
     if corrupt := damages(state):
         return returning(*corrupt)
     return f"find out which member has wrong data, and replace it; do not restart the others ({CORRUPTION})"
+
+
+def _precaution(state: ClusterState) -> str:
+    """Return what comes before a defragmentation that cannot wait for an upgrade. Empty if it is safe anyway."""
+    running = (versions.version_or_none(member.status.version) for member in state.members if member.status)
+    unsafe = [version for version in running if version and not versions.has_feature(version, versions.DEFRAGMENT)]
+    return f"back up first (defrag can damage data in {min(unsafe)}); " if unsafe else ""
 
 
 def full_at(state: ClusterState) -> int:

@@ -220,3 +220,14 @@ def test_a_full_cluster_is_compacted_unless_its_quota_was_raised(mebibytes: int,
     assert alarm.remedy.endswith("; etcdctl alarm disarm`")
     assert ("; etcdctl compact 7; etcdctl defrag --command-timeout=10m;" in alarm.remedy) == is_full
     assert ("database full" in alarm.message) == is_full
+
+
+@pytest.mark.parametrize(
+    ("oldest", "first"), [("3.5.22", "back up first (defrag can damage data in 3.5.22)"), ("3.5.23", "on master-")]
+)
+def test_a_backup_comes_before_a_defragmentation_that_can_damage_data(oldest: str, first: str) -> None:
+    world = deployed()
+    for name, version in zip(world.names, ("3.5.30", oldest, "3.5.30"), strict=True):
+        status(world, name, version=version, db_size=GB, db_size_quota=GB, revision=7)
+        endpoint(world, name, alarms=(Alarm(0, "NOSPACE"),))
+    assert findings(world)["cluster.alarm", CLUSTER].remedy.startswith(first)
