@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from nornir_etcd.runbooks.recover import recover
     from nornir_etcd.runbooks.restore import restore
     from nornir_etcd.runbooks.upgrade import upgrade
+    from nornir_etcd.runbooks.usage import usage
     from nornir_etcd.runbooks.verify import verify
 
 __all__ = [
@@ -96,6 +97,7 @@ __all__ = [
     "restore",
     "safe_to_stop",
     "upgrade",
+    "usage",
     "verify",
 ]
 

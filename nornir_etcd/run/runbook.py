@@ -129,6 +129,7 @@ class Options(NamedTuple):
         all_members: give the API servers on the hosts all members, also those that have only one.
         rehearsal: whether an upgrade is tried on copies of the members' data.
         scrapes: the members' metrics in the last report, by host name.
+        usage: count what fills the database: of the running cluster, or of `source` if that names one.
         lock_seconds: how long to wait if another run has locked a cluster.
     """
 
@@ -152,6 +153,7 @@ class Options(NamedTuple):
     all_members: bool = False
     rehearsal: Rehearsal = "first"
     scrapes: Mapping[str, Scrape] | None = None
+    usage: bool = False
     lock_seconds: float = 0
 
 

@@ -16,6 +16,7 @@ from nornir_etcd.runbooks.members_status import members_status
 from nornir_etcd.runbooks.recover import recover
 from nornir_etcd.runbooks.restore import restore
 from nornir_etcd.runbooks.upgrade import upgrade
+from nornir_etcd.runbooks.usage import usage
 from nornir_etcd.runbooks.verify import verify
 
 __all__ = [
@@ -32,5 +33,6 @@ __all__ = [
     "recover",
     "restore",
     "upgrade",
+    "usage",
     "verify",
 ]
