@@ -45,9 +45,12 @@ if TYPE_CHECKING:
     from nornir_etcd.runbooks.certs_rotate_ca import certs_rotate_ca
     from nornir_etcd.runbooks.certs_status import certs_status
     from nornir_etcd.runbooks.deploy import deploy
+    from nornir_etcd.runbooks.maintain import maintain
     from nornir_etcd.runbooks.members_apply import members_apply
     from nornir_etcd.runbooks.members_plan import members_plan
     from nornir_etcd.runbooks.members_status import members_status
+    from nornir_etcd.runbooks.move_leader import move_leader
+    from nornir_etcd.runbooks.nightly import nightly
     from nornir_etcd.runbooks.recover import recover
     from nornir_etcd.runbooks.restore import restore
     from nornir_etcd.runbooks.upgrade import upgrade
@@ -86,11 +89,14 @@ __all__ = [
     "deploy",
     "interrupt",
     "load_workspace",
+    "maintain",
     "member_log",
     "members_apply",
     "members_plan",
     "members_status",
+    "move_leader",
     "news",
+    "nightly",
     "output",
     "recover",
     "release_hold",

@@ -17,7 +17,7 @@ from nornir_etcd.apply.apiserver.end import restarting
 from nornir_etcd.apply.certificates import issue
 from nornir_etcd.apply.certificates.existing import place_renewed, renew_existing
 from nornir_etcd.apply.certificates.place import place_files
-from nornir_etcd.apply.data import recovery, restore
+from nornir_etcd.apply.data import maintenance, recovery, restore
 from nornir_etcd.apply.data.backup import save_backup
 from nornir_etcd.apply.data.restore_data import fetch_backup, restore_cas, restore_snapshot
 from nornir_etcd.apply.deployment.await_member import await_learner, await_member, await_restart, pull_image
@@ -27,16 +27,17 @@ from nornir_etcd.apply.deployment.write import roll_back_member, write_manifest
 from nornir_etcd.apply.kubeadm_config import update_kubeadm_config, update_kubeadm_servers
 from nornir_etcd.apply.members import change
 from nornir_etcd.apply.members.clear import clear_member
-from nornir_etcd.apply.members.leader import move_leader
+from nornir_etcd.apply.members.leader import make_leader, move_leader
 from nornir_etcd.apply.upgrade.member import await_version, enable_downgrade, upgrade_member
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.state import joining_start, live_list
+from nornir_etcd.model.state import cluster_state, joining_start, live_list
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.space import nospace_alarms
 from nornir_etcd.plan.desired import Desired, Restoration
 from nornir_etcd.plan.step import Step
 from nornir_etcd.rehearsal.upgrade import rehearse_upgrade
@@ -672,3 +673,48 @@ def _disarm_alarm(task: Task, work: Work) -> Result:
     if work.step.member_id:
         return restore.disarm_alarms_of_former_members(task, work.cluster)
     return change.disarm_corrupt_alarm(task, work.cluster, member_id=0)
+
+
+@carries_out(
+    Action.COMPACT,
+    needs="every member is healthy and has the same data, and a backup was saved",
+    proof="the member has removed the former revisions",
+    undo="none: only the backup has the former revisions",
+)
+def _compact(task: Task, work: Work) -> Result:
+    """Drop former revisions."""
+    return maintenance.compact(task, work.cluster.member(task.host.name), work.step.revision)
+
+
+@carries_out(
+    Action.DEFRAGMENT,
+    needs="every member is healthy and has the same data; the release is safe, and the disk has space for a new file",
+    proof="the member answers a linearizable read again",
+    undo="none needed: the data is the same",
+)
+def _defragment(task: Task, work: Work) -> Result:
+    """Release the free space in a member's database."""
+    return maintenance.defragment(task, work.cluster.member(task.host.name), work.step.revision)
+
+
+@carries_out(
+    Action.DISARM_NOSPACE,
+    needs="every member is healthy, and no database is full",
+    proof="etcd has confirmed it",
+    undo="none needed: a member whose database is full raises the alarm again",
+)
+def _disarm_nospace(task: Task, work: Work) -> Result:
+    """Let the cluster accept writes again."""
+    alarms = nospace_alarms(cluster_state(work.cluster, work.observation))
+    return maintenance.disarm_nospace(task, work.cluster.member(task.host.name), alarms)
+
+
+@carries_out(
+    Action.MAKE_LEADER,
+    needs="the member is a healthy voter, and the leader answers",
+    proof="the member reports that it leads",
+    undo="none needed: any member may lead",
+)
+def _make_leader(task: Task, work: Work) -> Result:
+    """Transfer leadership to the member."""
+    return make_leader(task, cluster_state(work.cluster, work.observation), work.hosts)

@@ -39,7 +39,7 @@ class Applied:
     @property
     def changed(self) -> frozenset[str]:
         """The hosts that were changed, except those that were rolled back or only received an image."""
-        changing = {action for action in Action if action.touches in {"files", "manifest", "data"}}
+        changing = {action for action in Action if action.touches in {"files", "manifest", "data", "running"}}
         steps = [step for step in self.steps if step.action in changing - {Action.ROLL_BACK_MEMBER}]
         done = {step.host for step in steps if step.status is StepStatus.DONE}
         failed = {step.host for step in steps if step.status is StepStatus.FAILED}

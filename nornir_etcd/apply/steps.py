@@ -144,6 +144,8 @@ def on_hosts(context: Context, wave: Sequence[Step], observation: ClusterObserva
                 applied.backup = result.report
             elif action is Action.WRITE_AGAIN:
                 applied.notes += tuple(result)
+            elif action is Action.DEFRAGMENT:
+                applied.notes += (result.line,)
         diff = next((subtask.diff for subtask in results[name] if subtask.diff), "")
         log = logs.get(name, []) if name in not_started else []
         applied.steps.append(running.report(error=errors.get(name, ""), log=log, diff=diff))
@@ -153,7 +155,7 @@ def _carry_out(task: Task, steps: Mapping[str, _Running], observation: ClusterOb
     running = steps[task.host.name]
     action, work = running.step.action, running.work(observation)
     result = running.run(lambda: task.run(task=FUNCTIONS[action], name=action.value, work=work))[0]
-    changed = result.changed and action.touches in {"image", "files", "manifest", "data"}
+    changed = result.changed and action.touches in {"image", "files", "manifest", "data", "running"}
     return Result(task.host, changed=changed, diff=result.diff, result=result.result)
 
 

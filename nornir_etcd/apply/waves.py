@@ -14,6 +14,8 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver.reliance import sole_members
+from nornir_etcd.plan.data.maintenance import step_refusal
 from nornir_etcd.plan.data.restore import EXCHANGE
 from nornir_etcd.plan.data.restore import undo_restore as former_state
 from nornir_etcd.plan.deployment import moves
@@ -30,6 +32,8 @@ JOINS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
 """If one of these steps fails, the learner is removed again."""
 RESTARTS = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
 """Actions that may start a healthy member with a different manifest."""
+MAINTENANCE = (Action.COMPACT, Action.DEFRAGMENT, Action.DISARM_NOSPACE)
+"""Before each of these steps, a new observation must show that all members are healthy and have the same data."""
 _AGAIN = "run the same command again"
 
 
@@ -97,12 +101,13 @@ def _run_wave(
     if error := _apiserver_away(context, wave[0]) or _blocked(context, wave, applied):
         _not_started(context, wave, applied, StepStatus.FAILED, error)
         return observation
-    if any(step.disruptive and not step.member_id for step in wave):  # membership plans are based on a new observation
+    # Membership plans are based on a new observation.
+    if any((step.disruptive and not step.member_id) or step.action in MAINTENANCE for step in wave):
         observation, state = _observe_before(context, wave[0])
         if error := _blocked(context, wave, applied) or _refused(context, wave, state):
             _not_started(context, wave, applied, StepStatus.FAILED, error)
             return observation
-        if move_leader := _move_new_leader(wave[0], state, applied):
+        if wave[0].disruptive and (move_leader := _move_new_leader(wave[0], state, applied)):
             on_hosts(context, [move_leader], observation, applied)
     if applied.failed:  # leadership could not be transferred, so the leader is not stopped
         _not_started(context, wave, applied, StepStatus.SKIPPED)
@@ -119,17 +124,26 @@ def _run_wave(
     return observation
 
 
-def _observe_again(context: Context, *, deep: bool = False) -> tuple[ClusterObservation, ClusterState]:
-    observation = observe(context.nr, context.cluster, deep=deep)
+def _observe_again(
+    context: Context, *, deep: bool = False, host_details: bool = False
+) -> tuple[ClusterObservation, ClusterState]:
+    observation = observe(context.nr, context.cluster, deep=deep, host_details=host_details)
     context.announce("observed")
     return observation, cluster_state(context.cluster, observation)
 
 
 def _observe_before(context: Context, step: Step) -> tuple[ClusterObservation, ClusterState]:
-    """Observe before a member is stopped. If its API server is ended too, wait for the others first.
+    """Observe before a member stops or pauses. If its API server does so too, wait for the others first.
 
     One that stays away does not keep etcd from being changed.
     """
+    if step.action in MAINTENANCE:
+        observation, state = _observe_again(context, deep=True, host_details=True)
+        if step.disruptive and sole_members(state).get(step.host) == step.host:
+            latest, _ = await_turn(context.nr, context.cluster, step.host, observation)
+            if latest.taken_at != observation.taken_at:
+                return _observe_again(context, deep=True, host_details=True)
+        return observation, state
     observation, state = _observe_again(context)
     if step.action in RESTARTS and restart_method(state.member(step.host), state) == "end-apiserver":
         observation, _ = await_turn(context.nr, context.cluster, step.host, observation)
@@ -157,6 +171,8 @@ def _blocked(context: Context, wave: Sequence[Step], applied: Applied) -> str:
 
 def _refused(context: Context, wave: Sequence[Step], state: ClusterState) -> str:
     """Return why the new observation does not allow the wave; empty if it does."""
+    if wave[0].action in MAINTENANCE:
+        return step_refusal(wave[0], state, context.desired)
     for step in wave:
         reason = stop_refusal(state.member(step.host), state, accept_downtime=context.desired.accept_downtime)
         if reason or state.life != "live":
@@ -173,7 +189,8 @@ def _move_new_leader(step: Step, state: ClusterState, applied: Applied) -> Step 
     """Return the step that transfers leadership, if the member to stop has become the leader since planning."""
     candidates = state.healthy - {step.host}
     moved = any(report.id == f"{step.host}/move-leader" for report in applied.steps)
-    return move_leader_first(step.host, candidates) if state.leader == step.host and candidates and not moved else None
+    leads = state.leader == step.host and candidates and not moved
+    return move_leader_first(step.host, candidates, step.action) if leads else None
 
 
 def _changes_member(step: Step) -> bool:

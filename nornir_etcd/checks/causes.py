@@ -49,6 +49,7 @@ FOLLOWS: dict[str, tuple[str, ...]] = {
         *("peer.mesh", "cluster.quorum"),
     ),
     "member.db.size": ("cluster.alarm",),
+    "member.db.fragmentation": ("cluster.alarm",),
     "member.probes": ("member.unhealthy", "cluster.alarm"),
     "member.errors": ("member.unhealthy", "cluster.alarm"),
     "member.lag": ("member.unhealthy",),
@@ -74,6 +75,7 @@ MENTIONS = {
     ("manifest.drift", "member.version"): "image:",
     ("manifest.drift", "member.client_urls"): "--advertise-client-urls",
     ("cluster.alarm", "member.db.size"): "NOSPACE",
+    ("cluster.alarm", "member.db.fragmentation"): "NOSPACE",
 }
 """What the evidence of a finding must contain to explain another one, by both codes."""
 SILENT = ("member.unhealthy", "client.unreachable", "peer.unreachable", "host.unreachable")

@@ -99,8 +99,8 @@ def _subcommands(name: str) -> dict[str, Callable[..., Report]]:
 
 
 for name in runbooks.__all__:
-    if "_" not in name and name not in {"backup", "certs"}:
-        app.command(name)(command(getattr(runbooks, name)))
+    if name.partition("_")[0] not in {"backup", "certs", "members"}:
+        app.command(name.replace("_", "-"))(command(getattr(runbooks, name)))
 app.add_typer(group(runbooks.certs, _subcommands("certs")), name="certs")
 app.add_typer(commands("Show and change the members of the clusters.", _subcommands("members")), name="members")
 

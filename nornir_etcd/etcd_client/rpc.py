@@ -342,7 +342,7 @@ def call_etcd(client: MultiEndpointEtcd3Client, path: str, timeout: float, **fie
 
 def _start_call(kind: Any, path: str, timeout: float, **fields: Any) -> Any:
     """Start a call of the given channel type. A method's request and response are named after it."""
-    name = path.rpartition("/")[2]
+    name = "Compaction" if path == "KV/Compact" else path.rpartition("/")[2]
     request, response = getattr(messages, f"{name}Request"), getattr(messages, f"{name}Response")
     method = kind(
         f"/etcdserverpb.{path}", request_serializer=request.SerializeToString, response_deserializer=response.FromString

@@ -21,7 +21,7 @@ EQUAL = (
     *("etcd_heartbeat_interval", "etcd_election_timeout", "etcd_health_timeout"),
     *("etcd_key_type", "etcd_ca", "etcd_ca_days", "etcd_cert_days", "etcd_renew_days"),
     *("generate_certs_dir", "cert_signer", "cfssl_version", "cfssl_dir"),
-    *("etcd_ca_passphrase_env", "etcd_ca_passphrase_file", "etcd_snapshot_timeout"),
+    *("etcd_ca_passphrase_env", "etcd_ca_passphrase_file", "etcd_snapshot_timeout", "etcd_compaction_revisions"),
     *("etcd_backup_store", "etcd_backup_endpoint", "etcd_backup_recipients", "etcd_backup_identity"),
     *("etcd_backup_content", "etcd_backup_keep_last", "etcd_backup_keep_hourly", "etcd_backup_keep_daily"),
     *("etcd_backup_keep_weekly", "etcd_backup_warning_hours"),

@@ -17,8 +17,9 @@ from nornir.core.task import Result, Task
 from nornir_etcd.etcd.answers import HashKv, Probes, Scrape
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
 from nornir_etcd.etcd_client import tls
+from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.etcd_client.https import HttpAnswer
-from nornir_etcd.exceptions import EtcdError, EtcdTimeout, EtcdTlsError, NornirEtcdError, RemoteError
+from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdTlsError, NornirEtcdError, RemoteError
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.observe.connect import LOOK_SHARE, Route, disconnect, maybe, reroute
@@ -229,7 +230,7 @@ def examine(
     hash_kv: Maybe[HashKv] = Unknown("hashes are compared at one revision, and no member reports one")
     if revision is not None:
         timeout = route.timeout + size / HASHED_BYTES
-        hash_kv = maybe(lambda: rpc.hash_kv(route.client(), revision=revision, timeout=timeout))
+        hash_kv = maybe(lambda: _hash(route, revision, timeout))
     # If no quorum answered the read, do not wait for it again.
     if isinstance(read_seconds, Unknown):
         endpoint = endpoint._replace(auth=read_seconds)
@@ -237,6 +238,18 @@ def examine(
         endpoint = endpoint._replace(auth=maybe(lambda: rpc.auth_enabled(route.client(), timeout=route.timeout)))
     metrics = maybe(lambda: measured(route, last, first, measure=measure))  # last: it may have to wait
     return endpoint._replace(hash=hash_kv, metrics=metrics)
+
+
+def _hash(route: Route, revision: int, timeout: float) -> HashKv:
+    """Return the hash at a revision, or at the member's newest one if the cluster was just compacted up to it."""
+    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
+
+    try:
+        return rpc.hash_kv(route.client(), revision=revision, timeout=timeout)
+    except EtcdRefused as error:
+        if not is_refusal(error, COMPACTED):
+            raise
+    return rpc.hash_kv(route.client(), revision=0, timeout=timeout)
 
 
 def unexamined(endpoint: EndpointObservation, reason: Unknown) -> EndpointObservation:

@@ -9,11 +9,12 @@ from __future__ import annotations
 from enum import Enum
 from typing import Literal
 
-Touches = Literal["controller", "etcd", "membership", "nothing", "image", "files", "manifest", "data"]
+Touches = Literal["controller", "etcd", "membership", "nothing", "image", "files", "manifest", "data", "running"]
 """What an action changes. controller: the controller's folder, or the store of backups. etcd: the leader or a
 downgrade, by an RPC to the member itself, or kubeadm's configuration. membership: the member list, by an RPC to another
 member. nothing: it only waits for a member. image: an image on a host, or a copy of data. files: certificates on a
 host, or the API server there. manifest: restarts a member. data: stops a member and renames its data directory.
+running: the database, the alarms or the role of a member that keeps running, by an RPC.
 
 For a service, a manifest is its unit, a container is a run of the service, and an image is a release's programs."""
 
@@ -93,3 +94,7 @@ class Action(str, Enum):
     WRITE_AGAIN = "write-again", "etcd"  # of a lost cluster, which were not known to be committed
     PUT_BACK = "put-back", "data"  # data, manifests and API server as they were before a restore that failed
     DISARM_ALARM = "disarm-alarm", "membership"  # the alarms of removed members
+    COMPACT = "compact", "running"
+    DEFRAGMENT = "defragment", "running"
+    DISARM_NOSPACE = "disarm-nospace", "running"
+    MAKE_LEADER = "make-leader", "running"  # its host takes over; with move-leader, its host hands over

@@ -13,7 +13,17 @@ if TYPE_CHECKING:
     from nornir_etcd.unknown import Maybe
 
 Difference = Literal[
-    "certificates", "manifests", "authority", "version", "members", "data", "backup", "quorum", "apiservers"
+    "certificates",
+    "manifests",
+    "authority",
+    "version",
+    "members",
+    "data",
+    "backup",
+    "quorum",
+    "apiservers",
+    "space",
+    "leader",
 ]
 
 Rehearsal = Literal["first", "only", "skip"]
@@ -127,3 +137,5 @@ class Desired(NamedTuple):
     all_members: bool = False  # whether the operator has asked for this run that API servers get all members
     keeps_servers_in_kubeadm: bool = False  # whether kubeadm's configuration gets them too
     rehearsal: Rehearsal = "first"
+    leaders: Mapping[str, str] = {}  # why a host should lead its cluster, by its name
+    is_compacted_by_clients: bool = False  # as the API servers of Kubernetes do it; only read if it matters

@@ -16,12 +16,14 @@ from nornir_etcd.plan.certificates.existing import CertificatePlan
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import progress
 from nornir_etcd.plan.data.backup import backed_up, plan_backup
+from nornir_etcd.plan.data.maintenance import plan_maintenance
 from nornir_etcd.plan.data.recovery import plan_recovery
 from nornir_etcd.plan.data.restore import plan_restore
 from nornir_etcd.plan.deployment import ansible_role, images, moves, origin, other_tools, releases, rolling_restart
 from nornir_etcd.plan.deployment.restart_method import putting_back
 from nornir_etcd.plan.desired import AS_DUE, Desired
 from nornir_etcd.plan.members import data_directory
+from nornir_etcd.plan.members.leaders import plan_leader
 from nornir_etcd.plan.members.planner import joins, plan_members
 from nornir_etcd.plan.quorum import login_refusal
 from nornir_etcd.plan.step import Plan, ordered_waves
@@ -32,6 +34,8 @@ from nornir_etcd.signers.content import StoreContent
 
 NEW_DATA = (Action.SET_DATA_ASIDE, Action.REPLACE_DATA)
 """After these steps, it does not matter who owned the data before."""
+BY_RPC = frozenset({"space", "leader"})
+"""These differences are changed through etcd. No file on a host is written."""
 
 
 def plan(desired: Desired, observation: ClusterObservation, store: StoreContent) -> Plan:
@@ -58,10 +62,12 @@ def plan(desired: Desired, observation: ClusterObservation, store: StoreContent)
         "manifests": _plan_deploy,
         "certificates": _plan_certificates,
         "apiservers": plan_apiservers,
+        "space": plan_maintenance,
+        "leader": plan_leader,
     }
     kind = next(kind for kind in planners if kind in allowed)
     # A host that cannot be read may be the one to replace.
-    if kind not in {"quorum", "members"} and (unreadable := _unreadable(desired, state)):
+    if kind not in {"quorum", "members", *BY_RPC} and (unreadable := _unreadable(desired, state)):
         return Plan(refusals=(*unreadable, *_for_the_others(desired, state, store)))
     return _completed(planners[kind](desired, state, store), desired, state)
 
@@ -69,7 +75,7 @@ def plan(desired: Desired, observation: ClusterObservation, store: StoreContent)
 def _refusals(desired: Desired, state: ClusterState) -> list[str]:
     """Return why a cluster must not be changed, if all other unknown values would follow from that."""
     allowed = desired.allowed
-    refusals = origin.origin_refusals(state, data=allowed != {"certificates"})
+    refusals = origin.origin_refusals(state, data=bool(allowed - {"certificates", *BY_RPC}))
     if unclear := list_disagreement(state):
         refusals.append(f"{state.name}: {unclear}")
     continues = "data" in allowed or ("quorum" in allowed and progress.interrupted_command(state) != "restore")
@@ -110,7 +116,7 @@ def _completed(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     manifests = {host: desired.manifests[host] for host in written}
     if refusals := tuple(data_directory.ownership_refusals(state, manifests)):
         return Plan(refusals=refusals, notes=planned.notes)
-    if {"data", "quorum"} & desired.allowed or planned.refusals or desired.rehearsal == "only":
+    if {"data", "quorum", *BY_RPC} & desired.allowed or planned.refusals or desired.rehearsal == "only":
         return planned
     if not state.cluster.managed:
         diffs = {step.host for step in planned.steps if step.diff}

@@ -20,6 +20,7 @@ class Step:
     diff: str = field(default="", repr=False)
     member_id: int = 0  # for a membership change: the member's ID; 0 if etcd has yet to assign it
     peer_url: str = ""  # for a membership change: the new peer URL
+    revision: int = 0  # for maintenance: the revision up to which the cluster is compacted
 
     @property
     def id(self) -> str:

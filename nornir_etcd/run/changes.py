@@ -17,11 +17,14 @@ from nornir_etcd.backups.store import backup_store
 from nornir_etcd.etcd.versions import known_bad
 from nornir_etcd.exceptions import InventoryError, LocksRefused
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.observe.apiserver import is_compacted_by_clients
 from nornir_etcd.observe.containers import observe_registry
 from nornir_etcd.observe.disks import observe_v2store
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import followers
 from nornir_etcd.plan.apiserver.planner import config_host, stopping_apiservers
+from nornir_etcd.plan.data.maintenance import is_crowded
+from nornir_etcd.plan.data.space import nospace_alarms
 from nornir_etcd.plan.deployment.releases import tag_of
 from nornir_etcd.plan.desired import Restoration
 from nornir_etcd.plan.planner import plan
@@ -86,8 +89,8 @@ def _change(nr: Nornir, cluster: Cluster, run: Run) -> Progress:
 
 
 def _stops_something(run: Run) -> bool:
-    """Whether a run may stop one member or API server after another. Then it respects a hold."""
-    changes = {"manifests", "members", "apiservers"} & run.runbook.changes
+    """Whether a run may stop or pause members or API servers, or choose a leader. Then it respects a hold."""
+    changes = {"manifests", "members", "apiservers", "space", "leader"} & run.runbook.changes
     return bool(changes) and run.options.rehearsal != "only"
 
 
@@ -104,7 +107,7 @@ def _offered(look: Look, notice: str) -> Look:
 
 
 def _needs_all(run: Run) -> bool:
-    return bool({"version", "members", "quorum"} & run.runbook.changes)
+    return bool({"version", "members", "quorum", "space"} & run.runbook.changes)
 
 
 def look_for_changes(  # noqa: PLR0913 - the run, and how much to read
@@ -134,6 +137,10 @@ def look_for_changes(  # noqa: PLR0913 - the run, and how much to read
         return with_backup(look, restoration)
     if "quorum" in changes:
         return with_disks(look)
+    if "space" in changes and is_crowded(look.state):
+        look = replace(
+            look, desired=look.desired._replace(is_compacted_by_clients=is_compacted_by_clients(nr, look.state))
+        )
     if "version" not in changes and (cluster.managed or not cluster.declared):
         return look
     saved = tuple(backup.time for backup in backups(backup_store(cluster.members[0].settings), cluster.name))
@@ -226,6 +233,7 @@ def _apply(progress: Progress, confirmed: set[tuple[str, str]]) -> Progress:
     # A restore stops etcd, and a replaced cluster could answer for the lock.
     can_lock = look.state.life == "live" and "data" not in look.run.runbook.changes
     can_lock &= not any(member.endpoint.replaced_cluster for member in look.state.members)
+    can_lock &= not ("space" in look.run.runbook.changes and nospace_alarms(look.state))  # it rejects the write
     hosts = [name for name, host in look.observation.hosts.items() if host.error is None]
     runbook, beside_hold = look.run.runbook.name, not _stops_something(look.run)
     try:

@@ -65,7 +65,7 @@ class Threads(NamedTuple):
 
     def start(self, cluster: Cluster) -> Future[ClusterReport]:
         """Start a cluster."""
-        return self.pool.submit(run_alone, self.nr, self.inventory, cluster, self.run)
+        return self.pool.submit(self.run.runbook.sequence or run_alone, self.nr, self.inventory, cluster, self.run)
 
     def report(self, _cluster: Cluster, future: Future[ClusterReport], /) -> ClusterReport:
         """Return the report of a cluster that has ended."""

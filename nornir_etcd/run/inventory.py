@@ -157,8 +157,8 @@ def host_names(hosts: object, name: str = "hosts") -> list[str]:
     return list(dict.fromkeys(map(str, names)))
 
 
-def check_selection(inventory: Inventory, hosts: Collection[str]) -> None:
-    """Check that the selected hosts exist, and that there is at least one.
+def check_selection(inventory: Inventory, hosts: Collection[str], option: str = "hosts") -> None:
+    """Check that the hosts that an argument has selected exist, and that there is at least one.
 
     Raises:
         InventoryError: lists every name that is not a member.
@@ -167,6 +167,6 @@ def check_selection(inventory: Inventory, hosts: Collection[str]) -> None:
     some = f"{', '.join(members[:_MOST_NAMES])}{', ...' if len(members) > _MOST_NAMES else ''}"
     known, names = f"in the group {GROUP}; it contains {some}", set(members)
     if unknown := [name for name in hosts if name not in names]:
-        raise InventoryError(*(f"{argument('hosts')}: {name} is not {known}" for name in unknown))
+        raise InventoryError(*(f"{argument(option)}: {name} is not {known}" for name in unknown))
     if not hosts:
         raise InventoryError(f"the selection matches no host {known}")

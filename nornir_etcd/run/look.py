@@ -196,6 +196,7 @@ def desired_state(cluster: Cluster, run: Run, content: StoreContent, observation
         all_members=options.all_members,
         keeps_servers_in_kubeadm=options.update_kubeadm_config and "apiservers" in run.runbook.changes,
         rehearsal=options.rehearsal,
+        leaders=options.leaders,
     )
 
 

@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cache
 from importlib.metadata import version
 from pathlib import Path
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.selection import MinSeverity, Selection
@@ -15,11 +15,13 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.desired import AS_DUE, UNSAID, Difference, Recovery, Rehearsal, Renewal, Rotation
 from nornir_etcd.plan.step import Consent
 from nornir_etcd.report.events import Announcer, Events
-from nornir_etcd.report.model import Finding
+from nornir_etcd.report.model import ClusterReport, Finding
 from nornir_etcd.run.backup_ages import IdleStores
 
 ROUNDS = 100
 """More than a cluster with seven members can need: a join takes four, clearing a host takes two."""
+Part = Literal["backup", "prove", "maintain", "renew", "verify"]
+"""The parts of the nightly job, in their order."""
 
 
 @cache
@@ -40,6 +42,7 @@ class Runbook(NamedTuple):
         deep: whether these checks need everything that hosts and members report.
         unlisted: whether to query members that are not in the inventory.
         notes: functions that return additional lines for the report.
+        sequence: runs several runbooks on a cluster instead of this one. It takes the arguments of `run_alone`.
     """
 
     name: str
@@ -49,6 +52,7 @@ class Runbook(NamedTuple):
     deep: bool = True
     unlisted: bool = False
     notes: tuple[Callable[[ClusterState], Iterable[str]], ...] = ()
+    sequence: Callable[..., ClusterReport] | None = None
 
 
 class Confirmations(NamedTuple):
@@ -129,6 +133,8 @@ class Options(NamedTuple):
         all_members: give the API servers on the hosts all members, also those that have only one.
         rehearsal: whether an upgrade is tried on copies of the members' data.
         scrapes: the members' metrics in the last report, by host name.
+        leaders: why a host should lead its cluster, by its name. Without any, the run spreads the leaders.
+        parts: the parts of the nightly job.
         usage: count what fills the database: of the running cluster, or of `source` if that names one.
         lock_seconds: how long to wait if another run has locked a cluster.
     """
@@ -153,6 +159,8 @@ class Options(NamedTuple):
     all_members: bool = False
     rehearsal: Rehearsal = "first"
     scrapes: Mapping[str, Scrape] | None = None
+    leaders: Mapping[str, str] = {}
+    parts: tuple[Part, ...] = ()
     usage: bool = False
     lock_seconds: float = 0
 

@@ -173,6 +173,11 @@ class Settings(BaseModel):
     replaced in place, which takes twice as long."""
     etcd_snapshot_timeout: Seconds = 600
     """Seconds to wait until a member has sent its whole database."""
+    etcd_maintenance_timeout: Seconds = 600
+    """Seconds to wait until a member has compacted or defragmented its database."""
+    # As in the example of https://etcd.io/docs/v3.5/op-guide/maintenance/ ("Auto Compaction").
+    etcd_compaction_revisions: Entries = 1000
+    """Revisions that maintain keeps if a database is near its quota and nothing else compacts it."""
     # Backups. Names of the settings for retention: those of restic's `forget --keep-...`.
     etcd_backup_store: Annotated[str, BeforeValidator(backups.backup_location)] = "backups"
     """Where backups are stored: a folder on the controller, or s3://BUCKET/PREFIX."""
@@ -221,9 +226,13 @@ class Settings(BaseModel):
     """Leader changes per day, on average since the member's start, above which it is a warning."""
     etcd_quota_warning_percent: Annotated[int, BeforeValidator(values.whole_number(1, 100, "percent"))] = 80
     """Percentage of the quota above which the size of the database is a warning."""
-    # https://etcd.io/docs/v3.5/op-guide/maintenance/ ("Defragmentation"). 200 MiB is our own choice.
-    etcd_fragmentation_warning_bytes: Bytes = 209715200
-    """Free bytes inside the database file above which defragmentation is recommended."""
+    # etcd names no threshold. The operator of OpenShift takes 45 % and 100 MiB (maxFragmentedPercentage and
+    # minDefragBytes, https://github.com/openshift/cluster-etcd-operator), etcd's mixin alerts at 50 % and 100 MiB.
+    etcd_fragmentation_warning_bytes: Bytes = 104857600
+    """Free bytes inside the database file above which verify warns and maintain defragments, if the percentage is
+    exceeded too."""
+    etcd_fragmentation_warning_percent: Annotated[int, BeforeValidator(values.whole_number(0, 100, "percent"))] = 45
+    """The same as a percentage of the file. 100: only a database that is near its quota is defragmented."""
     etcd_restarts_warning: Annotated[int, BeforeValidator(values.whole_number(1, 1000000, "restarts"))] = 3
     """Restarts of the container above which it is a warning."""
     etcd_waivers: Annotated[tuple[waivers.WaiverRule, ...], BeforeValidator(waivers.waivers)] = ()

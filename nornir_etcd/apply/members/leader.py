@@ -1,12 +1,16 @@
-"""Moves leadership to another member before the leader is stopped."""
+"""Moves leadership: away from a member before it is stopped, or to a chosen member."""
 
+from collections.abc import Mapping
+
+from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
-from nornir_etcd.exceptions import EtcdError
+from nornir_etcd.apply.task_host import remaining_problem
+from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.state import is_healthy, live_list
+from nornir_etcd.model.state import ClusterState, is_healthy, live_list
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.observe.member import observe_endpoint
 
@@ -52,6 +56,33 @@ def move_leader(
     if failure is not None:
         raise failure
     return Result(task.host)
+
+
+def make_leader(task: Task, state: ClusterState, hosts: Mapping[str, Host]) -> Result:
+    """Make the host's member the leader. Asks it who leads now, since that may have changed after the observation.
+
+    Raises:
+        EtcdError: it or the leader does not answer.
+        StepFailed: it does not lead in time.
+    """
+    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
+
+    member, config = state.member(task.host.name), task.nornir.config
+
+    def other_leader() -> str:
+        status = rpc.member_status(etcd_client(task.host, config, member), timeout=member.settings.etcd_timeout)
+        if status.leader == status.member_id:
+            return ""
+        if (leader := state.by_id.get(status.leader)) is None:
+            return "no leader in the inventory"
+        client = etcd_client(hosts[leader.name], config, leader)
+        rpc.transfer_leadership(client, to=status.member_id, timeout=MOVE_TIMEOUT)
+        return f"{leader.name} as the leader"
+
+    if found := remaining_problem(other_leader, 2 * MOVE_TIMEOUT, rpc.ELECTION_PAUSE):
+        remedy = "see its log, and `nornir-etcd verify`"
+        raise StepFailed("leadership", host=member.name, expected="that it leads", found=found, remedy=remedy)
+    return Result(task.host, changed=True)
 
 
 def _candidates(task: Task, cluster: Cluster, observation: ClusterObservation | None, leader: int) -> list[int]:

@@ -2,16 +2,18 @@
 
 from collections.abc import Iterator
 
-from nornir_etcd.checks.data import maintenance
-from nornir_etcd.checks.data.maintenance import CRITICAL_PERCENT, GUIDE, alarm_remedy, on_a_host
-from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, ClusterState, Finding, MemberState
-from nornir_etcd.etcd.answers import MemberStatus, Quantile
-from nornir_etcd.etcd.versions import DEFRAGMENT, has_feature, version_or_none
+from nornir_etcd.checks.data.maintenance import GUIDE, alarm_remedy, defragment_remedy
+from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState
+from nornir_etcd.etcd.answers import Quantile
+from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.plan.data import space
 from nornir_etcd.report.figures import percentile, size
 from nornir_etcd.unknown import Maybe, Unknown
 
 check = Checks()
+CRITICAL_PERCENT = 95
+"""Percentage of the quota. The rest fills up quickly, and then etcd rejects writes (alarm NOSPACE)."""
 STORAGE_VERSIONED = (3, 6)
 CONVERTED = 30.0
 """Seconds after the last start until every member has converted its storage. The leader compares the members' versions
@@ -20,7 +22,7 @@ DISK = "https://etcd.io/docs/v3.5/faq/: p99 of wal_fsync below 10 ms, of backend
 DOWNGRADES = "https://etcd.io/docs/v3.6/downgrades/: storage version"
 DEFRAG_RULE, QUOTA_RULE = f"{GUIDE}: Defragmentation", f"{GUIDE}: Space quota"
 QUOTA_SETTINGS = ("etcd_quota_warning_percent", "etcd_quota_backend_bytes")
-FREE_SPACE_SETTINGS = ("etcd_fragmentation_warning_bytes",)
+FREE_SPACE_SETTINGS = ("etcd_fragmentation_warning_bytes", "etcd_fragmentation_warning_percent")
 FSYNC_SETTINGS = ("etcd_wal_fsync_warning_ms", "etcd_metrics_window")
 COMMIT_SETTINGS = ("etcd_backend_commit_warning_ms", "etcd_metrics_window")
 SLOW_DISK = (
@@ -33,17 +35,15 @@ SLOW_DISK = (
 def _size(check: Check, member: MemberState) -> Finding:
     """Is the database well below its quota?"""
     status = check.status(member)
-    metrics = member.endpoint.metrics
-    quota = status.db_size_quota or (metrics if isinstance(metrics, Unknown) else metrics.quota)
-    if isinstance(quota, Unknown) and check.state.cluster.declared:
-        quota = member.settings.etcd_quota_backend_bytes
-    quota = check.require(quota)
+    quota = check.require(space.quota_of(member, check.state))
     if quota <= 0:
         return check.ok(f"the database has {size(status.db_size)} and no quota", bytes=status.db_size)
     percent, limit = 100 * status.db_size / quota, member.settings.etcd_quota_warning_percent
     message = f"the database has {size(status.db_size)}, {percent:.0f} % of its quota"
     check = check.showing(bytes=status.db_size, in_use=status.db_size_in_use, quota=quota)
-    remedy = "raise etcd_quota_backend_bytes in the inventory, and run `nornir-etcd deploy`"
+    remedy = f"see what fills it with `nornir-etcd usage`, or {space.MORE_QUOTA}"
+    if space.is_fragmented(member, status, check.state) and not space.upgrade_first(status):
+        remedy = defragment_remedy(status, check.state)
     if percent >= CRITICAL_PERCENT:
         return check.critical(f"{message}: at 100 % etcd rejects writes", remedy)
     return check.at_most(f"{limit} %", message, remedy, exceeded=percent > limit)
@@ -53,19 +53,14 @@ def _size(check: Check, member: MemberState) -> Finding:
 def _fragmentation(check: Check, member: MemberState) -> Finding:
     """Does the database file have little free space that defragmentation would release?"""
     status = check.status(member)
-    free, limit = status.db_size - status.db_size_in_use, member.settings.etcd_fragmentation_warning_bytes
+    free, settings = status.db_size - status.db_size_in_use, member.settings
     check = check.showing(bytes=status.db_size, in_use=status.db_size_in_use)
     message = f"{size(free)} of the database's {size(status.db_size)} are free space inside the file"
-    return check.at_most(size(limit), message, _defragment(status, check.state), exceeded=free > limit)
-
-
-def _defragment(status: MemberStatus, state: ClusterState) -> str:
-    """Return how to defragment the members, or what comes before it if their release cannot do it safely."""
-    version = version_or_none(status.version)
-    if version is None or has_feature(version, DEFRAGMENT):
-        return on_a_host(state, maintenance.DEFRAGMENT)
-    safe = next((fixed for fixed in DEFRAGMENT if fixed.line == version.line), DEFRAGMENT[0])
-    return f"upgrade to {safe} or later first: {version} can damage data when it defragments"
+    limit = f"{size(settings.etcd_fragmentation_warning_bytes)} or {settings.etcd_fragmentation_warning_percent} %"
+    if status.db_size > space.warning_limit(member, check.state):
+        limit = f"{space.LEAST_FREE_PERCENT} % near the quota"
+    remedy = defragment_remedy(status, check.state)
+    return check.at_most(limit, message, remedy, exceeded=space.is_fragmented(member, status, check.state))
 
 
 @check.member("member.errors", ENDPOINT, "critical")
@@ -156,7 +151,7 @@ def _alarms(check: Check) -> Iterator[Finding]:
             evidence["host"] = member.name
         fault = f"{member.name if member else _name(check, alarm.member_id)} raised the alarm {alarm.kind}"
         if alarm.kind == "NOSPACE":
-            fault += ": database full, writes fail" if maintenance.full_at(check.state) else ": writes fail"
+            fault += ": database full, writes fail" if space.full_members(check.state) else ": writes fail"
         yield check.critical(fault, remedy, **evidence)
 
 

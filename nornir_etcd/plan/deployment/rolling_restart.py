@@ -169,7 +169,10 @@ def rolling(
     return waves, list(filter(None, refusals))
 
 
-def move_leader_first(host: str, candidates: frozenset[str]) -> Step:
-    """Return the step that transfers leadership to one of the other members, before the leader is stopped."""
-    reason = f"the leader is restarted next: {' or '.join(sorted(candidates))} takes over, which avoids an election"
+def move_leader_first(host: str, candidates: frozenset[str], before: Action = Action.REPLACE_MANIFEST) -> Step:
+    """Return the step that transfers leadership to one of the other members, before the leader stops or pauses."""
+    takes_over = f"{' or '.join(sorted(candidates))} takes over"
+    reason = f"the leader is restarted next: {takes_over}, which avoids an election"
+    if before is Action.DEFRAGMENT:
+        reason = f"the leader pauses next: {takes_over}, so that leases are renewed"
     return Step(host, Action.MOVE_LEADER, reason)

@@ -1,0 +1,194 @@
+"""Plans maintenance: compaction, defragmentation, and the end of the alarm NOSPACE. Pure: no I/O.
+
+The steps are those of https://etcd.io/docs/v3.5/op-guide/maintenance/.
+"""
+
+from collections.abc import Iterator, Sequence
+
+from nornir_etcd.etcd.answers import HashKv, MemberStatus
+from nornir_etcd.exceptions import argument
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState, no_quorum
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver.reliance import improvable
+from nornir_etcd.plan.data import space
+from nornir_etcd.plan.data.backup import backed_up, sender
+from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.members.leaders import leader_steps
+from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
+from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.plan.wellness import ailment
+from nornir_etcd.report.figures import plural, size
+from nornir_etcd.signers.content import StoreContent
+from nornir_etcd.unknown import Unknown
+
+RESERVE = 128 * 2**20
+"""Bytes that must stay free beside the new file of a defragmentation: two segments of the growing WAL."""
+LOST = "no present key is lost, but former revisions are, and watchers list again"
+Statuses = dict[str, MemberStatus]
+
+
+def plan_maintenance(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
+    """Plan what is due, from a deep observation. A cluster that is not well is not changed."""
+    if state.live is None:
+        return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
+    statuses = {member.name: member.status for member in state.members if member.status}
+    planned = (_plan_full if space.nospace_alarms(state) else _plan_due)(desired, state, statuses)
+    if (planned.steps or planned.refusals) and (problem := ailment(state)):
+        return Plan(refusals=(f"{state.name}: not maintained: {problem}; {HEALTHY_FIRST}",), final=True)
+    return planned
+
+
+def _plan_due(desired: Desired, state: ClusterState, statuses: Statuses) -> Plan:
+    """Plan for a cluster that accepts writes. A member that must not be defragmented is left out."""
+    revision = _old_revisions(desired, state, statuses)
+    reasons = {
+        member.name: "releases what the compaction has freed" if revision else _free_space(status)
+        for member in state.on(desired.scope)
+        if (status := statuses.get(member.name)) and (revision or space.is_fragmented(member, status, state))
+    }
+    obstacles = {name: why for name in reasons if (why := _obstacle(state.member(name), state, desired))}
+    kept = plural(state.members[0].settings.etcd_compaction_revisions, "revision")
+    steps = _compaction(state, revision, f"the database is near its quota, and nothing else compacts it: keeps {kept}")
+    steps += _defragmentation(state, {name: why for name, why in reasons.items() if name not in obstacles}, revision)
+    notes = [f"{name}: not defragmented; {why}" for name, why in obstacles.items()]
+    return _completed(steps, notes, desired, state)
+
+
+def _plan_full(desired: Desired, state: ClusterState, statuses: Statuses) -> Plan:
+    """Plan for a cluster that rejects writes. If space was freed or the quota raised, only the alarm is left."""
+    if left_out := sorted({member.name for member in state.members} - desired.scope):
+        fault = f"the alarm NOSPACE concerns all members, the selection leaves out {', '.join(left_out)}"
+        return Plan(refusals=(f"{state.name}: {fault}; select all",), final=True)
+    steps: list[Step] = []
+    if full := space.full_members(state):
+        revision = max(status.revision for status in statuses.values())
+        revision = revision if revision > _compacted(state) else 0
+        members = state.members if revision else full  # an interrupted run may have done the others
+        if refusals := tuple(_full_refusals(members, state, desired)):
+            return Plan(refusals=refusals, final=True)
+        steps += _compaction(state, revision, "the database is full: keeps only the current revision")
+        steps += _defragmentation(state, {member.name: "the database is full" for member in members}, revision)
+    reason = (
+        f"{'if' if steps else 'since'} every database is below {space.FULL_PERCENT} % of its quota: writes work again"
+    )
+    steps.append(Step(_any_host(state), Action.DISARM_NOSPACE, reason))
+    return _completed(steps, [], desired, state)
+
+
+def _full_refusals(members: Sequence[MemberState], state: ClusterState, desired: Desired) -> Iterator[str]:
+    """Yield why a full database cannot be made smaller. Compaction alone does not: the file keeps its size."""
+    if unsafe := next(filter(None, (space.upgrade_first(member.status) for member in members if member.status)), ""):
+        yield f"{state.name}: the database is full; {space.MORE_QUOTA} and this command again; to shrink it, {unsafe}"
+        return
+    for member in members:
+        if why := _obstacle(member, state, desired):
+            yield f"{member.name}: the database is full, and is not defragmented; {why}"
+
+
+def _compacted(state: ClusterState) -> int:
+    """Return the revision up to which the cluster is compacted; 0 if it is not, or no member has reported it."""
+    hashes = (member.endpoint.hash for member in state.members)
+    return max([0, *(answer.compact_revision for answer in hashes if isinstance(answer, HashKv))])
+
+
+def is_crowded(state: ClusterState) -> bool:
+    """Whether a database would be near its quota even after a defragmentation."""
+    members = state.members
+    return any(
+        member.status and member.status.db_size_in_use > space.warning_limit(member, state) for member in members
+    )
+
+
+def _old_revisions(desired: Desired, state: ClusterState, statuses: Statuses) -> int:
+    """Return the revision up to which to compact before the database is full; 0 if that is not due."""
+    kept = state.members[0].settings.etcd_compaction_revisions
+    compacts_itself = any(member.flag("auto-compaction-retention") not in {"", "0"} for member in state.members)
+    is_selected = all(member.name in desired.scope for member in state.members)
+    if not is_selected or not is_crowded(state) or compacts_itself or desired.is_compacted_by_clients:
+        return 0
+    revision = min(status.revision for status in statuses.values()) - kept
+    return revision if revision - _compacted(state) >= kept else 0  # less would not be worth a backup and the pauses
+
+
+def _free_space(status: MemberStatus) -> str:
+    free = status.db_size - status.db_size_in_use
+    return f"{size(free)} of {size(status.db_size)} are free ({100 * free / status.db_size:.0f} %)"
+
+
+def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> str:
+    """Return why a member must not be defragmented, even in a cluster that is well; empty if it may."""
+    if member.status is None:
+        return "it does not answer"
+    if unsafe := space.upgrade_first(member.status):
+        return unsafe
+    if space.needs_every_member(state) and not desired.accept_downtime:
+        why = (
+            "it is the only member, so etcd would pause" if len(state.voters) == 1 else "the quorum needs both members"
+        )
+        return f"{why}; pass {argument('accept_downtime', '=True')} to confirm"
+    volumes, path = member.host_details.volumes, member.paths.data
+    if isinstance(volumes, Unknown):
+        return f"the free space of {path} is not known: {volumes.reason}"
+    if (free := volumes[path].free) < (needed := member.status.db_size_in_use + RESERVE):
+        return f"expected {size(needed)} free in {path} for the new file, found {size(free)}; free space there"
+    return ""
+
+
+def _any_host(state: ClusterState) -> str:
+    """Return the host whose member gets a request for the whole cluster."""
+    return state.leader or state.members[0].name
+
+
+def _compaction(state: ClusterState, revision: int, reason: str) -> list[Step]:
+    """Return a backup and the compaction, if there is a revision. An earlier backup may lack what is dropped."""
+    if not revision:
+        return []
+    host = sender(state, state.healthy) or _any_host(state)
+    return [
+        Step(host, Action.SAVE_BACKUP, "it keeps the former revisions, which the compaction drops"),
+        Step(_any_host(state), Action.COMPACT, f"{reason}; {LOST}", revision=revision),
+    ]
+
+
+def _defragmentation(state: ClusterState, reasons: dict[str, str], revision: int) -> list[Step]:
+    """Return the steps for one member after the other. The leader comes last, and hands over first.
+
+    A leader that defragments cannot renew leases, not even for clients of the other members.
+    """
+    steps = []
+    for member in sorted(state.on(reasons), key=lambda member: member.name == state.leader):
+        is_leader, others = member.name == state.leader, state.healthy - {member.name}
+        if is_leader and others:
+            steps.append(move_leader_first(member.name, others, Action.DEFRAGMENT))
+        reason = f"{reasons[member.name]} ({'the leader, last' if is_leader else 'a follower'})"
+        margin, compacted = str(margin_without(member, state)), revision or _compacted(state)
+        steps.append(Step(member.name, Action.DEFRAGMENT, reason, disruptive=True, margin=margin, revision=compacted))
+    return steps
+
+
+def _completed(steps: list[Step], notes: list[str], desired: Desired, state: ClusterState) -> Plan:
+    """Return the plan, with the leader's place at its end, and a backup if another tool has built the cluster."""
+    paused = {step.host for step in steps if step.action is Action.DEFRAGMENT}
+    if waiting := [host for host, name in improvable(state).items() if name in paused]:
+        remedy = "give them all members with `nornir-etcd apiservers`"
+        notes.append(f"{', '.join(waiting)}: the API server has only one member, and waits while that pauses; {remedy}")
+    steps += leader_steps(desired, state, is_moved=any(step.action is Action.MOVE_LEADER for step in steps))
+    planned = Plan(tuple((step,) for step in steps), notes=tuple(notes))
+    return backed_up(planned, desired, state) if paused else planned
+
+
+def step_refusal(step: Step, state: ClusterState, desired: Desired) -> str:
+    """Return why a new, deep observation does not allow a step of this plan; empty if it does."""
+    if problem := ailment(state):
+        return f"{step.host}: {step.action} was not started: {problem}; {HEALTHY_FIRST}"
+    if step.action is Action.DEFRAGMENT and (why := _obstacle(state.member(step.host), state, desired)):
+        return f"{step.host}: not defragmented; {why}"
+    for member in space.full_members(state) if step.action is Action.DISARM_NOSPACE else ():
+        found = size(member.status.db_size if member.status else 0)
+        fault = f"expected a database below {size(space.full_limit(member, state))}, found {found} of present keys"
+        return (
+            f"{member.name}: the alarm stays: {fault}; delete keys, or {space.MORE_QUOTA}; then run this command again"
+        )
+    return ""

@@ -1,0 +1,78 @@
+"""When a database is full, and when defragmenting it pays. `verify` and `maintain` share these rules. Pure: no I/O."""
+
+from nornir_etcd.etcd.answers import MemberStatus
+from nornir_etcd.etcd.flags import REQUEST_BYTES
+from nornir_etcd.etcd.versions import DEFRAGMENT, has_feature, version_or_none
+from nornir_etcd.model.cluster import quorum
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.unknown import Maybe, Unknown
+
+FULL_PERCENT = 90
+"""Percentage of the quota from which the alarm NOSPACE stays, as etcd would soon raise it again: our own choice."""
+LEAST_FREE_PERCENT = 10
+"""Free space that is worth a pause if a database is near its quota, as a percentage of the file: our own choice."""
+MORE_QUOTA = "raise etcd_quota_backend_bytes in the inventory, and run `nornir-etcd deploy`"
+
+
+def quota_of(member: MemberState, state: ClusterState) -> Maybe[int]:
+    """Return the bytes at which a member rejects writes; 0 or less if it has no quota. Needs a deep observation."""
+    metrics = member.endpoint.metrics
+    reported = metrics if isinstance(metrics, Unknown) else metrics.quota
+    quota = (member.status and member.status.db_size_quota) or reported
+    return member.settings.etcd_quota_backend_bytes if isinstance(quota, Unknown) and state.cluster.declared else quota
+
+
+def _limit(member: MemberState, state: ClusterState, percent: int) -> float:
+    """Return a percentage of a member's quota in bytes; infinite if it has none."""
+    quota = quota_of(member, state)
+    return quota * percent / 100 if isinstance(quota, int) and quota > 0 else float("inf")
+
+
+def full_limit(member: MemberState, state: ClusterState) -> float:
+    """Return the bytes from which a database is full. Under a small quota, a single request fills the rest."""
+    quota = _limit(member, state, 100)
+    return min(_limit(member, state, FULL_PERCENT), max(quota - REQUEST_BYTES, quota / 2))
+
+
+def full_members(state: ClusterState) -> list[MemberState]:
+    """Return the members whose database is full."""
+    return [member for member in state.members if member.status and member.status.db_size >= full_limit(member, state)]
+
+
+def warning_limit(member: MemberState, state: ClusterState) -> float:
+    """Return the bytes above which a database is near its quota."""
+    return _limit(member, state, member.settings.etcd_quota_warning_percent)
+
+
+def is_fragmented(member: MemberState, status: MemberStatus, state: ClusterState) -> bool:
+    """Whether defragmenting a member pays: much of its file is free, or some is and the file is near the quota."""
+    settings, free = member.settings, status.db_size - status.db_size_in_use
+    percent = 100 * free / max(1, status.db_size)
+    if status.db_size > warning_limit(member, state) and percent > LEAST_FREE_PERCENT:
+        return True
+    return free > settings.etcd_fragmentation_warning_bytes and percent > settings.etcd_fragmentation_warning_percent
+
+
+def upgrade_first(status: MemberStatus) -> str:
+    """Return why a member's release must not defragment, and what to do; empty if it may."""
+    version = version_or_none(status.version)
+    if version is None:
+        return f"it is not known whether {status.version} can defragment safely"
+    if has_feature(version, DEFRAGMENT):
+        return ""
+    safe = next((fixed for fixed in DEFRAGMENT if fixed.line == version.line), DEFRAGMENT[0])
+    return f"upgrade to {safe} or later first: {version} can damage data when it defragments"
+
+
+def nospace_alarms(state: ClusterState) -> set[int]:
+    """Return the IDs of the members that have raised the alarm NOSPACE."""
+    answers = (endpoint.alarms for endpoint in state.observation.endpoints.values())
+    alarms = (alarm for answer in answers if not isinstance(answer, Unknown) for alarm in answer)
+    return {alarm.member_id for alarm in alarms if alarm.kind == "NOSPACE"}
+
+
+def needs_every_member(state: ClusterState) -> bool:
+    """Whether no voter may fail. Then a member only pauses if the operator allows it."""
+    voters = len(state.voters) or len(state.members)
+    return quorum(voters) == voters

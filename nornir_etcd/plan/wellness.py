@@ -1,0 +1,40 @@
+"""Decides whether a cluster is well enough for work that can wait. Pure: no I/O."""
+
+from collections.abc import Iterator
+
+from nornir_etcd.model.state import ClusterState, list_disagreement
+from nornir_etcd.plan.members.corruption import corrupt_alarms
+from nornir_etcd.plan.members.hashes import hash_disagreement
+from nornir_etcd.plan.unlisted import is_joining
+from nornir_etcd.unknown import Unknown
+
+
+def ailment(state: ClusterState) -> str:
+    """Return what is wrong with the members or their data, by a deep observation; empty if nothing is.
+
+    This is stricter than a quorum: every member must be healthy. The alarm NOSPACE does not count.
+    """
+    return next(_ailments(state), "")
+
+
+def _ailments(state: ClusterState) -> Iterator[str]:
+    if state.live is None:
+        yield "no quorum answers"
+    if unclear := list_disagreement(state):
+        yield unclear.reason
+    yield from (f"{info.label} has not joined as a voter" for info in state.listed if is_joining(info))
+    yield from (f"{info.label} is not in the inventory" for info in state.listed if info.id not in state.by_id)
+    for member in state.members:
+        if member.name not in state.healthy:
+            yield f"{member.name} is not healthy"
+        if member.host.error is not None:
+            yield f"{member.name} cannot be read over SSH"
+        if member.name in state.restarting:
+            yield f"{member.name} is about to restart"
+    endpoints = state.observation.endpoints.values()
+    if all(isinstance(endpoint.alarms, Unknown) for endpoint in endpoints):
+        yield "no member returns its alarms"
+    if corrupt_alarms(endpoints):
+        yield "etcd has raised a CORRUPT alarm"
+    if hash_disagreement(state):
+        yield "the members have different data"

@@ -1,0 +1,153 @@
+"""Runs the parts of the nightly job on one cluster, each like its own command, and decides which ones may change it."""
+
+import threading
+import time
+from collections.abc import Sequence
+from datetime import datetime, timezone
+from typing import NamedTuple, get_args
+
+from nornir.core import Nornir
+from nornir.core.inventory import Inventory
+
+from nornir_etcd.backups.catalogue import backups, manifest_of
+from nornir_etcd.backups.store import backup_store
+from nornir_etcd.checks import SUBJECTS
+from nornir_etcd.exceptions import BackupError, InventoryError, NornirEtcdError, argument
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.plan.desired import Difference
+from nornir_etcd.rehearsal.prove import proof_line, rehearse
+from nornir_etcd.report.model import ClusterReport, Outcome, StepReport, StepStatus
+from nornir_etcd.report.night import PROVE, combined, expires_within, is_full, trouble
+from nornir_etcd.run.isolation import isolated
+from nornir_etcd.run.one_cluster import run_alone
+from nornir_etcd.run.runbook import Options, Part, Run, Runbook
+
+CHANGES: dict[Part, frozenset[Difference]] = {
+    "backup": frozenset({"backup"}),
+    "maintain": frozenset({"space", "leader"}),
+    "renew": frozenset({"certificates"}),
+    "verify": frozenset(),
+}
+"""What each part may change. They are planned and carried out like `backup create`, `maintain` and `certs renew`."""
+_PROVING = threading.Lock()
+"""One temporary etcd at a time: each needs the memory of a member, and twice its disk."""
+
+
+def parts_without(left_out: str | Sequence[str]) -> tuple[Part, ...]:
+    """Return the other parts, in their order.
+
+    Raises:
+        InventoryError: a name is not that of a part, or no part is left.
+    """
+    texts, parts = [left_out] if isinstance(left_out, str) else left_out, get_args(Part)
+    names = [name.strip() for text in texts for name in text.split(",")]
+    if wrong := [name for name in names if name not in parts]:
+        raise InventoryError(f"{argument('without')}: expected one of {', '.join(parts)}, found {wrong[0]!r}")
+    if set(parts) <= set(names):
+        raise InventoryError(f"{argument('without')}: expected that a part is left, found none")
+    return tuple(part for part in parts if part not in names)
+
+
+def changes_of(parts: Sequence[Part]) -> frozenset[Difference]:
+    """Return what these parts may change."""
+    return frozenset(change for part in parts for change in CHANGES.get(part, ()))
+
+
+class _Night(NamedTuple):
+    """The arguments of `run_night`."""
+
+    nr: Nornir
+    inventory: Inventory
+    cluster: Cluster
+    run: Run
+
+    def do(self, part: Part, options: Options | None = None) -> ClusterReport:
+        """Run a part, and return its report."""
+        checks = SUBJECTS if part == "verify" else ()
+        runbook = Runbook(self.run.runbook.name, CHANGES[part], checks, deep=part in {"maintain", "verify"})
+        run = self.run._replace(runbook=runbook, options=options or self.run.options)
+        return run_alone(self.nr, self.inventory, self.cluster, run)
+
+    def has(self, part: Part) -> bool:
+        """Whether a part is to run."""
+        return part in self.run.options.parts and not self.run.interrupted()
+
+
+def run_night(nr: Nornir, inventory: Inventory, cluster: Cluster, run: Run) -> ClusterReport:
+    """Run the parts on one cluster, and return one report. A part that fails does not end the others.
+
+    The cluster is verified before it is changed, even if the report is to have no findings.
+    """
+    night = _Night(nr, inventory, cluster, run)
+    saved = [night.do("backup")] if night.has("backup") else []
+    if night.has("prove") and not any(report.stopped for report in saved):
+        saved.append(_proven(*night))
+    state = night.do("verify")
+    changes, notes = _changes(night, state, saved)
+    if any(step.started_at for report in changes for step in report.plan) and not run.interrupted():
+        state = night.do("verify")
+    if "verify" not in run.options.parts:
+        state = state.model_copy(update={"findings": []})
+    return combined([*saved, *changes], state, notes)
+
+
+def _changes(night: _Night, state: ClusterReport, saved: list[ClusterReport]) -> tuple[list[ClusterReport], list[str]]:
+    """Maintain and renew; if something is wrong, only as far as it heals. Return the reports, and what was left."""
+    options, settings, reports, notes = night.run.options, night.cluster.members[0].settings, [], []
+    problem = trouble(state, saved)
+    if night.has("maintain") and (not problem or is_full(state)):
+        reports.append(night.do("maintain", options._replace(leaders={}) if problem else options))
+    elif night.has("maintain"):
+        notes.append(f"not maintained, because {problem}")
+    problem, now = problem or trouble(state, reports), datetime.now(tz=timezone.utc)
+    days = min(settings.etcd_renew_days, settings.etcd_cert_critical_days) if problem else settings.etcd_renew_days
+    if night.has("renew") and expires_within(state, days, now):
+        reports.append(night.do("renew"))
+    elif night.has("renew") and expires_within(state, settings.etcd_renew_days, now):
+        notes.append(f"certificates are not renewed until fewer than {days} days are left, because {problem}")
+    return reports, notes
+
+
+def _proven(nr: Nornir, inventory: Inventory, cluster: Cluster, run: Run) -> ClusterReport:
+    """Restore the newest backup into a temporary etcd. Return a report that has only this step."""
+    settings, announce = cluster.members[0].settings, run.announcer(cluster)
+    report = ClusterReport(name=cluster.name, outcome=Outcome.UNCHANGED, members=[])
+    if settings.etcd_backup_recipients and not settings.etcd_backup_identity:
+        remedy = "run `nornir-etcd backup check --rehearse` on the machine that has the private key"
+        return report.model_copy(update={"notes": [f"not proven, because etcd_backup_identity is not set; {remedy}"]})
+    step = StepReport(
+        id=f"controller/{PROVE}",
+        host="",
+        action=PROVE,
+        reason="restores the newest backup into a temporary etcd",
+        disruptive=False,
+        precondition="the backup can be read",
+        proof="revision, keys and hash are those of the cluster",
+        undo="none needed: nothing is changed on the hosts",
+    )
+    if run.dry_run:
+        return report.model_copy(update={"plan": [step]})
+    with _PROVING:
+        announce("step-started", step=step.id)
+        started_at, start, error, notes = datetime.now(tz=timezone.utc), time.monotonic(), "", []
+        try:
+            notes = [f"{cluster.name}: {_rehearsed(nr, inventory, cluster)}"]
+        except NornirEtcdError as failure:
+            error = str(failure)
+    status, seconds = StepStatus.FAILED if error else StepStatus.DONE, time.monotonic() - start
+    announce("step-finished", step=step.id, status=status.value)
+    step = step.model_copy(update={"status": status, "started_at": started_at, "seconds": seconds, "error": error})
+    outcome = Outcome.FAILED if error else Outcome.UNCHANGED
+    return report.model_copy(update={"outcome": outcome, "plan": [step], "notes": notes})
+
+
+def _rehearsed(nr: Nornir, inventory: Inventory, cluster: Cluster) -> str:
+    """Prove the newest backup, and return the result in one line."""
+    settings = cluster.members[0].settings
+    store = backup_store(settings)
+    if not (saved := backups(store, cluster.name)):
+        raise BackupError(store.place, host=cluster.name, expected="a backup", found="none", remedy="save one first")
+    manifest = manifest_of(store, saved[-1])
+    names = {settings.etcd_rehearsal_host or "", *(member.name for member in cluster.members)}
+    with isolated(nr, [inventory.hosts[name] for name in names if name in inventory.hosts]) as limited:
+        return f"{saved[-1].id} is {proof_line(manifest, rehearse(limited, cluster, manifest))}"
