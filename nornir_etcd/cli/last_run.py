@@ -33,11 +33,11 @@ def news_since(path: Path, report: Report) -> Iterator[list[str]]:
     Raises:
         NornirEtcdError: the file cannot be written.
     """
-    from nornir_etcd.report.news import news
+    from nornir_etcd.report.news import news, work
 
     before = read(path)
     if before and (error := _failure(before)):
-        yield [report.headline, f"the run works again; before: {error}"]
+        yield [report.headline, f"the run works again; before: {error}", *work(report)]
     else:
         yield news(before, report)
     save_report(report, path)

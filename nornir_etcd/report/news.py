@@ -1,26 +1,55 @@
-"""Which problems have appeared, changed or ended since the last run? Scheduled jobs report only that. Pure: no I/O."""
+"""What has a run changed, and which problems are not as before? Scheduled jobs report only that. Pure: no I/O."""
 
+import re
+from collections.abc import Iterator
+
+from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.diff import differences, to_line
 from nornir_etcd.report.figures import moment
-from nornir_etcd.report.model import Report
+from nornir_etcd.report.model import ClusterReport, Report, StepStatus
+from nornir_etcd.report.night import PROOF
+from nornir_etcd.report.problems import FIGURE
+from nornir_etcd.report.text import harmless
 
 
 def news(before: Report | None, after: Report) -> list[str]:
-    """Return the headline of a report, and a line for each problem that is not as before; nothing if all are.
+    """Return the headline of a report, what the run has changed, and each problem that is not as before; or nothing.
 
-    Figures that differ are no news, and neither is a new leader or version.
+    Figures that differ are no news, and neither is a backup, or a leader or version that the run has only found.
 
     Args:
         before: the report of the last run; None if there was none, so that every problem is new.
         after: the report of this run.
     """
+    lines = list(work(after))
     if before is None:
-        return (
-            [after.headline, "there is no earlier report, so all problems are new"]
-            if after.causes or after.exit_code
-            else []
-        )
-    changes = [change for change in differences(before, after) if change.direction != "changed"]
-    if not changes:
-        return []
-    return [after.headline, f"since {moment(before.started_at)}:", *(f"  {to_line(change)}" for change in changes)]
+        lines += ["there is no earlier report, so all problems are new"] if after.causes or after.exit_code else []
+    elif changes := list(_changes(before, after)):
+        lines += [f"since {moment(before.started_at)}:", *(f"  {change}" for change in changes)]
+    return [after.headline, *lines] if lines else []
+
+
+def work(report: Report) -> Iterator[str]:
+    """Yield the steps and the notes of each cluster that the run has changed."""
+    for cluster in report.clusters:
+        steps = [step for step in cluster.plan if step.status is StepStatus.DONE]
+        if steps := [step for step in steps if step.action not in (Action.SAVE_BACKUP, PROOF.action)]:
+            lines = (*(f"{step.host or 'controller'} {step.action}: {step.reason}" for step in steps), *cluster.notes)
+            yield f"done in {cluster.name}:"
+            yield from (f"  {harmless(' '.join(line.split()))}" for line in lines)
+
+
+def _changes(before: Report, after: Report) -> Iterator[str]:
+    """Yield the problems that are not as before. A run that keeps failing may do so in another part."""
+    yield from (to_line(change) for change in differences(before, after) if change.direction != "changed")
+    known = {cluster.name: _failures(cluster) for cluster in before.clusters if cluster.stopped}
+    for cluster in after.clusters:
+        for key, text in _failures(cluster).items():
+            if cluster.name in known and key not in known[cluster.name]:
+                yield harmless(f"new: {' '.join(text.split())}")
+
+
+def _failures(cluster: ClusterReport) -> dict[str, str]:
+    """Return why steps have failed or were refused, by what stays the same from run to run."""
+    errors = {step.action: step.error for step in cluster.plan if step.error}
+    return errors | {re.sub(FIGURE, "", refusal): refusal for refusal in cluster.refusals}

@@ -3,11 +3,20 @@
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 
-from nornir_etcd.report.model import ClusterReport, Outcome, Severity
+from nornir_etcd.report.model import ClusterReport, Outcome, Severity, StepReport
 from nornir_etcd.report.problems import problems
 
-PROVE = "prove-backup"
-"""The action of the step that restores a backup into a temporary etcd."""
+PROOF = StepReport(
+    id="controller/prove-backup",
+    host="",
+    action="prove-backup",
+    reason="restores the newest backup into a temporary etcd",
+    disruptive=False,
+    precondition="the backup can be read",
+    proof="revision, keys and hash are those of the cluster",
+    undo="none needed: nothing is changed on the hosts",
+)
+"""The only step that belongs to no planner: it needs no observation, and no lock."""
 
 
 def trouble(state: ClusterReport, parts: Sequence[ClusterReport]) -> str:

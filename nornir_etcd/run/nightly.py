@@ -10,17 +10,19 @@ from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.backups.catalogue import backups, manifest_of
+from nornir_etcd.backups.manifest import Manifest
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.exceptions import BackupError, InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.desired import Difference
 from nornir_etcd.rehearsal.prove import proof_line, rehearse
-from nornir_etcd.report.model import ClusterReport, Outcome, StepReport, StepStatus
-from nornir_etcd.report.night import PROVE, combined, expires_within, is_full, trouble
+from nornir_etcd.report.model import ClusterReport, Outcome, StepStatus
+from nornir_etcd.report.night import PROOF, combined, expires_within, is_full, trouble
 from nornir_etcd.run.isolation import isolated
 from nornir_etcd.run.one_cluster import run_alone
 from nornir_etcd.run.runbook import Options, Part, Run, Runbook
+from nornir_etcd.settings import Settings
 
 CHANGES: dict[Part, frozenset[Difference]] = {
     "backup": frozenset({"backup"}),
@@ -81,7 +83,7 @@ def run_night(nr: Nornir, inventory: Inventory, cluster: Cluster, run: Run) -> C
     night = _Night(nr, inventory, cluster, run)
     saved = [night.do("backup")] if night.has("backup") else []
     if night.has("prove") and not any(report.stopped for report in saved):
-        saved.append(_proven(*night))
+        saved.append(_proven(night))
     state = night.do("verify")
     changes, notes = _changes(night, state, saved)
     if any(step.started_at for report in changes for step in report.plan) and not run.interrupted():
@@ -108,46 +110,41 @@ def _changes(night: _Night, state: ClusterReport, saved: list[ClusterReport]) ->
     return reports, notes
 
 
-def _proven(nr: Nornir, inventory: Inventory, cluster: Cluster, run: Run) -> ClusterReport:
-    """Restore the newest backup into a temporary etcd. Return a report that has only this step."""
-    settings, announce = cluster.members[0].settings, run.announcer(cluster)
-    report = ClusterReport(name=cluster.name, outcome=Outcome.UNCHANGED, members=[])
-    if settings.etcd_backup_recipients and not settings.etcd_backup_identity:
-        remedy = "run `nornir-etcd backup check --rehearse` on the machine that has the private key"
-        return report.model_copy(update={"notes": [f"not proven, because etcd_backup_identity is not set; {remedy}"]})
-    step = StepReport(
-        id=f"controller/{PROVE}",
-        host="",
-        action=PROVE,
-        reason="restores the newest backup into a temporary etcd",
-        disruptive=False,
-        precondition="the backup can be read",
-        proof="revision, keys and hash are those of the cluster",
-        undo="none needed: nothing is changed on the hosts",
-    )
-    if run.dry_run:
-        return report.model_copy(update={"plan": [step]})
-    with _PROVING:
-        announce("step-started", step=step.id)
-        started_at, start, error, notes = datetime.now(tz=timezone.utc), time.monotonic(), "", []
-        try:
-            notes = [f"{cluster.name}: {_rehearsed(nr, inventory, cluster)}"]
-        except NornirEtcdError as failure:
-            error = str(failure)
+def _proven(night: _Night) -> ClusterReport:
+    """Restore the newest backup into a temporary etcd. The report has only this step, or why it is left out."""
+    cluster, announce = night.cluster, night.run.announcer(night.cluster)
+    report = ClusterReport(name=cluster.name, outcome=Outcome.PLANNED, members=[], plan=[PROOF])
+    if night.run.dry_run:
+        return report
+    started_at, start, error, notes = datetime.now(tz=timezone.utc), time.monotonic(), "", []
+    try:
+        manifest = _newest(cluster)
+        if reason := _unprovable(manifest, cluster.members[0].settings):
+            return report.model_copy(update={"outcome": Outcome.UNCHANGED, "plan": [], "notes": [reason]})
+        names = {cluster.members[0].settings.etcd_rehearsal_host, *(member.name for member in cluster.members)}
+        hosts = [night.inventory.hosts[name] for name in names if name and name in night.inventory.hosts]
+        with _PROVING, isolated(night.nr, hosts) as nr:
+            announce("step-started", step=PROOF.id)
+            notes = [f"{cluster.name}: {manifest.backup.id} is {proof_line(manifest, rehearse(nr, cluster, manifest))}"]
+    except NornirEtcdError as failure:
+        error = str(failure)
     status, seconds = StepStatus.FAILED if error else StepStatus.DONE, time.monotonic() - start
-    announce("step-finished", step=step.id, status=status.value)
-    step = step.model_copy(update={"status": status, "started_at": started_at, "seconds": seconds, "error": error})
+    announce("step-finished", step=PROOF.id, status=status.value)
+    step = PROOF.model_copy(update={"status": status, "started_at": started_at, "seconds": seconds, "error": error})
     outcome = Outcome.FAILED if error else Outcome.UNCHANGED
     return report.model_copy(update={"outcome": outcome, "plan": [step], "notes": notes})
 
 
-def _rehearsed(nr: Nornir, inventory: Inventory, cluster: Cluster) -> str:
-    """Prove the newest backup, and return the result in one line."""
-    settings = cluster.members[0].settings
-    store = backup_store(settings)
+def _newest(cluster: Cluster) -> Manifest:
+    store = backup_store(cluster.members[0].settings)
     if not (saved := backups(store, cluster.name)):
         raise BackupError(store.place, host=cluster.name, expected="a backup", found="none", remedy="save one first")
-    manifest = manifest_of(store, saved[-1])
-    names = {settings.etcd_rehearsal_host or "", *(member.name for member in cluster.members)}
-    with isolated(nr, [inventory.hosts[name] for name in names if name in inventory.hosts]) as limited:
-        return f"{saved[-1].id} is {proof_line(manifest, rehearse(limited, cluster, manifest))}"
+    return manifest_of(store, saved[-1])
+
+
+def _unprovable(manifest: Manifest, settings: Settings) -> str:
+    """Return why a backup is not proven, although nothing is wrong with it; empty if it is."""
+    subject = f"{manifest.cluster}: {manifest.backup.id} is not proven"
+    if manifest.recipients and not settings.etcd_backup_identity:
+        return f"{subject} without etcd_backup_identity; run `nornir-etcd backup check --rehearse` where that key is"
+    return f"{subject}: its database is full, and the repair comes first" if "NOSPACE" in manifest.alarms else ""

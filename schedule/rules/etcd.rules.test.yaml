@@ -407,7 +407,7 @@ tests:
               description: >-
                 etcd cluster blue: the database of blue-1 fills 96 % of its quota. When it is full, etcd rejects
                 writes.
-              runbook: Compact and defragment one member at a time, or raise etcd_quota_backend_bytes and deploy.
+              runbook: Run nornir-etcd maintain, or raise etcd_quota_backend_bytes and deploy.
 
   - name: full within four hours, and within eight
     interval: 1m
@@ -438,7 +438,7 @@ tests:
                 etcd cluster blue: if it keeps growing as in the last four hours, the database of blue-1 exceeds its
                 quota within four hours.
               runbook: >-
-                Find out what writes so much (events, leases, custom resources), and whether compaction still runs.
+                Run nornir-etcd usage to see what writes so much, and check whether compaction still runs.
 
   - name: 40 % of a large database in use, 60 %, and 40 % of a small one
     interval: 1m
@@ -471,7 +471,7 @@ tests:
               summary: More than half of the database of an etcd member is free space.
               description: 'etcd cluster blue: 40% of the database of blue-1 is in use.'
               runbook: >-
-                Defragment one member at a time, the leader last. See
+                Run nornir-etcd maintain, which defragments one member at a time. See
                 https://etcd.io/docs/v3.5/op-guide/maintenance/#defragmentation.
 
   - name: leaves of 40 (served) and 29 (on disk), of 8, 6 and 31 days; a CA and another exporter's certificate do not count
@@ -615,7 +615,7 @@ tests:
               summary: An etcd cluster rejects writes because its database is full.
               description: 'etcd cluster blue: blue-1 raised the alarm NOSPACE.'
               runbook: >-
-                Compact, defragment one member at a time, then disarm the alarm. See
+                Run nornir-etcd maintain, which compacts, defragments and disarms the alarm. See
                 https://etcd.io/docs/v3.5/op-guide/maintenance/#space-quota.
 
   - name: the alarm CORRUPT, later; another alarm

@@ -194,7 +194,7 @@ groups:
           description: >-
             etcd cluster {{ $labels.cluster }}: the database of {{ $labels.instance }} fills {{ $value | humanize }} %
             of its quota. When it is full, etcd rejects writes.
-          runbook: Compact and defragment one member at a time, or raise etcd_quota_backend_bytes and deploy.
+          runbook: Run nornir-etcd maintain, or raise etcd_quota_backend_bytes and deploy.
 
       - alert: etcdExcessiveDatabaseGrowth
         expr: |
@@ -208,7 +208,7 @@ groups:
           description: >-
             etcd cluster {{ $labels.cluster }}: if it keeps growing as in the last four hours, the database of
             {{ $labels.instance }} exceeds its quota within four hours.
-          runbook: Find out what writes so much (events, leases, custom resources), and whether compaction still runs.
+          runbook: Run nornir-etcd usage to see what writes so much, and check whether compaction still runs.
 
       - alert: etcdDatabaseHighFragmentationRatio
         expr: |
@@ -226,7 +226,7 @@ groups:
             etcd cluster {{ $labels.cluster }}: {{ $value | humanizePercentage }} of the database of
             {{ $labels.instance }} is in use.
           runbook: >-
-            Defragment one member at a time, the leader last. See
+            Run nornir-etcd maintain, which defragments one member at a time. See
             https://etcd.io/docs/v3.5/op-guide/maintenance/#defragmentation.
 
   - name: nornir-etcd
@@ -285,7 +285,7 @@ groups:
           summary: An etcd cluster rejects writes because its database is full.
           description: "etcd cluster {{ $labels.cluster }}: {{ $labels.member }} raised the alarm NOSPACE."
           runbook: >-
-            Compact, defragment one member at a time, then disarm the alarm. See
+            Run nornir-etcd maintain, which compacts, defragments and disarms the alarm. See
             https://etcd.io/docs/v3.5/op-guide/maintenance/#space-quota.
 
       - alert: nornirEtcdAlarmCorrupt

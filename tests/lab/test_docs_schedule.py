@@ -110,15 +110,22 @@ def test_an_operator_gets_backups_in_the_workspace_metrics_and_one_mail_for_each
     operator.type(operator.prepare())
     operator.set(etcd_ca_warning_days=4000)
     operator.type(*BLOCKS["With systemd"])
-    operator.type("sudo systemctl stop nornir-etcd-verify.timer nornir-etcd-backup.timer")  # the test starts each run
+    operator.type("sudo systemctl stop nornir-etcd-verify.timer nornir-etcd-nightly.timer")  # the test starts each run
 
-    (mail,) = operator.mails_of("verify")
+    first, mail = operator.mails_of("verify")  # one of each job
     assert (mail["From"], mail["To"]) == ("ops", "root")
+    assert mail["Subject"] == first["Subject"]
     assert mail["Subject"].startswith("etcd: WARNING example: ")
     assert "→ " in mail.get_content()
+    assert "prove-backup" in first.get_content()
     assert "nornir_etcd_backup_proven_timestamp_seconds{" in operator.type(f"cat {METRICS}")
     (saved,) = json.loads(operator.type("nornir-etcd backup list --format json"))
-    assert f"{saved['id']}" in operator.type(*BLOCKS["Back up every night"]).partition("\n\n")[2], "in the plan"
+    assert f"{saved['id']}" in operator.type(*BLOCKS["Every night"]).rpartition("example PLANNED")[2], "in the plan"
+    assert operator.mails_of("nightly") == [], "nothing is due, and the warning is known"
+    operator.set(etcd_ca_warning_days=4000, etcd_cert_days=800, etcd_renew_days=400)
+    (mail,) = operator.mails_of("nightly")
+    assert "done in example:\n  controller issue-client: " in mail.get_content()
+    assert f"\n  {MEMBER} place-files: " in mail.get_content()
 
     operator.set()
     (mail,) = operator.mails_of("verify")
@@ -128,8 +135,9 @@ def test_an_operator_gets_backups_in_the_workspace_metrics_and_one_mail_for_each
     assert mail["Subject"].startswith("etcd: CRITICAL example: ")
     assert operator.mails_of("verify") == []
     assert operator.type("systemctl is-failed nornir-etcd-verify") == "failed\n"
-    (mail,) = operator.mails_of("backup")
-    assert mail["Subject"] == "etcd: the backup has failed: exit-code"
+    (mail,) = operator.mails_of("nightly")
+    assert mail["Subject"].startswith("etcd: REFUSED example: ")
+    assert operator.mails_of("nightly") == []
 
 
 @pytest.mark.long
@@ -137,11 +145,11 @@ def test_root_gets_the_same_from_systemd_without_a_mail_server_and_from_cron(sys
     root = Operator(systemd_lab, "root")
     root.type("rm /usr/local/sbin/sendmail")
     root.set(etcd_ca_warning_days=4000)
-    root.type(root.prepare() + "\n" + BLOCKS["With systemd"][0] + BLOCKS["Back up every night"][0])
+    root.type(root.prepare() + "\n" + BLOCKS["With systemd"][0] + BLOCKS["Every night"][0])
     assert "no mail to root: expected the program sendmail" in root.type("journalctl -u nornir-etcd-verify")
 
     root.type("mkdir -p /etc/cron.d\n" + BLOCKS["With cron"][0])
-    for job in ("verify", "backup"):
+    for job in ("verify", "nightly"):
         *_, user, command = root.type(f"tail -n 1 /etc/cron.d/nornir-etcd-{job}").split(" ", 6)
         assert (user, root.type(f"env -i HOME=/root sh -c {shlex.quote(command)} 2>&1", "/")) == ("root", "")
     assert len(json.loads(root.type("nornir-etcd backup list --format json"))) == 2

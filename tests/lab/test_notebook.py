@@ -110,10 +110,10 @@ def test_in_an_incident_it_shows_the_causes_since_when_what_to_do_and_the_log(wo
         assert browser.complaints == []
     order = (
         *("etcd verify at ", f"{dead} is down", "since ", "→ start the host"),
-        *("NOSPACE: database full", "since ", "etcdctl compact"),
+        *("NOSPACE: database full", "since ", "nornir-etcd maintain"),
     )
     assert re.search(".*".join(order), report, re.DOTALL), report
-    assert report.count("etcdctl compact") == 1, "once, however many members have raised the alarm"
+    assert report.count("nornir-etcd maintain") == 1, "once, however many members have raised the alarm"
     assert "member.unhealthy" not in report, "what follows is collapsed"
     assert len(report.split()) < 300
     times = [datetime.fromisoformat(f"{text}+00:00") for text in re.findall(r"since (\S+ \S+) UTC", report)]

@@ -117,8 +117,8 @@ def test_the_timer_starts_the_service() -> None:
     assert unit(SERVICE.with_suffix(".timer"))["Install"]["WantedBy"] == "timers.target"
 
 
-def test_the_backup_is_a_service_of_the_same_kind(tmp_path: Path) -> None:
-    service, timer = (UNITS / f"nornir-etcd-backup.{kind}" for kind in ("service", "timer"))
+def test_the_nightly_job_is_a_service_of_the_same_kind(tmp_path: Path) -> None:
+    service, timer = (UNITS / f"nornir-etcd-nightly.{kind}" for kind in ("service", "timer"))
     text = service.read_text(encoding="utf-8")
     (tmp_path / service.name).write_text(here(text), encoding="utf-8")
     (tmp_path / timer.name).write_text(timer.read_text(encoding="utf-8"), encoding="utf-8")
@@ -401,6 +401,6 @@ def test_the_page_names_files_that_there_are() -> None:
     text = PAGE.read_text(encoding="utf-8")
     for path in sorted(path for path in SCHEDULE.rglob("*") if path.is_file()):
         assert str(path.relative_to(ROOT)) in text
-    commands = (("verify",), ("init",), ("backup", "check"), ("restore",))
+    commands = (("verify",), ("init",), ("backup", "check"), ("restore",), ("nightly",))
     known = [options(run(PROGRAM, *words, "--help", cwd=ROOT).out) for words in commands]
     assert options(text) <= OTHERS.union(*known)

@@ -11,9 +11,9 @@ import pytest
 from cronsim import CronSim
 
 from tests.unit.program import PROGRAM, run
-from tests.unit.test_schedule import CRONJOB, CRONTAB, INSTALLED, SCHEDULE, WORKSPACE, loaded, options, tool
+from tests.unit.test_schedule import CRONJOB, CRONTAB, INSTALLED, SCHEDULE, WORKSPACE, loaded, options, tool, unit
 
-BACKUP_CRONTAB = CRONTAB.with_name("nornir-etcd-backup")
+BACKUP_CRONTAB = CRONTAB.with_name("nornir-etcd-nightly")
 BACKUP_JOB = CRONJOB.with_name("backup.yaml")
 
 
@@ -26,11 +26,11 @@ def test_cron_runs_it_once_a_night(tmp_path: Any) -> None:
     assert second - first == timedelta(days=1)
     assert "%" not in entry
     assert tool("/bin/sh", "-n", "-c", found[2], cwd=tmp_path) == (0, "")
-    move, *commands = found[2].split(" && ")
+    move, command = found[2].split(" && ")
     assert move == f"cd {WORKSPACE}"
-    for command in commands:
-        words = command.removeprefix(f"{INSTALLED} ").split()
-        assert options(command) <= options(run(PROGRAM, *words[:2], "--help", cwd=tmp_path).out), command
+    assert command.split()[:2] == [INSTALLED, "nightly"]
+    assert command.split() == unit(SCHEDULE / "systemd/nornir-etcd-nightly.service")["Service"]["ExecStart"].split()
+    assert options(command) <= options(run(PROGRAM, "nightly", "--help", cwd=tmp_path).out)
 
 
 @pytest.mark.parametrize("version", ["1.25", kubernetes_validate.latest_version()])

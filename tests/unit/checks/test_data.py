@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.checks.data.maintenance import alarm_remedy
 from nornir_etcd.etcd.answers import Alarm, HashKv
 from nornir_etcd.model.observation import DataDirectory
+from nornir_etcd.model.state import cluster_state
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.unit.builders import deployed
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, bad, endpoint, findings, found, metrics, status
@@ -107,17 +110,27 @@ def test_a_member_without_a_quota_is_not_held_against_one() -> None:
     assert (one.severity, one.message.endswith("and no quota")) == (OK, True)
 
 
-@pytest.mark.parametrize(("free", "severity"), [(0, OK), (200 * 2**20, OK), (200 * 2**20 + 1, WARNING)])
-def test_free_space_inside_the_file_is_told(free: int, severity: Severity) -> None:
-    world = deployed(etcd_quota_backend_bytes=8 * GB)
-    status(world, "master-1", db_size=2**20 + free, db_size_in_use=2**20)
-    one = found(world, "member.db.fragmentation")
-    assert one.severity is severity
-    assert bad(world).keys() <= {("member.db.fragmentation", "master-1")}
+@pytest.mark.parametrize(
+    ("total", "free", "severity"),
+    [
+        (101, 100, OK),
+        (102, 101, WARNING),
+        (1000, 450, OK),
+        (1000, 451, WARNING),
+        (6500, 700, OK),
+        (7000, 700, OK),  # near the quota
+        (7000, 701, WARNING),
+    ],
+)
+def test_free_space_inside_the_file_is_told(total: int, free: int, severity: Severity) -> None:
+    world = deployed(etcd_quota_backend_bytes=8 * 2**30)
+    status(world, "master-1", db_size=total * 2**20, db_size_in_use=(total - free) * 2**20)
+    assert found(world, "member.db.fragmentation").severity is severity
+    assert {code for code, _ in bad(world)} <= {"member.db.fragmentation", *["member.db.size"] * (total == 7000)}
 
 
 @pytest.mark.parametrize(
-    ("version", "first"), [("3.5.22", "upgrade to 3.5.23 or later"), ("3.5.23", "on master-1, run `export ETCDCTL")]
+    ("version", "first"), [("3.5.22", "upgrade to 3.5.23 or later"), ("3.5.23", "run `nornir-etcd maintain`")]
 )
 def test_no_release_is_to_defragment_that_can_damage_data_by_it(version: str, first: str) -> None:
     world = deployed(etcd_quota_backend_bytes=8 * GB)
@@ -205,29 +218,35 @@ def test_data_that_an_interrupted_restore_needs_is_not_called_foreign() -> None:
     ("mebibytes", "quota", "is_full"),
     [
         (990, 1000 * 2**20, True),
-        (940, 1000 * 2**20, False),
+        (900, 1000 * 2**20, True),
+        (899, 1000 * 2**20, False),
         (3, 4 * 2**20, True),  # 75 %, but one request does not fit
         (2, 4 * 2**20, False),
         (990, -1, False),  # no quota
     ],
 )
-def test_a_full_cluster_is_compacted_unless_its_quota_was_raised(mebibytes: int, quota: int, is_full: bool) -> None:
+def test_maintain_is_the_remedy_for_the_alarm_nospace(mebibytes: int, quota: int, is_full: bool) -> None:
     world = deployed()
     for name in world.names:
-        status(world, name, db_size=mebibytes * 2**20, db_size_quota=quota, revision=7)
+        status(world, name, version="3.5.30", db_size=mebibytes * 2**20, db_size_quota=quota, revision=7)
         endpoint(world, name, alarms=(Alarm(0, "NOSPACE"),))
     alarm = findings(world)["cluster.alarm", CLUSTER]
-    assert alarm.remedy.endswith("; etcdctl alarm disarm`")
-    assert ("; etcdctl compact 7; etcdctl defrag --command-timeout=10m;" in alarm.remedy) == is_full
+    assert alarm.remedy == "run `nornir-etcd maintain`" + ": it saves a backup first" * is_full
     assert ("database full" in alarm.message) == is_full
 
 
 @pytest.mark.parametrize(
-    ("oldest", "first"), [("3.5.22", "back up first (defrag can damage data in 3.5.22)"), ("3.5.23", "on master-")]
+    ("versions", "declared", "first"),
+    [
+        (("3.5.30", "3.5.22", "3.5.30"), True, "raise etcd_quota_backend_bytes in the inventory"),
+        (("3.5.30", "3.5.22", "3.5.30"), False, "raise --quota-backend-bytes on every member"),
+        (("3.5.23",), True, "run `nornir-etcd maintain --accept-downtime`"),
+        (("3.5.23",), False, "run `etcdctl compact 7; etcdctl defrag --command-timeout=10m; etcdctl alarm disarm`"),
+    ],
 )
-def test_a_backup_comes_before_a_defragmentation_that_can_damage_data(oldest: str, first: str) -> None:
-    world = deployed()
-    for name, version in zip(world.names, ("3.5.30", oldest, "3.5.30"), strict=True):
+def test_the_remedy_for_a_full_database_can_be_followed(versions: tuple[str, ...], declared: bool, first: str) -> None:
+    world = deployed(len(versions))
+    for name, version in zip(world.names, versions, strict=True):
         status(world, name, version=version, db_size=GB, db_size_quota=GB, revision=7)
-        endpoint(world, name, alarms=(Alarm(0, "NOSPACE"),))
-    assert findings(world)["cluster.alarm", CLUSTER].remedy.startswith(first)
+    state = cluster_state(replace(world.cluster, declared=declared), world.seen)
+    assert alarm_remedy("NOSPACE", state).startswith(first)

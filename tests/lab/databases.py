@@ -1,0 +1,61 @@
+"""Fills the databases of a lab's cluster, as clients do, and reads them."""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING
+
+from tests.faults.faults import wait_for
+from tests.lab.workspace import ETCDCTL
+
+if TYPE_CHECKING:
+    from nornir_etcd.lab import Lab
+
+MIB = 2**20
+SAFE = {"etcd_version": "3.5.30-0"}
+"""The lab's only release that may defragment."""
+SMALL = {"etcd_fragmentation_warning_bytes": MIB}
+LOOPING = "/registry/configmaps/shop/state"
+KEPT = "/registry/secrets/shop/kept"
+
+
+def statuses(lab: Lab, etcdctl: str = ETCDCTL) -> list[dict]:
+    """Return the status of every member."""
+    answers = json.loads(lab.run("node-1", f"{etcdctl} endpoint status --cluster -w json").stdout)
+    return [answer["Status"] for answer in answers]
+
+
+def sizes(lab: Lab, etcdctl: str = ETCDCTL) -> list[int]:
+    """Return the bytes of every member's database."""
+    return [status["dbSize"] for status in statuses(lab, etcdctl)]
+
+
+def _put(etcdctl: str, key: str) -> str:
+    return f"head -c 1000000 /dev/zero | tr '\\0' x | {etcdctl} put {key} >/dev/null"
+
+
+def fragment(lab: Lab, etcdctl: str = ETCDCTL) -> None:
+    """Leave some 10 MiB of free space in every database."""
+    lab.run("node-1", f"for n in $(seq 10); do {_put(etcdctl, LOOPING)} || exit; done; {etcdctl} put {LOOPING} small")
+    lab.run(
+        "node-1", f"{etcdctl} compact --physical {max(one['header']['revision'] for one in statuses(lab, etcdctl))}"
+    )
+
+    def is_free() -> bool:  # a member compacts in its own time, and frees pages with its next writes
+        lab.run("node-1", f"{etcdctl} put small value")
+        return all(one["dbSize"] - one["dbSizeInUse"] > 8 * MIB for one in statuses(lab, etcdctl))
+
+    wait_for(is_free, "the space is free", 30)
+
+
+def fill(lab: Lab, etcdctl: str = ETCDCTL, key: str = LOOPING) -> None:
+    """Write until etcd raises the alarm NOSPACE. With $n in the key, no revision is a former one."""
+    lab.run("node-1", f"{etcdctl} put {KEPT} precious")
+    lab.run("node-1", f"for n in $(seq 60); do {_put(etcdctl, key)} || exit 0; sleep 0.1; done; exit 1", timeout=120)
+    wait_for(lambda: "NOSPACE" in lab.run("node-1", f"{etcdctl} alarm list").stdout, "the alarm is raised", 10)
+
+
+def is_repaired(lab: Lab, etcdctl: str = ETCDCTL) -> bool:
+    """Whether there is no alarm, a write succeeds, and the key from before is there."""
+    script = f"{etcdctl} alarm list; {etcdctl} put after repair; {etcdctl} get --print-value-only {KEPT}"
+    return lab.run("node-1", script, check=False).stdout.split() == ["OK", "precious"]

@@ -1,0 +1,261 @@
+"""`maintain` and `move-leader` on static Pods, on services, and on clusters that others built."""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import TYPE_CHECKING
+
+import pytest
+import yaml
+
+from nornir_etcd.lab.clusters import KINDS, hand_made, kubeadm
+from tests.faults.boundaries import Watched
+from tests.faults.test_controller_killed import kill_at_every_boundary, place
+from tests.lab import in_place
+from tests.lab.databases import KEPT, LOOPING, MIB, SAFE, SMALL, fill, fragment, is_repaired, sizes, statuses
+from tests.lab.upgrades import leader, writer
+from tests.lab.workspace import ETCDCTL, ONE_LEADER, Workspace
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from nornir_etcd.lab import Lab
+    from tests.lab.workspace import Run
+
+pytestmark = pytest.mark.lab
+
+NODES = ("node-1", "node-2", "node-3")
+QUOTA = {"etcd_quota_backend_bytes": 16 * MIB}
+
+
+def deployed(lab: Lab, directory: Path, **data: object) -> Workspace:
+    workspace = Workspace(lab, directory)
+    workspace.inventory(data=SAFE | SMALL | ONE_LEADER | data)
+    workspace.deploy()
+    return workspace
+
+
+def actions(run: Run, status: str = "done") -> list[str]:
+    assert {step["status"] for step in run.cluster["plan"]} <= {status}, run.out
+    return [step["action"] for step in run.cluster["plan"]]
+
+
+def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_all_are_healthy(
+    fresh_lab: Lab, tmp_path: Path
+) -> None:
+    workspace = deployed(fresh_lab, tmp_path)
+    fragment(fresh_lab)
+    first, containers = leader(workspace), workspace.containers()
+    warned = workspace.verify().findings("member.db.fragmentation", "warning")
+    assert [finding["remedy"] for finding in warned] == ["run `nornir-etcd maintain`"] * 3
+    planned = workspace.run("maintain", "--dry-run")
+    assert actions(planned, "planned") == ["defragment", "defragment", "move-leader", "defragment"]
+    assert min(sizes(fresh_lab)) > 8 * MIB
+
+    with writer(workspace) as writes:
+        with Watched(workspace, "maintain") as killed:
+            done = killed.step("step-finished", "defragment")["host"]
+        run = workspace.run("maintain")
+        writes.wait()
+        verdict = writes.stop()
+    assert verdict.ok, verdict
+    assert not verdict.failed_twice
+    assert (run.code, run.cluster["outcome"], run.amiss) == (0, "changed", []), run.out
+    hosts = [step["host"] for step in run.steps("defragment")]
+    assert done not in hosts
+    assert hosts[-1] == first != leader(workspace)
+    for step in run.steps("defragment"):
+        assert 0 < step["pause_seconds"] <= step["seconds"]
+        assert re.search(rf"{step['host']}: paused for [\d.]+ m?s; [\d.]+ MiB → [\d.]+ [KM]iB", run.out)
+    assert max(sizes(fresh_lab)) < 4 * MIB
+    assert workspace.containers() == containers, "no member was restarted"
+    assert not list(tmp_path.glob("backups/*/*")), "nothing is dropped, so it needs no backup"
+    waived = json.dumps([{"code": "member.slow", "reason": "a lab"}])
+    again = workspace.run("maintain", "--quiet", "--set", f"etcd_waivers={waived}")
+    assert (again.code, again.cluster["outcome"], again.out + again.err) == (0, "unchanged", "")
+
+    moved = workspace.run("move-leader", "--to", first)
+    assert (moved.code, actions(moved), leader(workspace)) == (0, ["make-leader"], first)
+    assert [member["name"] for member in moved.cluster["members"] if member["role"] == "leader"] == [first]
+    assert workspace.run("move-leader", "--to", first).cluster["outcome"] == "unchanged"
+
+    fragment(fresh_lab)
+    down = max(set(NODES) - {first, "node-1"})
+    with Watched(workspace, "maintain") as run_on:
+        run_on.planned()
+        fresh_lab.kill(down)
+        stopped = run_on.finish()
+    assert stopped.code == 3, stopped.out
+    assert first not in [step["host"] for step in stopped.steps("defragment") if step["status"] == "done"]
+    refused = workspace.run("maintain")
+    assert (refused.code, refused.cluster["plan"]) == (3, [])
+    assert f"example: not maintained: {down} is not healthy" in refused.cluster["refusals"][0]
+    assert "expected a healthy voter" in workspace.run("move-leader", "--to", down).cluster["refusals"][0]
+
+
+def test_a_full_database_of_services_is_repaired_and_the_backup_has_the_former_revisions(
+    systemd_lab: Lab, tmp_path: Path
+) -> None:
+    workspace = deployed(systemd_lab, tmp_path, etcd_deploy_mode="systemd", **QUOTA)
+    fill(systemd_lab)
+    (remedy,) = {one["remedy"] for one in workspace.verify(code=1).findings("cluster.alarm", "critical")}
+    assert remedy.startswith("run `nornir-etcd maintain`")
+    planned = workspace.run("maintain", "--dry-run")
+    repair = ["save-backup", "compact", "defragment", "defragment", "move-leader", "defragment", "disarm-nospace"]
+    assert actions(planned, "planned") == repair
+    assert "no present key is lost, but former revisions are, and watchers list again" in planned.out
+    assert not is_repaired(systemd_lab)
+
+    run = workspace.run("maintain")
+    assert (run.code, actions(run), run.amiss) == (0, repair, []), run.out
+    assert re.search(r"was filled by .*configmaps", run.out), run.out
+    assert "precious" not in run.out + json.dumps(run.report)
+    assert workspace.verify().amiss == [], "also before the next write"
+    assert is_repaired(systemd_lab)
+    assert max(sizes(systemd_lab)) < 4 * MIB
+    assert "compacted" in systemd_lab.run("node-1", f"{ETCDCTL} get --rev=3 {LOOPING}", check=False).stderr
+    (manifest,) = (json.loads(path.read_text()) for path in tmp_path.glob("backups/example/*Z.json"))
+    assert (manifest["compact_revision"] <= 0, manifest["alarms"]) == (True, ["NOSPACE"])
+
+    fill(systemd_lab, key="/registry/events/shop/$n")
+    stays = workspace.run("maintain")
+    assert stays.code == 3
+    (disarm,) = stays.steps("disarm-nospace")
+    assert "the alarm stays: expected a database below 14.4 MiB" in disarm["error"]
+    assert re.search(r"was filled by events", stays.out), stays.out
+    systemd_lab.run("node-1", f"{ETCDCTL} del --prefix /registry/events/")
+    assert workspace.run("maintain").code == 0
+    assert is_repaired(systemd_lab)
+
+
+def test_a_cluster_of_kubeadm_is_saved_before_it_is_defragmented(fresh_lab: Lab, tmp_path: Path) -> None:
+    workspace = in_place.adopted(fresh_lab, "kubeadm", tmp_path, version=SAFE["etcd_version"])
+    etcdctl = kubeadm.CLIENT.etcdctl
+    fragment(fresh_lab, etcdctl)
+    before = [workspace.fingerprint(node) for node in NODES]
+    with in_place.writer(workspace) as writes:
+        run = workspace.run("maintain", "--set", f"etcd_fragmentation_warning_bytes={MIB}")
+        writes.wait()
+        verdict = writes.stop()
+    assert verdict.ok, verdict
+    assert run.code == 0, run.out
+    assert [action for action in actions(run) if action != "move-leader"] == ["save-backup", *["defragment"] * 3]
+    assert max(sizes(fresh_lab, etcdctl)) < 4 * MIB
+    assert [workspace.fingerprint(node) for node in NODES] == before
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["kubespray", "systemd"])
+def test_a_full_database_of_an_old_release_gets_more_quota_instead(kind: str, systemd_lab: Lab, tmp_path: Path) -> None:
+    workspace = in_place.adopted(systemd_lab, kind, tmp_path)
+    etcdctl = KINDS[kind].client("node-1").etcdctl
+    workspace.deploy("--set", f"etcd_quota_backend_bytes={8 * MIB}")
+    fill(systemd_lab, etcdctl)
+    before, refused = sizes(systemd_lab, etcdctl), workspace.run("maintain")
+    assert (refused.code, refused.cluster["plan"], sizes(systemd_lab, etcdctl)) == (3, [], before)
+    assert "3.5.16 can damage data when it defragments" in refused.cluster["refusals"][0]
+    workspace.run("deploy", "--set", f"etcd_quota_backend_bytes={32 * MIB}")
+    assert actions(workspace.run("maintain")) == ["disarm-nospace"]
+    assert is_repaired(systemd_lab, etcdctl)
+
+
+@pytest.mark.long
+def test_revisions_that_nobody_compacts_are_dropped_before_the_database_is_full(fresh_lab: Lab, tmp_path: Path) -> None:
+    early = {"etcd_quota_warning_percent": 40, "etcd_compaction_revisions": 3}
+    workspace = deployed(fresh_lab, tmp_path, **QUOTA, **early)
+    put = f"head -c 500000 /dev/zero | tr '\\0' x | {ETCDCTL} put {LOOPING}"
+    fresh_lab.run("node-1", f"for n in $(seq 18); do {put} || exit; done; {ETCDCTL} put compact_rev_key 1; sleep 0.5")
+    assert not workspace.run("maintain", "--dry-run").steps("compact"), "API servers compact it"
+    fresh_lab.run("node-1", f"{ETCDCTL} del compact_rev_key")
+    run = workspace.run("maintain")
+    assert (run.code, actions(run)[:2], len(run.steps("defragment")), run.amiss) == (
+        0,
+        ["save-backup", "compact"],
+        3,
+        [],
+    )
+    assert len(fresh_lab.run("node-1", f"{ETCDCTL} get --print-value-only {LOOPING}").stdout) == 500001
+
+
+@pytest.mark.long
+def test_it_is_completed_if_it_is_killed_at_every_boundary_in_turn(fresh_lab: Lab, tmp_path: Path) -> None:
+    workspace = deployed(fresh_lab, tmp_path, **QUOTA)
+    fill(fresh_lab)
+    struck = kill_at_every_boundary(workspace, place, "maintain", lives=True)
+    assert {"save-backup", "compact", "defragment", "disarm-nospace"} <= {step.split("/")[-1] for _, step in struck}
+    assert is_repaired(fresh_lab)
+    assert fresh_lab.run("node-2", f"{ETCDCTL} get --print-value-only {KEPT}").stdout == "precious\n"
+
+    workspace.deploy("--set", "etcd_quota_backend_bytes=2147483648")
+    fragment(fresh_lab)
+    with writer(workspace) as writes:
+        kill_at_every_boundary(workspace, place, "maintain", lives=True)
+        writes.wait()
+        verdict = writes.stop()
+    assert verdict.ok, verdict
+    assert all(status["dbSize"] - status["dbSizeInUse"] < 4 * MIB for status in statuses(fresh_lab))
+
+
+def second_cluster(lab: Lab) -> dict[str, str]:
+    """Start another cluster on the hosts of a hand-made one, with addresses and files of its own. Return these."""
+    addresses = {
+        node.name: f"{node.address.rpartition('.')[0]}.{200 + number}" for number, node in enumerate(lab.nodes)
+    }
+    ca = kubeadm.certificate_paths(lab.nodes[0], f"{hand_made.PKI}/ca")
+    for node in lab.nodes:
+        leaf = ["extendedKeyUsage=serverAuth,clientAuth", f"subjectAltName=IP:{addresses[node.name]},IP:{node.address}"]
+        kubeadm.certificate_paths(node, f"{hand_made.PKI}/events").issue(node.name, 365, leaf, ca)
+        unit = (node.root() / "etc/systemd/system/etcd.service").read_text()
+        unit = re.sub(r"https?://127.0.0.1:\d+,?|--listen-metrics-urls=\S+", "", unit)
+        unit = re.sub(r"/(server|peer)\.", "/events.", unit).replace("/var/lib/etcd", "/var/lib/etcd/events")
+        for other in lab.nodes:
+            unit = unit.replace(f"{other.address}:", f"{addresses[other.name]}:")
+        node.write("/etc/systemd/system/etcd-events.service", unit)
+        node.run(f"ip address add {addresses[node.name]}/24 dev eth0 && chown -R etcd {hand_made.PKI}")
+        node.run("systemctl daemon-reload && systemctl start --no-block etcd-events")
+    return addresses
+
+
+def test_leaders_of_clusters_on_the_same_hosts_are_spread(systemd_lab: Lab, tmp_path: Path) -> None:
+    workspace = in_place.adopted(systemd_lab, "systemd", tmp_path)
+    addresses = second_cluster(systemd_lab)
+    try:
+        path = workspace.directory / "inventory/hosts.yaml"
+        hosts = yaml.safe_load(path.read_text())
+        pki = hand_made.PKI
+        for name in NODES:
+            own = {
+                "deploy_name": "events",
+                "etcd_name": name,
+                "etcd_address": addresses[name],
+                "etcd_unit_path": "/etc/systemd/system/etcd-events.service",
+                "etcd_data_dir": "/var/lib/etcd/events",
+                **dict.fromkeys(("etcd_server_certificate", "etcd_peer_certificate"), f"{pki}/events.crt"),
+                **dict.fromkeys(("etcd_server_key", "etcd_peer_key"), f"{pki}/events.key"),
+            }
+            hosts[f"events-{name}"] = hosts[name] | {"data": (hosts[name].get("data") or {}) | own}
+        path.write_text(yaml.safe_dump(hosts))
+        certs = workspace.directory / "certs"
+        (certs / "events").mkdir(mode=0o700)
+        for name in ("ca.pem", "client.pem", "client-key.pem"):
+            (certs / "events" / name).touch(mode=0o600)
+            (certs / "events" / name).write_bytes((certs / "etcd" / name).read_bytes())
+        etcdctl = hand_made.CLIENT.etcdctl.replace("127.0.0.1", addresses["node-1"])
+        systemd_lab.run("node-1", f"until {etcdctl} endpoint health --cluster; do sleep 0.2; done", timeout=60)
+        for host in ("node-1", "events-node-1"):
+            moved = workspace.run("move-leader", "--to", host)
+            assert moved.code == 0, moved.out
+
+        run = workspace.run("maintain")
+        assert [step["status"] for step in run.steps("make-leader")] == ["done"], run.out
+        members = [member for cluster in run.report["clusters"] for member in cluster["members"]]
+        assert len({member["name"][-6:] for member in members if member["role"] == "leader"}) == 2
+        assert workspace.run("move-leader").steps("make-leader") == []
+    finally:
+        for name, address in addresses.items():
+            remove = "rm /etc/systemd/system/etcd-events.service; systemctl daemon-reload"
+            systemd_lab.run(
+                name, f"systemctl kill -s KILL etcd-events; systemctl stop etcd-events; {remove}", check=False
+            )
+            systemd_lab.run(name, f"ip address del {address}/24 dev eth0")

@@ -1,0 +1,205 @@
+"""What `maintain` plans, and what it leaves alone."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import replace
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo
+from nornir_etcd.model.observation import Volume
+from nornir_etcd.model.state import cluster_state
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.maintenance import step_refusal
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.members.leaders import spread
+from nornir_etcd.plan.planner import plan
+from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.unknown import Unknown
+from tests.effort import examples
+from tests.unit.builders import NOW, World, deployed
+from tests.unit.checks.seen import endpoint, found, host, status
+
+MIB = 2**20
+QUOTA = 2048
+IN_TURN = ["master-1/defragment", "master-3/defragment", "master-2/move-leader", "master-2/defragment"]
+COMPACTION = ["master-1/save-backup", "master-2/compact"]
+
+
+def cluster(total: int, in_use: int, *, size: int = 3, alarm: bool = False, world: World | None = None) -> World:
+    """Return a cluster whose databases have these many MiB, at revision 5000."""
+    world = world or deployed(size, etcd_version="3.5.30-0")
+    world.alarms = (Alarm(7, "NOSPACE"),) if alarm else world.alarms
+    for name in world.running:
+        status(world, name, db_size=total * MIB, db_size_in_use=in_use * MIB, revision=5000)
+    return world
+
+
+def desired(world: World, **options: object) -> Desired:
+    return Desired(world.cluster, world.expected, world.names, frozenset({"space", "leader"}), NOW)._replace(**options)
+
+
+def planned(world: World, **options: object) -> Plan:
+    result = plan(desired(world, **options), world.seen or world.observe(), world.store)
+    assert all(len(wave) == 1 for wave in result.waves)
+    assert not (result.steps and result.refusals)
+    return result
+
+
+def ids(world: World, **options: object) -> list[str]:
+    return [step.id for step in planned(world, **options).steps]
+
+
+def test_nothing_is_due_in_a_normal_cluster() -> None:
+    assert planned(cluster(300, 200)) == Plan()
+
+
+def test_the_leader_is_last_and_hands_over_first() -> None:
+    world = cluster(1000, 300)
+    assert ids(world) == IN_TURN
+    assert planned(world).steps[0].reason == "700 MiB of 1000 MiB are free (70 %) (a follower)"
+    assert ids(world, scope=frozenset({"master-3"})) == ["master-3/defragment"]
+    assert ids(world, leaders={"master-2": "why"}) == [*IN_TURN, "master-2/make-leader"]
+
+
+@examples(200)
+@given(st.integers(1, QUOTA), st.integers(0, 100))
+def test_it_defragments_exactly_if_verify_warns(total: int, percent: int) -> None:
+    world = cluster(total, total * percent // 100)
+    warns = found(world, "member.db.fragmentation").severity == "warning"
+    assert ("master-1/defragment" in ids(world, is_compacted_by_clients=True)) == warns
+
+
+@pytest.mark.parametrize(
+    ("version", "may"),
+    [
+        *((version, False) for version in ("3.3.27", "3.4.37", "3.5.22", "3.6.4", "unknown")),
+        *((version, True) for version in ("3.4.38", "3.5.23", "3.6.5", "3.7.0")),
+    ],
+)
+def test_only_releases_that_keep_their_data_defragment(version: str, may: bool) -> None:
+    world = cluster(1000, 300)
+    status(world, "master-1", version=version)
+    assert ids(world) == IN_TURN[not may :]
+    assert any(note.startswith("master-1: not defragmented; ") for note in planned(world).notes) != may
+    full = cluster(QUOTA, 300, alarm=True)
+    status(full, "master-1", version=version)
+    assert bool(planned(full).steps) == may != any("raise etcd_quota" in line for line in planned(full).refusals)
+
+
+@pytest.mark.parametrize("size", [1, 2])
+def test_a_member_that_the_quorum_needs_only_pauses_if_that_is_allowed(size: int) -> None:
+    world, full = cluster(1000, 300, size=size), cluster(QUOTA, 300, size=size, alarm=True)
+    assert (ids(world), ids(full)) == ([], [])
+    assert "accept" in planned(world).notes[0]
+    assert "accept" in planned(full).refusals[0]
+    assert sum(step.endswith("defragment") for step in ids(world, accept_downtime=True)) == size
+
+
+def test_a_disk_without_room_for_the_new_file_is_left_out() -> None:
+    world = cluster(1000, 300)
+    details = world.seen.hosts["master-1"].host_details
+    small = {"/var/lib/etcd": Volume("/var/lib/etcd", 400 * MIB, writable=True, mount="/")}
+    host(world, "master-1", host_details=details._replace(volumes=small))
+    assert ids(world) == IN_TURN[1:]
+    assert "expected 428 MiB free in /var/lib/etcd for the new file, found 400 MiB" in planned(world).notes[0]
+
+
+def unwell(name: str) -> World:
+    world = deployed(5, etcd_version="3.5.30-0")
+    if name == "master-3 is not healthy":
+        world[3].up = False
+    elif name == "master-3 cannot be read over SSH":
+        world[3].error = Unknown("no route")
+    elif name == "master-3 is about to restart":
+        world[3].manifest_age, world[3].late = 1.0, -5.0
+    elif name == "the members have different data":
+        world[3].hash = HashKv(1, 7, 3)
+    elif name == "etcd has raised a CORRUPT alarm":
+        world.alarms = (Alarm(7, "NOSPACE"), Alarm(0, "CORRUPT"))
+    elif name == "no member returns its alarms":
+        world.alarms = Unknown("deadline exceeded")
+    else:
+        world.more = (MemberInfo(9, "other", ("https://a:2380",), ("https://a:2379",), is_learner="joined" in name),)
+    return cluster(QUOTA, 300, world=world)
+
+
+@pytest.mark.parametrize(
+    "problem",
+    [
+        *("master-3 is not healthy", "master-3 cannot be read over SSH", "master-3 is about to restart"),
+        *("the members have different data", "etcd has raised a CORRUPT alarm", "no member returns its alarms"),
+        *("other has not joined as a voter", "other is not in the inventory"),
+    ],
+)
+def test_a_cluster_that_is_not_well_is_not_changed_even_with_a_quorum_to_spare(problem: str) -> None:
+    world = unwell(problem)
+    (refusal,) = planned(world).refusals
+    assert refusal.startswith(f"example: not maintained: {problem}; ")
+    for action in (Action.COMPACT, Action.DEFRAGMENT, Action.DISARM_NOSPACE):
+        assert problem in step_refusal(
+            Step("master-1", action, ""), cluster_state(world.cluster, world.seen), desired(world)
+        )
+
+
+def test_a_full_database_is_saved_compacted_and_defragmented_before_the_alarm_ends() -> None:
+    world = cluster(QUOTA, QUOTA, alarm=True)
+    assert ids(world, backups=(NOW,)) == [*COMPACTION, *IN_TURN, "master-2/disarm-nospace"]
+    assert {step.revision for step in planned(world).steps if step.action in {"compact", "defragment"}} == {5000}
+    assert "select all" in planned(world, scope=frozenset({"master-1"})).refusals[0]
+    stays = step_refusal(planned(world).steps[-1], cluster_state(world.cluster, world.seen), desired(world))
+    assert stays.startswith("master-1: the alarm stays: expected a database below 1.80 GiB, found 2.00 GiB")
+
+
+def test_an_interrupted_repair_continues_with_what_is_left() -> None:
+    world = cluster(QUOTA, QUOTA, alarm=True)
+    for name in world.names:
+        endpoint(world, name, hash=HashKv(1, 5000, 5000))
+    status(world, "master-1", db_size=300 * MIB, db_size_in_use=300 * MIB)
+    assert ids(world) == [*IN_TURN[1:], "master-2/disarm-nospace"]
+    assert ids(cluster(300, 300, alarm=True)) == ["master-2/disarm-nospace"]
+
+
+def test_revisions_are_only_dropped_near_the_quota_and_if_nothing_else_does_it() -> None:
+    world = cluster(1700, 1700)
+    assert ids(world) == [*COMPACTION, *IN_TURN]
+    assert planned(world).steps[1].revision == 4000
+    assert ids(cluster(1600, 1600)) == ids(world, is_compacted_by_clients=True) == []
+    assert ids(world, scope=frozenset({"master-1"})) == []
+    endpoint(world, "master-1", hash=HashKv(1, 5000, 3001))
+    assert ids(world) == [], "there are not twice as many as it keeps"
+    itself = deployed(etcd_version="3.5.30-0")
+    itself[1].manifest = itself[1].manifest.replace("--snapshot-count=10000", "--auto-compaction-retention=8")
+    assert ids(cluster(1700, 1700, world=itself)) == []
+
+
+def test_the_leader_moves_to_a_healthy_voter_also_while_a_member_is_down() -> None:
+    world = deployed()
+    world[3].up = False
+    options = {"allowed": frozenset({"leader"})}
+    assert ids(world, **options, leaders={"master-1": "why"}) == ["master-1/make-leader"]
+    assert ids(world, **options, leaders={"master-2": "why"}) == []
+    assert "expected a healthy voter" in planned(world, **options, leaders={"master-3": "why"}).refusals[0]
+    world[3].up = True
+    world.entries["master-3"] = replace(world.entry(world[3]), is_learner=True)
+    assert "expected a healthy voter" in planned(world, **options, leaders={"master-3": "why"}).refusals[0]
+
+
+@examples(300)
+@given(st.lists(st.lists(st.integers(0, 5), min_size=1, max_size=5, unique=True), max_size=12))
+def test_spread_leaders_stay_where_they_are(clusters: list[list[int]]) -> None:
+    hosts = [[f"{number}@{machine}" for machine in machines] for number, machines in enumerate(clusters)]
+    machines = {name: name.partition("@")[2] for names in hosts for name in names}
+    leaders = spread({names[0]: names for names in hosts}, machines)
+    load = Counter(map(machines.get, leaders))
+    for leader, names in zip(leaders, hosts, strict=True):
+        assert leader in names
+        assert all(load[machines[leader]] <= load[machines[name]] + 1 for name in names)
+    assert spread(dict(zip(leaders, hosts, strict=True)), machines) == leaders
+
+
+def test_a_leader_that_may_not_move_counts_for_the_others() -> None:
+    assert spread({"a1": [], "b1": ["b1", "b2"]}, {"a1": 1, "b1": 1, "b2": 2}) == ["a1", "b2"]
