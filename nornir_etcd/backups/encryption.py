@@ -67,12 +67,12 @@ def identities_in(path: Path | None, recipients: Sequence[str]) -> list[Any]:
 
     Args:
         path: the file; None if no setting names one.
-        recipients: the public keys for which the backup is encrypted.
+        recipients: the public keys for which the backup is encrypted; none if they are not known.
 
     Raises:
         BackupError: none of the keys decrypts the backup, or others can read the file.
     """
-    expected = f"the private key of {' or '.join(recipients)}"
+    expected = f"the private key of {' or '.join(recipients) or 'one of its recipients'}"
     if path is None:
         raise BackupError("the backup is encrypted", expected=expected, found="none", remedy=f"set {IDENTITY}")
     unusable = partial(BackupError, f"{IDENTITY} {path}", expected=expected)
@@ -89,7 +89,7 @@ def identities_in(path: Path | None, recipients: Sequence[str]) -> list[Any]:
     except (pyrage.IdentityError, ValueError, UnsupportedAlgorithm, InventoryError, PkiError):
         remedy = "use the file of age-keygen, or an SSH key without a passphrase"
         raise unusable(found="no usable key", remedy=remedy) from None
-    if not {_without_comment(recipient) for recipient in recipients} & keys.keys():
+    if recipients and not {_without_comment(recipient) for recipient in recipients} & keys.keys():
         raise unusable(found=f"that of {' and '.join(keys)}")
     return list(keys.values())
 

@@ -21,7 +21,14 @@ import typer
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import CONTINUES, UNCHANGED, on_interrupt
 from nornir_etcd.cli.lockfile import LockHeld, locked
-from nornir_etcd.cli.options import CommonOptions, arguments_for, check_command_options, offered, option_names
+from nornir_etcd.cli.options import (
+    CommonOptions,
+    arguments_for,
+    check_command_options,
+    offered,
+    option_names,
+    source_file,
+)
 from nornir_etcd.cli.streams import outlive_readers
 from nornir_etcd.exceptions import OPTIONS, NornirEtcdError
 from nornir_etcd.report.exit_codes import INTERRUPTED, NOT_CHECKED, USAGE
@@ -149,7 +156,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
             stream = Lines(session.output or [], whole=session.verbose or bool(session.only_changes))
             with (
                 executor_for(session.processes, session.dask) as executor,
-                session.nornir(UNCHANGED if only_reads else CONTINUES) as nr,
+                session.nornir(UNCHANGED if only_reads else CONTINUES, needs_hosts=not source_file(values)) as nr,
             ):
                 fleet = {"executor": executor, "results": stream if stream.paths else None}
                 arguments = arguments_for(runbook, nr, session, {**values, **fleet})

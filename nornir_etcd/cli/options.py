@@ -18,12 +18,14 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.events import EventFile
 from nornir_etcd.report.exit_codes import ExitStyle
 from nornir_etcd.runbooks.arguments import Option, option_of
+from nornir_etcd.runbooks.usage import names_backup
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
     from nornir.core.inventory import Host
 
     from nornir_etcd.model.cluster import Cluster
+    from nornir_etcd.report.model import Report
 
 ConfigOption = Annotated[Path, typer.Option(metavar="FILE", help="Path to the Nornir configuration file.")]
 SettingsOption = Annotated[
@@ -91,24 +93,30 @@ class CommonOptions(NamedTuple):
         return self.exit_style == "default" and not self.is_quiet
 
     @contextmanager
-    def nornir(self, then: str = UNCHANGED) -> "Iterator[Nornir]":
+    def nornir(self, then: str = UNCHANGED, *, needs_hosts: bool = True) -> "Iterator[Nornir]":
         """Yield Nornir as configured, with a progress display or, with -v, every task result.
 
         Args:
             then: what to print after Ctrl-C, with the tasks in progress.
+            needs_hosts: if not, there may be no workspace.
 
         Raises:
             InventoryError: the configuration or the inventory cannot be read.
         """
         from nornir_etcd.cli.progress import ProgressProcessor, ResultProcessor
 
-        nr = self._inventory()
+        nr = self._inventory(needs_hosts=needs_hosts)
         results = [ResultProcessor()] if self.verbose and self.draws else []
         with ProgressProcessor(drawn=not results) as progress:
             on_interrupt(then, progress.interrupted, finish=lambda: not prompts.ASKING.locked() and progress.finish())
             yield nr.with_processors([*nr.processors, *results, progress])
 
-    def _inventory(self) -> "Nornir":
+    def _inventory(self, *, needs_hosts: bool) -> "Nornir":
+        if not needs_hosts and self.config == CommonOptions().config and not self.config.exists():
+            from nornir.core import Nornir
+            from nornir.core.inventory import Hosts, Inventory
+
+            return Nornir(Inventory(Hosts()))
         if self.endpoints and self.cacert is not None:
             from nornir_etcd.cli.endpoints import nornir_for
 
@@ -211,9 +219,33 @@ def arguments_for(
         "skip": get("skip") or (),
         "ssh": not (get("ssh") or session.endpoints),
     }
-    if session.only_changes and "last" in parameters:
+    if get("last"):
+        arguments["last"] = _earlier_report(values["last"], session)
+    elif session.only_changes and "last" in parameters:
         arguments["last"] = last_run.read(session.only_changes)
+    if file := source_file(values):
+        arguments["source"] = file.absolute()  # the run's working directory is the workspace
     return {name: arguments[name] for name in parameters if name in arguments}
+
+
+def source_file(values: Mapping[str, Any]) -> Path | None:
+    """Return the file that `usage --from` names, if it names one."""
+    return Path(source) if (source := values.get("source")) and not names_backup(source) else None
+
+
+def _earlier_report(path: Path, session: CommonOptions) -> "Report | None":
+    """Return the report that --since names. It may be missing if this run writes it, as the first of a series does."""
+    from nornir_etcd import textfile
+    from nornir_etcd.report.document import from_json
+
+    if path in (session.output or ()) and not path.exists():
+        return None
+    try:
+        return from_json(textfile.read(path))
+    except InventoryError as error:
+        raise InventoryError(f"--since: {error}") from error
+    except ValueError as error:
+        raise InventoryError(f"--since: {path}: expected a report of nornir-etcd, found {error}") from error
 
 
 def _annotated(runbook: Callable[..., Any]) -> dict[str, Parameter]:
@@ -252,8 +284,10 @@ def offered(runbook: Callable[..., Any]) -> list[Parameter]:
     arguments, shipped, session = _annotated(runbook), _arguments(), _session()
     options = {name: session[name] for name in ("config", "filters") if NEEDS.get(name) in {None, *arguments}}
     for name, argument in arguments.items():
+        if (own := option_of(argument.annotation)) and not own.text:
+            continue
         if name in shipped:  # functions of users need no annotations
-            options[name] = argument if option_of(argument.annotation) else shipped[name]
+            options[name] = argument if own else shipped[name]
     options.setdefault("events", shipped["events"])
     for name, option in session.items():
         if NEEDS.get(name) in {None, *arguments} or (runbook.__name__, name) in ALSO:

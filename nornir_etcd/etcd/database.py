@@ -1,4 +1,4 @@
-"""Finds single values in a member's database file, which may be large and on another machine. Pure: no I/O.
+"""Reads a member's database file, which may be large and on another machine. Pure: no I/O.
 
 The file is one of bbolt (go.etcd.io/bbolt: page.go, bucket.go, node.go): a B+ tree of pages. Two meta pages at its
 beginning name the tree's root; the one of the later transaction holds.
@@ -17,11 +17,11 @@ Read = Callable[[int, int], bytes]
 _MAGIC: Final = 0xED0CDAED
 # magic, version, page size, flags, root, sequence, freelist, pages, txid, checksum
 _META = struct.Struct("<IIIIQQQQQQ")
-_HEAD = struct.Struct("<QHHI")  # page ID, flags, number of elements, number of further pages that belong to it
-_BRANCH = struct.Struct("<IIQ")  # position of the key, its size, page ID
-_LEAF = struct.Struct("<IIII")  # flags, position of the key, size of key and value
+HEAD = struct.Struct("<QHHI")  # page ID, flags, number of elements, number of further pages that belong to it
+BRANCH = struct.Struct("<IIQ")  # position of the key, its size, page ID
+LEAF = struct.Struct("<IIII")  # flags, position of the key, size of key and value
 _BUCKET = struct.Struct("<QQ")  # root page, sequence; root 0: the page follows
-_IS_BRANCH: Final = 1
+IS_BRANCH: Final = 1
 _PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)  # bbolt takes the one of the machine that created the file
 _DEPTH: Final = 16
 
@@ -85,16 +85,30 @@ def is_whole(read: Read, length: int) -> bool:
     return length >= page_size * pages and not length % page_size
 
 
+def compact_revision(read: Read) -> int:
+    """Return the revision up to which a database is compacted; 0 if it never was. See `last_applied_entry`."""
+    return int.from_bytes(dict(_read_bucket(read, b"meta")).get(b"finishedCompactRev", b"")[:8], "big")
+
+
+def bucket_root(read: Read, name: bytes) -> tuple[int, bytes]:
+    """Return the page size, and the first page of a bucket's tree; an empty one if there is no such bucket.
+
+    Raises:
+        ValueError, struct.error: the file is no database, or damaged.
+    """
+    page_size, root, _ = _read_meta(read)
+    buckets = dict(_walk_tree(read, page_size, read_page(read, page_size, root), _DEPTH))
+    if name not in buckets:
+        return page_size, b""
+    root, _ = _BUCKET.unpack_from(buckets[name])
+    return page_size, read_page(read, page_size, root) if root else buckets[name][_BUCKET.size :]
+
+
 def _read_bucket(read: Read, name: bytes) -> list[tuple[bytes, bytes]]:
     """Return keys and values of a small bucket."""
     try:
-        page_size, root, _ = _read_meta(read)
-        buckets = dict(_walk_tree(read, page_size, _read_page(read, page_size, root), _DEPTH))
-        if name not in buckets:
-            return []
-        root, _ = _BUCKET.unpack_from(buckets[name])
-        page = _read_page(read, page_size, root) if root else buckets[name][_BUCKET.size :]
-        return list(_walk_tree(read, page_size, page, _DEPTH))
+        page_size, page = bucket_root(read, name)
+        return list(_walk_tree(read, page_size, page, _DEPTH)) if page else []
     except struct.error as error:
         raise ValueError(f"not a database of etcd, or a damaged one: {error}") from error
 
@@ -103,7 +117,7 @@ def _read_meta(read: Read) -> tuple[int, int, int]:
     """Return the page size, and of the latest transaction the root page and the number of pages."""
     metas = []
     for offset in (0, *_PAGE_SIZES):
-        content = read(offset + _HEAD.size, _META.size)
+        content = read(offset + HEAD.size, _META.size)
         if len(content) == _META.size:
             magic, _, page_size, _, root, _, _, pages, transaction, checksum = _META.unpack(content)
             if magic == _MAGIC and checksum == _fnv(content[:-8]):
@@ -123,9 +137,10 @@ def _fnv(content: bytes) -> int:
     return checksum
 
 
-def _read_page(read: Read, page_size: int, number: int) -> bytes:
+def read_page(read: Read, page_size: int, number: int) -> bytes:
+    """Return a page with the further ones that belong to it."""
     page = read(number * page_size, page_size)
-    *_, further_pages = _HEAD.unpack_from(page)
+    *_, further_pages = HEAD.unpack_from(page)
     return page + read((number + 1) * page_size, further_pages * page_size) if further_pages else page
 
 
@@ -133,13 +148,13 @@ def _walk_tree(read: Read, page_size: int, page: bytes, depth: int) -> Iterator[
     """Yield the keys and values in the tree below a page."""
     if not depth:
         raise ValueError("a damaged database of etcd: its tree has no end")
-    _, flags, count, _ = _HEAD.unpack_from(page)
-    elements = _BRANCH if flags & _IS_BRANCH else _LEAF
-    for position in range(_HEAD.size, _HEAD.size + count * elements.size, elements.size):
-        if flags & _IS_BRANCH:
-            *_, child = _BRANCH.unpack_from(page, position)
-            yield from _walk_tree(read, page_size, _read_page(read, page_size, child), depth - 1)
+    _, flags, count, _ = HEAD.unpack_from(page)
+    elements = BRANCH if flags & IS_BRANCH else LEAF
+    for position in range(HEAD.size, HEAD.size + count * elements.size, elements.size):
+        if flags & IS_BRANCH:
+            *_, child = BRANCH.unpack_from(page, position)
+            yield from _walk_tree(read, page_size, read_page(read, page_size, child), depth - 1)
         else:
-            _, offset, key_size, value_size = _LEAF.unpack_from(page, position)
+            _, offset, key_size, value_size = LEAF.unpack_from(page, position)
             value = position + offset + key_size
             yield page[position + offset : value], page[value : value + value_size]

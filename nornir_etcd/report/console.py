@@ -24,6 +24,8 @@ from nornir_etcd.report.summary import run_name, summary, wrong
 from nornir_etcd.report.table import Table as Rows
 from nornir_etcd.report.tables import cell_text
 from nornir_etcd.report.text import harmless
+from nornir_etcd.report.usage.model import UsageReport
+from nornir_etcd.report.usage.text import FIGURES, usage_facts, usage_sections, usage_sentence
 
 STYLES = {
     **dict.fromkeys(("ok", "unchanged", "done", "open", "healthy"), "green"),
@@ -42,6 +44,8 @@ SPARE = (
 """Columns of the member table that are omitted on a narrow terminal, in this order."""
 SPARE_FACTS = ("until", "serial", "issuer", "names", "usages", "subject")
 """The same for the table of certificates."""
+SPARE_USAGE = ("former revisions", "largest namespace")
+"""The same for what fills a database."""
 LOG_WIDTH = 2000
 """Width if the output is not a terminal. Lines are not wrapped, so that grep finds them complete."""
 
@@ -126,7 +130,9 @@ def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> Render
         blocks.append(_details(remaining.pop(0), now, verbose=verbose))
     blocks.append([Text(f"✗ {reason}", style="red") for reason in wrong(cluster) if reason != cause])
     blocks += [_problem(problem, now, verbose=verbose) for problem in remaining if problem.counts]
-    blocks.append([TableView(*member_table(cluster.members), SPARE)])
+    blocks.append([TableView(*member_table(cluster.members), SPARE)] if cluster.members else [])
+    if cluster.usage:
+        blocks += _usage(cluster.usage, cause, tables=verbose or report.runbook == "usage", full=verbose)
     if cluster.plan:
         full = verbose or report.dry_run
         blocks += [[_plan(cluster, full=full)], *_failures(cluster.plan, cause), *(_diffs(cluster) if full else ())]
@@ -147,6 +153,17 @@ def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> Render
     heading = Text.assemble((cluster.name, "bold"), " ", (word.upper(), STYLES[word]), f": {cause}")
     parts = [part for block in blocks if block for part in (*block, Text())]
     return Group(heading, _indented(Group(*parts if in_heading else (Text(), *parts))))
+
+
+def _usage(usage: UsageReport, cause: str, *, tables: bool, full: bool) -> Iterator[list[RenderableType]]:
+    """Yield what fills the database, unless the heading shows it, then its tables, and what to do."""
+    if (sentence := usage_sentence(usage)) != cause:
+        yield [Text(f"database: {sentence}")]
+    if tables:
+        yield from ([TableView(*section, SPARE_USAGE, FIGURES)] for section in usage_sections(usage, full=full))
+    yield [Text(f"→ {part.name}: {line}", style="cyan") for part in usage.resources for line in part.advice]
+    if tables:
+        yield [Text(f"· {line}", style="dim") for line in usage_facts(usage)]
 
 
 def _indented(part: RenderableType) -> Padding:
@@ -190,6 +207,7 @@ class TableView(NamedTuple):
     headings: Sequence[str]
     rows: Sequence[Sequence[str | Text]]
     spare: tuple[str, ...] = ()
+    right: tuple[str, ...] = ()  # the columns that are aligned to the right
 
     def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
         unlimited = options.update(max_width=LOG_WIDTH)
@@ -200,7 +218,7 @@ class TableView(NamedTuple):
             table = Table(box=None, padding=(0, 2, 0, 0), pad_edge=False, header_style="bold")
             shown = [(heading, cells) for heading, cells in columns if heading not in self.spare[:omitted]]
             for heading, _ in shown:
-                table.add_column(Text(heading), overflow="fold")
+                table.add_column(Text(heading), overflow="fold", justify="right" if heading in self.right else "left")
             for row in zip(*(cells for _, cells in shown), strict=True):
                 table.add_row(*(Text(cell, STYLES.get(cell, "")) if isinstance(cell, str) else cell for cell in row))
             if Measurement.get(console, unlimited, table).maximum <= options.max_width:

@@ -27,8 +27,8 @@ def worst_first(clusters: Iterable[ClusterReport]) -> list[ClusterReport]:
 
 
 def detailed(report: Report) -> list[ClusterReport]:
-    """Return the clusters whose details are printed. `certs status` and `members status` are asked for just these."""
-    if len(report.clusters) <= FLEET or report.runbook.endswith(" status"):
+    """Return the clusters whose details are printed. `usage` and the two `status` are asked for just these."""
+    if len(report.clusters) <= FLEET or report.runbook.endswith((" status", "usage")):
         return report.clusters
     plain = {"ok", "unchanged", "changed", "skipped"}
     return worst_first(cluster for cluster in report.clusters if headline(cluster)[0] not in plain)

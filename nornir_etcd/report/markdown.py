@@ -13,6 +13,8 @@ from nornir_etcd.report.model import ClusterReport, Report, Severity, StepReport
 from nornir_etcd.report.problems import Problem, diff_hosts, headline, problems
 from nornir_etcd.report.summary import run_name, summary_line, wrong
 from nornir_etcd.report.text import harmless
+from nornir_etcd.report.usage.model import UsageReport
+from nornir_etcd.report.usage.text import usage_facts, usage_sections
 
 _SPECIAL = r"[\\`*\[\]|~]|(?<![^\W_])_|_(?![^\W_])"
 """Markdown's special characters within a line. An underscore within a word has no effect."""
@@ -58,7 +60,9 @@ def _cluster(cluster: ClusterReport, now: datetime) -> Iterator[str]:
         yield markdown_table(["finding", "what", "what to do", "check"], map(_problem, shown))
     if ok := dict.fromkeys(finding.code for finding in cluster.findings if finding.severity is Severity.OK):
         yield f"ok: {', '.join(map(escape, ok))}"
-    yield text_table(*member_table(cluster.members)).replace("| unhealthy |", "| **unhealthy** |")
+    if cluster.members:
+        yield text_table(*member_table(cluster.members)).replace("| unhealthy |", "| **unhealthy** |")
+    yield from _usage(cluster.usage) if cluster.usage else ()
     if cluster.plan:
         yield "### Plan"
         yield text_table(["plan", "step", "host", "why"], map(_step, cluster.plan))
@@ -74,6 +78,13 @@ def _cluster(cluster: ClusterReport, now: datetime) -> Iterator[str]:
         yield text_table(*certificate_table(cluster, now))
     if cluster.authority:
         yield escape(authority_line(cluster.authority))
+
+
+def _usage(usage: UsageReport) -> Iterator[str]:
+    yield "### Usage"
+    advice = (f"- **{escape(part.name)}:** {escape(line)}" for part in usage.resources for line in part.advice)
+    yield "\n".join([*(f"- {escape(line)}" for line in usage_facts(usage)), *advice])
+    yield from (text_table(*section) for section in usage_sections(usage, full=True))
 
 
 def _step(step: StepReport) -> list[str]:

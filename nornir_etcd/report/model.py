@@ -10,11 +10,13 @@ from pathlib import Path
 from pkgutil import resolve_name
 from typing import Annotated, Literal
 
-from pydantic import BaseModel, ConfigDict, Field
+from pydantic import Field
 
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.part import Part
 from nornir_etcd.report.table import Table
 from nornir_etcd.report.text import harmless
+from nornir_etcd.report.usage.model import UsageReport
 
 SCHEMA_VERSION: Literal["1"] = "1"
 
@@ -56,14 +58,7 @@ class Outcome(str, Enum):
     __str__ = str.__str__
 
 
-class _Part(BaseModel):
-    model_config = ConfigDict(extra="forbid", frozen=True, allow_inf_nan=False)
-
-    def __str__(self) -> str:
-        return repr(self)
-
-
-class Waiver(_Part):
+class Waiver(Part):
     """An entry in etcd_waivers: the finding is known and accepted."""
 
     reason: str
@@ -75,14 +70,14 @@ class Waiver(_Part):
         return f"waived{f' until {self.until}' if self.until else ''}: {self.reason}"
 
 
-class Cause(_Part):
+class Cause(Part):
     """The finding that explains another one."""
 
     code: str
     subject: str
 
 
-class Finding(_Part):
+class Finding(Part):
     """A result of a check. Findings form a tree: those with a cause follow from it, and do not count."""
 
     code: Annotated[str, Field(description="Stable code, such as member.unstarted")]
@@ -110,7 +105,7 @@ class Finding(_Part):
         return harmless(f"<Finding {self.severity} {self.code} {self.subject}: {self.message}>")
 
 
-class StepReport(_Part):
+class StepReport(Part):
     """A step in the plan, and its result."""
 
     id: str
@@ -130,7 +125,7 @@ class StepReport(_Part):
     log: Annotated[list[str], Field(description="Last lines of the container's log, if the step failed")] = []
 
 
-class CertificateReport(_Part):
+class CertificateReport(Part):
     """A certificate of a member or of the controller."""
 
     place: Annotated[str, Field(description='"client" or "peer" (as served), or its path')]
@@ -145,7 +140,7 @@ class CertificateReport(_Part):
     served: Annotated[list[int], Field(description="Ports of the member that serve it")] = []
 
 
-class AuthorityReport(_Part):
+class AuthorityReport(Part):
     """etcd's CAs in the controller's folder."""
 
     kind: Annotated[Literal["cluster", "dedicated"], Field(description="Which CA signs: the cluster's, or etcd's own")]
@@ -156,14 +151,14 @@ class AuthorityReport(_Part):
     trusted: Annotated[list[str], Field(description="Common names of the trusted CAs, the old one first")]
 
 
-class Histogram(_Part):
+class Histogram(Part):
     """How long an operation of a member took, from its start on."""
 
     counts: Annotated[dict[str, int], Field(description="Operations by the seconds that they took at most, or inf")]
     seconds: Annotated[float, Field(description="Of all operations together")]
 
 
-class DiskCounters(_Part):
+class DiskCounters(Part):
     """The counters of a member's disk. A later run measures the disk from here on."""
 
     read_at: Annotated[float, Field(description="Seconds since the epoch")]
@@ -172,7 +167,7 @@ class DiskCounters(_Part):
     backend_commit: Histogram
 
 
-class MemberReport(_Part):
+class MemberReport(Part):
     """A member in the inventory, even if it was unreachable. An empty string or null means unknown."""
 
     name: str
@@ -211,7 +206,7 @@ class MemberReport(_Part):
     disk_counters: DiskCounters | None = None
 
 
-class Link(_Part):
+class Link(Part):
     """A connection: can this source reach the peer port of a member?"""
 
     source: Annotated[str, Field(description='Member, or "controller"')]
@@ -220,7 +215,7 @@ class Link(_Part):
     reason: Annotated[str, Field(description="Why it is unknown, or why the certificate is refused")] = ""
 
 
-class BackupReport(_Part):
+class BackupReport(Part):
     """The newest backup of a cluster: the one that the run has saved, or the one that verify found in the store."""
 
     newest_at: Annotated[datetime, Field(description="When it was begun")]
@@ -231,7 +226,7 @@ class BackupReport(_Part):
     restore_seconds: Annotated[float | None, Field(description="How long that rehearsal took")] = None
 
 
-class ClusterReport(_Part):
+class ClusterReport(Part):
     """A cluster: members, plan and findings."""
 
     name: str
@@ -246,6 +241,7 @@ class ClusterReport(_Part):
     authority: Annotated[AuthorityReport | None, Field(description="Null if no CA is known")] = None
     mesh: Annotated[list[Link], Field(description="Peer ports, from the controller and from every member")] = []
     backup: Annotated[BackupReport | None, Field(description="Null if there is none, or it was not looked for")] = None
+    usage: Annotated[UsageReport | None, Field(description="What fills the database; null if not counted")] = None
     error: Annotated[str, Field(description="Why the run of this cluster ended early; empty if it did not")] = ""
     omitted_ok: Annotated[int, Field(description="Findings that are ok, and only in the cluster's own report")] = 0
 
@@ -293,7 +289,7 @@ class ClusterReport(_Part):
         return f"<ClusterReport {self.name} {': '.join(resolve_name('nornir_etcd.report.problems:headline')(self))}>"
 
 
-class Report(_Part):
+class Report(Part):
     """The result of one runbook for all its clusters."""
 
     schema_version: Literal["1"] = SCHEMA_VERSION
@@ -360,7 +356,7 @@ class Report(_Part):
     def __repr__(self) -> str:
         return f"<Report {self.runbook}: {self.headline}>"
 
-    def table(self, name: Literal["members", "findings", "certificates", "plan"]) -> Table:
+    def table(self, name: Literal["members", "findings", "certificates", "plan", "usage"]) -> Table:
         """Return a part of the report as rows of plain values, for `pandas.DataFrame`, rich, `csv` or a notebook.
 
         Args:

@@ -10,9 +10,10 @@ from datetime import datetime
 from typing import NamedTuple
 
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.report.figures import epoch, plural
+from nornir_etcd.report.figures import epoch, plural, size
 from nornir_etcd.report.model import Cause, ClusterReport, Finding, Outcome, Report, Severity, StepStatus, Waiver
 from nornir_etcd.report.summary import healthy, is_stated, only_rehearsed, urgency, wrong
+from nornir_etcd.report.usage.text import usage_sentence
 
 MARGIN = "cluster.quorum"
 """How many more members may fail is shown with the problem that costs a member."""
@@ -160,8 +161,22 @@ def _cluster_names(names: Sequence[str]) -> str:
     return ", ".join(names) if len(names) <= MOST_NAMES else plural(len(names), "cluster")
 
 
+def is_only_usage(cluster: ClusterReport) -> bool:
+    """Whether a run did nothing but count what fills the database."""
+    return (
+        cluster.usage is not None
+        and cluster.outcome is Outcome.CHECKED
+        and not (cluster.findings or cluster.hidden or cluster.omitted_ok)
+    )
+
+
 def _calm(clusters: Sequence[ClusterReport]) -> str:
     """Return what there is to report about clusters without problems."""
+    if all(map(is_only_usage, clusters)) and (usages := [cluster.usage for cluster in clusters if cluster.usage]):
+        keys = (
+            f"{sum(usage.total.keys for usage in usages):,} keys take {size(sum(usage.total.size for usage in usages))}"
+        )
+        return usage_sentence(usages[0]) if len(usages) == 1 else keys
     steps = [step for cluster in clusters for step in cluster.plan]
     planned = sum(step.status is StepStatus.PLANNED for step in steps)
     done = f"{plural(planned, 'step')} planned, " if planned else ""

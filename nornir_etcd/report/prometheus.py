@@ -16,6 +16,7 @@ from prometheus_client import CollectorRegistry, Gauge, generate_latest
 from nornir_etcd.report.figures import epoch
 from nornir_etcd.report.model import CertificateReport, ClusterReport, Finding, MemberReport, Report, Severity
 from nornir_etcd.report.summary import WORST_FIRST, healthy, summary_line
+from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.unknown import NOT_ASKED
 
 if TYPE_CHECKING:
@@ -65,6 +66,8 @@ def _samples(report: Report, cluster: ClusterReport) -> Iterator[Sample]:
         yield from _certificates(member.name, member.certificates)
     yield from _certificates("controller", cluster.certificates)
     yield from _backup(cluster)
+    if cluster.usage:
+        yield from _usage(cluster.usage)
     meaning = "Whether the target's peer port can be reached from the source: 1 or 0."
     for link in cluster.mesh:
         reached = None if link.state == "unknown" else link.state == "open"
@@ -104,6 +107,25 @@ def _backup(cluster: ClusterReport) -> Iterator[Sample]:
         meaning = "Time at which a rehearsal last restored a backup successfully."
         yield "nornir_etcd_backup_proven_timestamp_seconds", meaning, epoch(backup.proven_at), {}
         yield "nornir_etcd_backup_restore_seconds", "Duration of that rehearsal.", backup.restore_seconds, {}
+
+
+def _usage(usage: UsageReport) -> Iterator[Sample]:
+    """Yield the resources and the namespaces that the report lists, so the number of series is limited."""
+    prefix = "nornir_etcd_usage"
+    yield f"{prefix}_timestamp_seconds", "Time of the data that was counted.", epoch(usage.taken_at), {}
+    yield f"{prefix}_db_size_bytes", "Size of the database that was counted.", usage.db_size, {}
+    largest = max((key.size for key in usage.largest), default=0)
+    yield f"{prefix}_largest_key_bytes", "Size of the largest key with its value.", largest, {}
+    most = max((key.revisions for key in usage.most_revised), default=min(1, usage.total.keys))
+    yield f"{prefix}_most_revisions", "Revisions that are kept of the key that has the most.", most, {}
+    estimated = {"estimated": str(usage.live).lower()}
+    for kind, shares in (("resource", usage.resources), ("namespace", usage.namespaces)):
+        for share in shares:
+            name, label = f"{prefix}_{kind}", {kind: share.name}
+            yield f"{name}_keys", f"Keys of the {kind}.", share.keys, label
+            yield f"{name}_bytes", "Size of their newest revisions.", share.size, label
+            yield f"{name}_former_revisions", "Their other revisions.", share.former_revisions, label | estimated
+            yield f"{name}_former_bytes", "Size of their other revisions.", share.former_size, label | estimated
 
 
 def _member(member: MemberReport) -> Iterator[Sample]:

@@ -11,8 +11,9 @@ from nornir_etcd.report.model import CertificateReport, MemberReport, Report, St
 from nornir_etcd.report.problems import ordered_problems
 from nornir_etcd.report.table import Table
 from nornir_etcd.report.text import harmless
+from nornir_etcd.report.usage.model import Share
 
-_BYTES = ("db_size", "db_size_in_use", "db_quota")
+_BYTES = ("db_size", "db_size_in_use", "db_quota", "size", "former_size")
 
 
 def _members(report: Report) -> Iterator[dict[str, Any]]:
@@ -37,6 +38,15 @@ def _certificates(report: Report) -> Iterator[dict[str, Any]]:
 
 def _plan(report: Report) -> Iterator[dict[str, Any]]:
     return ({"cluster": cluster.name, **dict(step)} for cluster in report.clusters for step in cluster.plan)
+
+
+def _usage(report: Report) -> Iterator[dict[str, Any]]:
+    """Yield each namespace of each resource. The rows add up to all keys."""
+    for cluster in report.clusters:
+        for resource in cluster.usage.resources if cluster.usage else ():
+            names = {"cluster": cluster.name, "resource": resource.name, "live": cluster.usage and cluster.usage.live}
+            for share in resource.namespaces or [resource]:
+                yield {**dict(share), **names, "namespace": "" if share is resource else share.name}
 
 
 class _Layout(NamedTuple):
@@ -67,6 +77,11 @@ TABLES = {
         _plan,
         [name for name in StepReport.model_fields if name != "log"],
         ("status", "action", "host", "reason", "seconds"),
+    ),
+    "usage": _Layout(
+        _usage,
+        ("resource", "namespace", *list(Share.model_fields)[1:], "live"),
+        ("resource", "namespace", "keys", "size", "former_revisions"),
     ),
 }
 

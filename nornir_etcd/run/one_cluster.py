@@ -40,11 +40,16 @@ def run_alone(nr: Nornir, inventory: Inventory, cluster: Cluster, run: Run) -> C
     if run.interrupted():  # it has waited for a thread
         return unfinished(cluster, f"{cluster.name}: not started: the run was interrupted")
     try:
+        if counts_backup(run):
+            from nornir_etcd.run.saved_usage import backup_usage  # noqa: PLC0415 - only this command needs it
+
+            return backup_usage(cluster, run)
         hosts = [inventory.hosts[member.name] for member in read_members(cluster, run)]
         with isolated(nr, hosts, dry_run=run.dry_run) as limited:
             return run_cluster(limited, cluster, run)
     except NornirEtcdError as error:
-        return unfinished(cluster, str(error))
+        report = unfinished(cluster, str(error))
+        return report.model_copy(update={"members": []}) if counts_backup(run) else report
     except Exception as error:  # a bug must not prevent the reports of the other clusters
         logger.exception("cluster %s", cluster.name)
         return unfinished(cluster, f"{cluster.name}: internal error: {type(error).__name__}: {error}; see the log")
@@ -56,8 +61,15 @@ def unfinished(cluster: Cluster, reason: str, outcome: Outcome = Outcome.FAILED)
     return ClusterReport(name=cluster.name, outcome=outcome, members=members, error=reason)
 
 
+def counts_backup(run: Run) -> bool:
+    """Whether the run only counts what fills a backup."""
+    return run.options.usage and run.options.source.backup is not None
+
+
 def read_members(cluster: Cluster, run: Run) -> tuple[Member, ...]:
     """Return the members whose hosts the run reads. Hosts that leave the cluster matter only if membership does."""
+    if counts_backup(run):
+        return ()
     return cluster.hosts if run.runbook.unlisted else cluster.members
 
 
@@ -82,7 +94,18 @@ def run_cluster(nr: Nornir, cluster: Cluster, run: Run) -> ClusterReport:
         progress = Progress(replace(look, backups=ages and ages()))
     hosts = progress.look.observation.hosts
     run.refused.update({name: host.refusal for name, host in hosts.items() if host.refusal})
-    return cluster_report(progress, [] if run.dry_run and run.runbook.changes else final_findings(progress.look))
+    report = cluster_report(progress, [] if run.dry_run and run.runbook.changes else final_findings(progress.look))
+    return _with_usage(report, progress.look) if run.options.usage and not run.runbook.changes else report
+
+
+def _with_usage(report: ClusterReport, look: Look) -> ClusterReport:
+    """Return the report with what fills the database, or with the reason why that is unknown."""
+    from nornir_etcd.run.usage import live_usage  # noqa: PLC0415 - most runs count nothing
+
+    try:
+        return report.model_copy(update={"usage": live_usage(look)})
+    except NornirEtcdError as error:
+        return report.model_copy(update={"outcome": Outcome.FAILED, "error": str(error)})
 
 
 def final_findings(look: Look) -> list[Finding]:

@@ -1,8 +1,10 @@
 """`usage`: show what fills the database. Changes nothing."""
 
-from typing import TYPE_CHECKING
+import re
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.runbooks.arguments import EventListener, Hosts, Overrides, runbook
+from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh, runbook
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -10,11 +12,65 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 
-@runbook
-def usage(nr: "Nornir", *, hosts: Hosts = None, overrides: Overrides = None, events: EventListener = None) -> "Report":
-    """Show what fills the database. Changes nothing."""
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.runbook import Options, Runbook
+def names_backup(source: str | Path) -> bool:
+    """Whether a source is a backup in the store, and not a file."""
+    return isinstance(source, str) and bool(re.fullmatch("newest|[0-9]{8}T[0-9]{6}Z", source))
 
-    options = Options(hosts, overrides, events=events, usage=True)
-    return run_clusters(Runbook("usage", frozenset(), checks=(), deep=False), nr, options)
+
+@runbook
+def usage(
+    nr: "Nornir | None",
+    *,
+    hosts: Hosts = None,
+    overrides: Overrides = None,
+    ssh: Ssh = True,
+    source: Annotated[
+        str | Path | None,
+        Option(
+            "Count a backup instead: its ID, newest, or a file (archive, snapshot, or copy of member/snap/db).",
+            "BACKUP",
+            "--from",
+            str | None,
+            'Count a backup instead: its ID, "newest", or the path of an archive, a snapshot or a copy of '
+            "member/snap/db. With a path, `nr` may be None.",
+        ),
+    ] = None,
+    last: Annotated[
+        "Report | None",
+        Option(
+            "Show the growth since this JSON report of --output.",
+            "FILE",
+            "--since",
+            Path | None,
+            "An earlier report. The growth since then is shown.",
+        ),
+    ] = None,
+    executor: OnExecutor = None,
+    results: Results = None,
+    events: EventListener = None,
+) -> "Report":
+    """Show what fills the database: resources, namespaces, the largest keys, and revisions. Changes nothing.
+
+    Reads all keys from a follower in small pages, or from a backup without contacting any host. Shows names of keys,
+    and never their values.
+    """
+    from nornir_etcd.exceptions import InventoryError
+    from nornir_etcd.report.usage.growth import with_growth
+    from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.run.fleet import Fleet
+    from nornir_etcd.run.runbook import Options, RestoreSource, Runbook
+
+    if source and not names_backup(source):
+        from nornir_etcd.run.saved_usage import file_usage
+
+        options = Options(hosts, overrides, events=events, source=RestoreSource(file=source))
+        report = with_growth(file_usage(nr, options), last)
+        if results:
+            results(report)
+        return report
+    if nr is None:
+        raise InventoryError("nr: expected Nornir with the inventory, found None; only a file is counted without one")
+    backup = RestoreSource(backup=str(source) if source else None)
+    options = Options(hosts, overrides, events=events, ssh=ssh and not source, source=backup, usage=True)
+    fleet = Fleet(executor, results and (lambda part: results(with_growth(part, last))))
+    return with_growth(run_clusters(Runbook("usage", frozenset(), checks=(), deep=False), nr, options, fleet), last)

@@ -1,0 +1,64 @@
+"""What the name of a key tells: the resource and the namespace of Kubernetes. Pure: no I/O.
+
+An API server stores an object as PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME. Only groups with a dot appear there.
+"""
+
+from typing import NamedTuple
+
+PREFIXES = (b"/registry/", b"/kubernetes.io/", b"/openshift.io/")
+"""The default of --etcd-prefix, and those of OpenShift."""
+HELM = b"sh.helm.release.v1."
+"""How the names of the secrets begin in which Helm keeps each revision of a release."""
+TOP = "(top level)"
+"""The resource of keys that are in no folder."""
+LONGEST = 300
+"""Bytes of a name that are shown. The name of an object has at most 253."""
+_RENAMED = {
+    b"minions": b"nodes",
+    b"controllers": b"replicationcontrollers",
+    b"ingress": b"ingresses",
+    b"services/specs": b"services",
+    b"services/endpoints": b"endpoints",
+}
+"""The resources that are stored under another name."""
+
+StoredKey = tuple[bytes, int, int, int]
+"""What a database keeps of a key: its name; the bytes of its newest revision as an mvccpb.KeyValue, or 0 if it is
+deleted; the number of all its revisions; the bytes of the former ones. A million named tuples would take a second."""
+
+
+class Place(NamedTuple):
+    """Where a key belongs.
+
+    Attributes:
+        resource: as kubectl names it, such as `certificates.cert-manager.io`; of other keys, their first segment.
+        namespace: empty if it has none; of other keys, their second segment.
+        is_kubernetes: whether it is a key of Kubernetes.
+    """
+
+    resource: str
+    namespace: str
+    is_kubernetes: bool
+
+
+def place_of(key: bytes) -> Place:
+    """Return where a key belongs. What follows its last slash does not matter."""
+    if key.startswith(PREFIXES) and (folders := key.split(b"/", 5)[2:-1]) and folders[0]:
+        resource, *rest = folders
+        if rest and b"." in resource:
+            resource = rest.pop(0) + b"." + resource
+        elif rest and resource + b"/" + rest[0] in _RENAMED:
+            resource += b"/" + rest.pop(0)
+        return Place(key_text(_RENAMED.get(resource, resource)), key_text(b"".join(rest[:1])), is_kubernetes=True)
+    root = b"/" if key.startswith(b"/") else b""
+    folders = key.removeprefix(root).split(b"/", 2)[:-1]
+    resource_name = key_text(root + folders[0]) + "/" if folders else TOP
+    return Place(resource_name, key_text(b"".join(folders[1:])), is_kubernetes=False)
+
+
+def key_text(key: bytes) -> str:
+    """Return a key, or a part of it, as one line of printable text of limited length."""
+    text = key[:LONGEST].decode(errors="backslashreplace")
+    if not text.isprintable():
+        text = "".join(letter if letter.isprintable() else ascii(letter)[1:-1] for letter in text)
+    return f"{text}..." if len(key) > LONGEST else text

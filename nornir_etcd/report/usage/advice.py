@@ -1,0 +1,79 @@
+"""What to do about the resources that take the most."""
+
+import re
+from collections.abc import Iterator
+
+from nornir_etcd.report.figures import size
+from nornir_etcd.report.usage.model import OTHER, ResourceUsage, UsageReport
+
+FIRST = 3
+"""Resources that get advice."""
+LARGE = 32 * 1024 * 1024
+"""Bytes below which a resource needs no advice: 1.6 % of etcd's default quota."""
+LOOP = 100
+"""Revisions of a key from which it is written in a loop: one every 3 s between two compactions of an API server."""
+FEW = 20
+"""A key is named if it has as much of a resource's former revisions as one of this many keys."""
+_NAME = "[a-z0-9][a-z0-9.-]*"
+"""Only names that Kubernetes allows get into a command that people copy."""
+
+
+def with_advice(usage: UsageReport) -> UsageReport:
+    """Return the report with advice for its three largest resources. A small database gets none."""
+    advised = [
+        resource.model_copy(update={"advice": list(_advice(resource, usage))}) for resource in usage.resources[:FIRST]
+    ]
+    return usage.model_copy(update={"resources": [*advised, *usage.resources[FIRST:]]})
+
+
+def _advice(resource: ResourceUsage, usage: UsageReport) -> Iterator[str]:
+    if resource.total_size < LARGE or resource.name == OTHER:
+        return
+    if resource.former_size >= min(LARGE, resource.size):
+        yield _about_revisions(resource, usage)
+    if resource.size >= min(LARGE, resource.former_size):
+        yield _about_objects(resource, usage)
+
+
+def _about_revisions(resource: ResourceUsage, usage: UsageReport) -> str:
+    compaction = "check --etcd-compaction-interval of the API servers, or etcd's --auto-compaction-retention"
+    if not usage.compact_revision:
+        compaction = f"etcd was never compacted: {compaction}"
+    key = resource.busiest
+    if key is None or key.revisions < LOOP or key.former_size * FEW < resource.former_size:
+        return f"former revisions stay until etcd is compacted; {compaction}"
+    loop = f"{key.key} has {key.revisions:,} revisions: look for a client that writes it in a loop"
+    if _is_resource(resource):
+        loop += ", such as an operator (metadata.managedFields of the object names its writers)"
+    return loop if usage.compact_revision else f"{loop}; {compaction}"
+
+
+def _about_objects(resource: ResourceUsage, usage: UsageReport) -> str:
+    if not _is_resource(resource):
+        return "these are not objects of Kubernetes: find the client that writes them, and let it delete what is old"
+    first = max(resource.namespaces, key=lambda share: share.size, default=None)
+    stands_out = first and first.size * FIRST >= resource.size and re.fullmatch(_NAME, first.name)
+    scope = f"-n {first.name}" if first and stands_out else "-A"
+    if resource.name == "events":
+        return (
+            f"find what repeats with `kubectl get events {scope}`; lower --event-ttl of the API servers (default: 1h), "
+            "or move events to another etcd with --etcd-servers-overrides=/events#URL"
+        )
+    if resource.name == "leases":
+        return (
+            "a node or a controller needs one lease, and those without an owner are never deleted: list them with "
+            f"`kubectl get leases {scope}`, and delete those whose holder is gone"
+        )
+    if resource.name == "secrets" and usage.helm.size * FIRST >= resource.size:
+        return (
+            f"Helm keeps {usage.helm.keys:,} revisions of releases in {size(usage.helm.size)}: list them with "
+            "`kubectl get secrets -A -l owner=helm`, and keep fewer with `helm upgrade --history-max 3`"
+        )
+    return (
+        f"list them with `kubectl get {resource.name} {scope}`, delete those that are no longer needed, and give "
+        "what creates them a limit or a time to live"
+    )
+
+
+def _is_resource(resource: ResourceUsage) -> bool:
+    return bool(re.fullmatch(_NAME, resource.name))

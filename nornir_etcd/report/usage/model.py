@@ -1,0 +1,68 @@
+"""The part of a report that shows what fills a database. It has names of keys, and never their values."""
+
+from datetime import datetime
+from typing import Annotated
+
+from pydantic import Field
+
+from nornir_etcd.report.part import Part
+
+OTHER = "(other)"
+"""The name of all that are too small to be listed."""
+
+
+class Share(Part):
+    """What some keys take: those of a namespace, of a resource, or all."""
+
+    name: Annotated[str, Field(description=f"Empty for keys without a namespace; {OTHER} for all that are not listed")]
+    keys: Annotated[int, Field(ge=0, description="Keys that exist")]
+    size: Annotated[int, Field(ge=0, description="Bytes of their newest revisions, with their names")]
+    former_revisions: Annotated[int, Field(ge=0, description="Other revisions that are kept; live: at least")]
+    former_size: Annotated[int, Field(ge=0, description="Bytes of those; live: estimated")]
+    added_keys: Annotated[int | None, Field(description="Since the earlier report; null if it is unknown")] = None
+    added_size: Annotated[int | None, Field(description="The same for size")] = None
+
+    @property
+    def total_size(self) -> int:
+        """Bytes of all revisions."""
+        return self.size + self.former_size
+
+
+class KeyUsage(Part):
+    """What one key takes."""
+
+    key: Annotated[str, Field(description="Shortened if it is long; other bytes than printable text are escaped")]
+    size: Annotated[int, Field(ge=0, description="Bytes of its newest revision; 0 if it is deleted")]
+    revisions: Annotated[int, Field(ge=1, description="All that are kept, with the newest one; live: at least")]
+    former_size: Annotated[int, Field(ge=0, description="Bytes of its other revisions; live: estimated")]
+
+
+class ResourceUsage(Share):
+    """What a resource of Kubernetes takes. The name of other keys is their first segment, with its slashes."""
+
+    namespaces: Annotated[list[Share], Field(description="The largest first; of other keys: the second segment")] = []
+    busiest: Annotated[KeyUsage | None, Field(description="Its key whose former revisions take the most")] = None
+    advice: Annotated[list[str], Field(description="What to do; only for the three largest, if they are large")] = []
+
+
+class UsageReport(Part):
+    """What fills the database of a cluster."""
+
+    source: Annotated[str, Field(description="The member, backup or file that was read")]
+    live: Annotated[bool, Field(description="A member shows no deleted keys, and no sizes of former revisions")]
+    taken_at: Annotated[datetime, Field(description="When the member was read, the backup begun, or the file written")]
+    revision: Annotated[int, Field(description="The revision that was counted")]
+    last_revision: Annotated[int, Field(description="Higher if etcd was compacted while it was read live")]
+    compact_revision: Annotated[int, Field(description="0 if etcd was never compacted")]
+    db_size: Annotated[int, Field(description="Bytes of the database")]
+    db_size_in_use: Annotated[int | None, Field(description="Without its free pages; only live")] = None
+    total: Share
+    helm: Annotated[Share, Field(description="The secrets in which Helm keeps its releases")]
+    resources: Annotated[list[ResourceUsage], Field(description="The largest first, with their former revisions")]
+    namespaces: Annotated[list[Share], Field(description="Of all resources together, the largest first")]
+    largest: Annotated[list[KeyUsage], Field(description="The keys with the largest newest revision")]
+    most_revised: Annotated[list[KeyUsage], Field(description="The keys with the most revisions")]
+    since: Annotated[datetime | None, Field(description="taken_at of the earlier report; null without one")] = None
+
+    def __repr__(self) -> str:
+        return f"<UsageReport {self.source}: {self.total.keys} keys, {self.total.size} bytes>"

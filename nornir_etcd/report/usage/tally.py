@@ -1,0 +1,149 @@
+"""Adds up keys by resource and namespace, in memory that does not grow with their number."""
+
+from collections.abc import Container, Iterable
+from heapq import heappush, heappushpop
+from typing import Any
+
+from nornir_etcd.etcd.keys import HELM, TOP, Place, StoredKey, key_text, place_of
+from nornir_etcd.report.usage.model import OTHER, KeyUsage, ResourceUsage, Share, UsageReport
+
+RESOURCES, NAMESPACES, KEYS = 50, 20, 20
+"""How many are listed."""
+MOST_NAMESPACES = 10_000
+"""Namespaces whose sums over all resources are exact: as many as Kubernetes supports."""
+
+
+class _Sum:
+    """The sums of some keys, and of the largest groups among them."""
+
+    __slots__ = ("busiest", "former_revisions", "former_size", "groups", "keys", "size")
+
+    def __init__(self) -> None:
+        self.keys = self.size = self.former_revisions = self.former_size = 0
+        self.busiest: StoredKey = (b"", 0, 0, 0)
+        self.groups: dict[str, _Sum] = {}
+
+    def add(self, other: "_Sum") -> None:
+        self.keys += other.keys
+        self.size += other.size
+        self.former_revisions += other.former_revisions
+        self.former_size += other.former_size
+        if other.busiest[3] > self.busiest[3]:
+            self.busiest = other.busiest
+
+    def count(self, stored: StoredKey) -> None:
+        _, size, revisions, former_size = stored
+        self.keys += size > 0
+        self.size += size
+        if former_size:
+            self.former_revisions += revisions - (size > 0)
+            self.former_size += former_size
+            if former_size > self.busiest[3]:
+                self.busiest = stored
+
+    def group(self, name: str, most: int) -> "_Sum":
+        """Return a group. To make room for it, small ones are merged: sorted keys do not return to them."""
+        if name not in self.groups:
+            if len(self.groups) > 2 * most:
+                self.largest(most, spared=("", TOP))  # keys in no folder stand between the folders
+            self.groups[name] = _Sum()
+        return self.groups[name]
+
+    def largest(self, most: int, spared: Container[str] = ()) -> list[tuple[str, "_Sum"]]:
+        """Merge all but the largest and the spared groups into one, and return what is left."""
+        rest = self.groups.pop(OTHER, _Sum())
+        ranked = sorted(self.groups.items(), key=lambda pair: (-pair[1].size - pair[1].former_size, pair[0]))
+        self.groups = dict(ranked[:most])
+        for name, group in ranked[most:]:
+            if name in spared:
+                self.groups[name] = group
+            else:
+                rest.add(group)
+        if rest.size or rest.former_size:
+            self.groups[OTHER] = rest
+        return list(self.groups.items())
+
+    def fields(self, name: str) -> dict[str, Any]:
+        sums = ("keys", "size", "former_revisions", "former_size")
+        return {"name": name} | {field: getattr(self, field) for field in sums}
+
+    def shares(self, most: int) -> list[Share]:
+        return [Share(**group.fields(name)) for name, group in self.largest(most)]
+
+
+class Tally:
+    """Counts keys.
+
+    Args:
+        keys: each key once, sorted by name.
+    """
+
+    def __init__(self, keys: Iterable[StoredKey]) -> None:
+        self._total, self._namespaces, self._helm = _Sum(), _Sum(), _Sum()
+        self._largest: list[tuple[int, StoredKey]] = []
+        self._most_revised: list[tuple[int, StoredKey]] = []
+        folder, place, sums, helm = None, place_of(b""), _Sum(), None
+        least_size, least_revisions = 0, 1
+        for stored in keys:
+            key, size, revisions, _ = stored
+            if (its_folder := key[: key.rfind(b"/") + 1]) != folder:
+                self._add(place, sums)
+                folder, place, sums = its_folder, place_of(key), _Sum()
+                helm = folder + HELM if place.resource == "secrets" else None
+            sums.count(stored)
+            if helm and key.startswith(helm):
+                self._helm.count(stored)
+            if size > least_size:
+                least_size = _rank(self._largest, size, stored) or least_size
+            if revisions > least_revisions:
+                least_revisions = _rank(self._most_revised, revisions, stored) or least_revisions
+        self._add(place, sums)
+
+    def _add(self, place: Place, sums: _Sum) -> None:
+        """Add the keys of a folder."""
+        if not sums.size and not sums.former_size:
+            return
+        resource = self._total.group(place.resource, RESOURCES)
+        for group in (self._total, resource, resource.group(place.namespace, NAMESPACES)):
+            group.add(sums)
+        if place.is_kubernetes and place.namespace:
+            self._namespaces.group(place.namespace, MOST_NAMESPACES).add(sums)
+
+    def report(self, **source: Any) -> UsageReport:
+        """Return the report, without advice.
+
+        Args:
+            source: the fields of the report that describe what was read.
+        """
+        resources = [
+            ResourceUsage(
+                **sums.fields(name),
+                namespaces=sums.shares(NAMESPACES),
+                busiest=_key_usage(sums.busiest) if sums.former_size else None,
+            )
+            for name, sums in self._total.largest(RESOURCES)
+        ]
+        return UsageReport(
+            total=Share(**self._total.fields("all")),
+            helm=Share(**self._helm.fields("Helm")),
+            resources=resources,
+            namespaces=self._namespaces.shares(NAMESPACES),
+            largest=_ranked(self._largest),
+            most_revised=_ranked(self._most_revised),
+            **source,
+        )
+
+
+def _rank(heap: list[tuple[int, StoredKey]], figure: int, stored: StoredKey) -> int:
+    """Put a key among the first, and return the figure that the next one must exceed; 0 while there is room."""
+    (heappush if len(heap) < KEYS else heappushpop)(heap, (figure, stored))
+    return heap[0][0] if len(heap) == KEYS else 0
+
+
+def _ranked(heap: list[tuple[int, StoredKey]]) -> list[KeyUsage]:
+    return [_key_usage(stored) for _, stored in sorted(heap, key=lambda entry: (-entry[0], entry[1]))]
+
+
+def _key_usage(stored: StoredKey) -> KeyUsage:
+    key, size, revisions, former_size = stored
+    return KeyUsage(key=key_text(key), size=size, revisions=revisions, former_size=former_size)

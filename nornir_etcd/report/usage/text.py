@@ -1,0 +1,121 @@
+"""What fills a database, as sentences and tables of text. All output formats use them.
+
+An estimate has the word "about" before it, or a tilde in a table.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from nornir_etcd.report.figures import moment, size
+from nornir_etcd.report.usage.advice import FIRST, LARGE
+from nornir_etcd.report.usage.model import KeyUsage, Share, UsageReport
+
+ROWS, KEY_ROWS = 10, 5
+"""Rows of a short table."""
+FIGURES = ("keys", "size", "revisions", "former revisions", "former size", "share")
+"""The columns with figures."""
+
+
+class Section(NamedTuple):
+    """A table."""
+
+    headings: list[str]
+    rows: list[list[str]]
+
+
+def usage_sentence(usage: UsageReport) -> str:
+    """Return what fills a database: events 1.20 GiB (61 %), secrets 400 MiB (20 %); former revisions take 300 MiB."""
+    total = usage.total
+    first = sorted((resource for resource in usage.resources if resource.size), key=lambda resource: -resource.size)
+    named = (f"{part.name} {size(part.size)} ({percent(part.size, total.total_size)})" for part in first[:FIRST])
+    present = ", ".join(named) or "no keys"
+    parts = [present]
+    if total.former_size * 100 > total.total_size:
+        former = f"former revisions take {'about ' if usage.live else ''}{size(total.former_size)}"
+        most = max(usage.resources, key=lambda resource: resource.former_size)
+        if most.busiest and most.former_size * 2 > total.former_size:
+            is_one = most.busiest.former_size * 2 > total.former_size
+            former += f", mostly of {most.busiest.key if is_one else most.name}"
+        parts.insert(total.former_size <= total.size, former)
+    if (unseen := (usage.db_size_in_use or 0) - total.total_size) > max(LARGE, total.total_size):
+        parts.append(f"about {size(unseen)} more is in use, by deleted keys or partly filled pages")
+    return "; ".join(parts)
+
+
+def usage_facts(usage: UsageReport) -> Iterator[str]:
+    """Yield what was counted, how it has grown, and what could not be seen."""
+    total, in_use = usage.total, f", {size(usage.db_size_in_use)} in use" if usage.db_size_in_use else ""
+    compacted = f"compacted at {usage.compact_revision}" if usage.compact_revision else "never compacted"
+    yield (
+        f"{total.keys:,} {'key takes' if total.keys == 1 else 'keys take'} {size(total.size)} in a database of "
+        f"{size(usage.db_size)}{in_use} ({usage.source}, revision {usage.revision}, {compacted})"
+    )
+    if usage.since:
+        yield f"since {moment(usage.since)}: {growth(total) or 'no growth'}"
+    if usage.last_revision != usage.revision:
+        yield f"etcd was compacted meanwhile, so later keys were counted at revisions up to {usage.last_revision}"
+    if usage.live:
+        yield "~ is estimated from the newest revision, and deleted keys are missing; a backup shows both (--from)"
+
+
+def usage_sections(usage: UsageReport, *, full: bool) -> list[Section]:
+    """Return the tables that have rows: resources, namespaces, the largest keys, and those with the most revisions.
+
+    Args:
+        usage: the report.
+        full: all rows, and not only the first.
+    """
+    rows, key_rows = (None, None) if full else (ROWS, KEY_ROWS)
+    resources = _shares("resource", usage.resources[:rows], usage)
+    resources.headings.append("largest namespace")
+    for row, resource in zip(resources.rows, usage.resources, strict=False):
+        first = resource.namespaces[0] if resource.namespaces else None
+        row.append(f"{first.name} ({percent(first.total_size, resource.total_size)})" if first and first.name else "")
+    sections = (
+        resources,
+        _shares("namespace", usage.namespaces[:key_rows], usage),
+        _keys("largest keys", usage.largest[:key_rows], usage),
+        _keys("most revisions", usage.most_revised[:key_rows], usage),
+    )
+    return [section for section in sections if section.rows]
+
+
+def _shares(heading: str, shares: Sequence[Share], usage: UsageReport) -> Section:
+    rows = [
+        [
+            share.name,
+            f"{share.keys:,}",
+            size(share.size),
+            f"{share.former_revisions:,}",
+            former(share, usage),
+            percent(share.total_size, usage.total.total_size),
+            *(["unknown" if share.added_keys is None else growth(share)] if usage.since else []),
+        ]
+        for share in shares
+    ]
+    headings = [heading, "keys", "size", "former revisions", "former size", "share"]
+    return Section([*headings, *(["growth"] if usage.since else [])], rows)
+
+
+def _keys(heading: str, keys: Sequence[KeyUsage], usage: UsageReport) -> Section:
+    rows = [
+        [key.key, size(key.size) if key.size else "deleted", f"{key.revisions:,}", former(key, usage)] for key in keys
+    ]
+    return Section([heading, "size", "revisions", "former size"], rows)
+
+
+def former(part: Share | KeyUsage, usage: UsageReport) -> str:
+    """Return the size of former revisions."""
+    return f"{'~' if usage.live else ''}{size(part.former_size)}" if part.former_size else "-"
+
+
+def growth(share: Share) -> str:
+    """Return what was added: +1.20 MiB, +300 keys. Empty if nothing was, or if it is unknown."""
+    added_size, added_keys = share.added_size or 0, share.added_keys or 0
+    parts = [f"{'-' if added_size < 0 else '+'}{size(abs(added_size))}"] if added_size else []
+    return ", ".join([*parts, f"{added_keys:+,} key{'s' * (abs(added_keys) > 1)}"] if added_keys else parts)
+
+
+def percent(part: int, whole: int) -> str:
+    """Return a part of a whole in percent."""
+    return "<1 %" if 0 < part * 100 < whole else f"{100 * part / (whole or 1):.0f} %"

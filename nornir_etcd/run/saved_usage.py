@@ -1,0 +1,108 @@
+"""Counts what fills a backup, a snapshot or a copy of a database. No host or member is contacted."""
+
+import os
+import stat
+from collections.abc import Callable, Mapping
+from contextlib import ExitStack
+from datetime import datetime, timezone
+from functools import partial
+from pathlib import Path
+from typing import BinaryIO
+
+from nornir.core import Nornir
+
+from nornir_etcd.backups.catalogue import backups, manifest_of
+from nornir_etcd.backups.contents import Contents
+from nornir_etcd.backups.database import AGE, ZSTD, unpacked_database
+from nornir_etcd.backups.encryption import IDENTITY, identities_in
+from nornir_etcd.backups.folder import file_errors
+from nornir_etcd.backups.store import backup_store
+from nornir_etcd.exceptions import BackupError
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.report.events import Announcer, to_all
+from nornir_etcd.report.model import ClusterReport, Outcome, Report
+from nornir_etcd.report.usage.advice import with_advice
+from nornir_etcd.report.usage.model import UsageReport
+from nornir_etcd.report.usage.tally import Tally
+from nornir_etcd.run.inventory import clusters_in, whole_inventory
+from nornir_etcd.run.runbook import Options, Run, tool
+from nornir_etcd.run.usage import teller
+
+_Teller = Callable[[int], Callable[[int], None]]
+"""Takes the bytes of a file, and returns the function to call with those that have been read."""
+
+
+def backup_usage(cluster: Cluster, run: Run) -> ClusterReport:
+    """Return the report on the backup of a cluster that the run names.
+
+    Raises:
+        BackupError: there is no such backup, or it is damaged or cannot be read.
+    """
+    settings = cluster.members[0].settings
+    store = backup_store(settings)
+    saved = {backup.id: backup for backup in backups(store, cluster.name)}
+    backup_id = run.options.source.backup or ""
+    backup_id = max(saved, default="") if backup_id == "newest" else backup_id
+    if backup_id not in saved:
+        expected = f"{f'the backup {backup_id}' if backup_id else 'a backup'} of {cluster.name}"
+        remedy = f"the newest is {max(saved)}" if saved else "save one with `nornir-etcd backup create`"
+        raise BackupError(store.place, expected=expected, found="none", remedy=remedy)
+    manifest, name = manifest_of(store, saved[backup_id]), f"backup {backup_id}"
+    identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
+    keys = identities_in(identity, manifest.recipients) if manifest.recipients else []
+    begin = partial(teller, run.announcer(cluster), cluster.name, interrupted=run.interrupted)
+    with (
+        store.reading(manifest.backup.archive(encrypted=bool(keys))) as archive,
+        unpacked_database(archive, name, keys, begin(manifest.archive.size if manifest.archive else 0)) as database,
+    ):
+        usage = _counted(database, name, manifest.created_at, begin)
+    return ClusterReport(name=cluster.name, outcome=Outcome.CHECKED, members=[], usage=usage)
+
+
+def file_usage(nr: Nornir | None, options: Options) -> Report:
+    """Return the report on the file that the options name. It has one cluster, with the name of the file.
+
+    Raises:
+        BackupError: the file is damaged or of another kind, or cannot be read.
+    """
+    path, started = Path(str(options.source.file)), datetime.now(tz=timezone.utc)
+    listeners = (getattr(processor, "show_event", None) for processor in (nr.processors if nr else ()))
+    announce, name = Announcer(to_all(options.events, *listeners), "usage"), f"file {path}"
+    begin = partial(teller, announce._replace(cluster=path.name), path.name, interrupted=bool)
+    announce("run-started", total=1)
+    with file_errors(path), ExitStack() as stack:
+        if not stat.S_ISREG((status := path.stat()).st_mode):  # opening a pipe would wait
+            raise BackupError(name, expected="a regular file", found="a folder, pipe or device")
+        file: BinaryIO = stack.enter_context(path.open("rb"))
+        if (magic := os.pread(file.fileno(), len(ZSTD), 0)) in {ZSTD, AGE}:
+            keys = identities_in(_identity(nr, options.overrides or {}), ()) if magic == AGE else []
+            file = stack.enter_context(unpacked_database(file, name, keys, begin(status.st_size)))
+        usage = _counted(file, name, datetime.fromtimestamp(status.st_mtime, timezone.utc), begin)
+    announce("run-finished", status="0")
+    clusters = [ClusterReport(name=path.name, outcome=Outcome.CHECKED, members=[], usage=usage)]
+    now = datetime.now(tz=timezone.utc)
+    return Report(tool=tool(), runbook="usage", dry_run=False, started_at=started, finished_at=now, clusters=clusters)
+
+
+def _identity(nr: Nornir | None, overrides: Mapping[str, str]) -> Path | None:
+    """Return the file with the private key: that of the overrides, or of the first cluster that has one."""
+    paths = [overrides.get(IDENTITY)]
+    if not paths[0] and nr and nr.inventory.hosts:
+        clusters, _ = clusters_in(whole_inventory(nr), overrides)
+        selected = (cluster for cluster in clusters if any(host.name in nr.inventory.hosts for host in cluster.hosts))
+        paths = [cluster.members[0].settings.etcd_backup_identity for cluster in selected]
+    return next((Path(path).expanduser() for path in paths if path), None)
+
+
+def _counted(database: BinaryIO, name: str, taken_at: datetime, begin: _Teller) -> UsageReport:
+    contents = Contents(database, name, begin(os.fstat(database.fileno()).st_size))
+    usage = Tally(contents).report(
+        source=name,
+        live=False,
+        taken_at=taken_at,
+        revision=contents.revision,
+        last_revision=contents.revision,
+        compact_revision=contents.compact_revision,
+        db_size=contents.size,
+    )
+    return with_advice(usage)

@@ -1,0 +1,76 @@
+"""Counts what fills the database of a running cluster."""
+
+import time
+from collections.abc import Callable
+from datetime import datetime, timezone
+
+from nornir_etcd.etcd_client.rpc import member_status
+from nornir_etcd.etcd_client.scan import Scan
+from nornir_etcd.exceptions import EtcdUnreachable, StepFailed
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.observe.connect import etcd_client
+from nornir_etcd.plan.data.backup import sender
+from nornir_etcd.report.events import Announcer
+from nornir_etcd.report.usage.advice import with_advice
+from nornir_etcd.report.usage.model import UsageReport
+from nornir_etcd.report.usage.tally import Tally
+from nornir_etcd.run.look import Look
+from nornir_etcd.unknown import Unknown
+
+PATIENCE = 10
+"""A page may take this many times etcd_timeout: the member may have to read large values from its disk."""
+
+
+def live_usage(look: Look) -> UsageReport:
+    """Read all keys from one of the selected members, a follower if possible, and return what fills its database.
+
+    Raises:
+        EtcdError: no member answers, or the one that is read stops answering or refuses.
+        StepFailed: the run was interrupted.
+        PkiError: the controller has no client certificate.
+        RemoteError: the tunnel to the member cannot be opened.
+    """
+    member, now = _reader(look.state, look.run.scope), datetime.now(tz=timezone.utc)
+    client = etcd_client(look.nr.inventory.hosts[member.name], look.nr.config, member)
+    timeout = member.settings.etcd_timeout * PATIENCE
+    status = member_status(client, timeout=timeout)
+    tell = teller(look.announce, member.name, status.db_size_in_use, look.run.interrupted)
+    scan = Scan(client, timeout=timeout, tell=tell)
+    compact_revision = scan.compact_revision
+    usage = Tally(scan).report(
+        source=f"member {member.name}",
+        live=True,
+        taken_at=now,
+        revision=scan.revision,
+        last_revision=scan.last_revision,
+        compact_revision=compact_revision,
+        db_size=status.db_size,
+        db_size_in_use=status.db_size_in_use,
+    )
+    return with_advice(usage)
+
+
+def teller(announce: Announcer, host: str, total: int, interrupted: Callable[[], bool]) -> Callable[[int], None]:
+    """Return a function that announces the bytes that were read, at most once a second, and ends an interrupted run."""
+    announced = time.monotonic()
+
+    def tell(done: int) -> None:
+        nonlocal announced
+        if interrupted():
+            raise StepFailed("the count of the keys was interrupted", host=host, remedy="run the same command again")
+        if time.monotonic() - announced >= 1:
+            announced = time.monotonic()
+            announce("step-progress", host=host, step=f"{host}/count-keys", done=min(done, total), total=total)
+
+    return tell
+
+
+def _reader(state: ClusterState, scope: frozenset[str]) -> MemberState:
+    """Return the member to read. Without a quorum, any that answers still has its keys."""
+    selected = state.on(scope)
+    if name := sender(state, scope) or next((member.name for member in selected if member.status), ""):
+        return state.member(name)
+    reasons = (member.endpoint.status.reason for member in selected if isinstance(member.endpoint.status, Unknown))
+    found, remedy = f"none ({next(reasons, 'none is selected')})", "start one, or count a backup"
+    raise EtcdUnreachable(state.name, expected="a member that answers", found=found, remedy=remedy)
