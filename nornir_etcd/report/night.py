@@ -55,6 +55,7 @@ def combined(parts: Sequence[ClusterReport], state: ClusterReport, notes: Sequen
         "refusals": list(dict.fromkeys(refusal for report in parts for refusal in report.refusals)),
         "notes": list(dict.fromkeys([*(note for report in parts for note in report.notes), *notes, *state.notes])),
         "error": "; ".join(dict.fromkeys(report.error for report in reports if report.error)),
+        "usage": next((report.usage for report in parts if report.usage), None),
         "backup": state.backup or next((report.backup for report in parts if report.backup), None),
     }
     return state.model_copy(update=update)

@@ -1,8 +1,9 @@
 """Runs clusters side by side, in threads or on an executor, and yields their reports as they finish."""
 
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Executor, Future, wait
+from itertools import islice
 from typing import Any, NamedTuple, Protocol
 
 from nornir.core import Nornir
@@ -77,16 +78,25 @@ def threads_for(clusters: Sequence[Cluster]) -> int:
     return max(1, MAX_SESSIONS // max(len(cluster.members) for cluster in clusters))
 
 
-def side_by_side(
-    clusters: Sequence[Cluster], workers: Workers, rollout: Rollout, at_once: int, run: Run
+def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
+    clusters: Sequence[Cluster],
+    workers: Workers,
+    rollout: Rollout,
+    at_once: int,
+    run: Run,
+    machines: Mapping[str, frozenset[Hashable]] = {},
 ) -> Iterator[ClusterReport]:
-    """Start the clusters in their order, and yield a report for each of them, also for those that do not start."""
+    """Start the clusters in their order, and yield a report for each of them, also for those that do not start.
+
+    Clusters with one of the same `machines`, by their names, do not run together: each would lock the other out.
+    """
     waiting, tally = deque(clusters), Tally()
     running: dict[Future[Any], Cluster] = {}
     try:
         while True:
             count = 0 if run.interrupted() else rollout.startable(tally._replace(running=len(running)), at_once)
-            for cluster in [waiting.popleft() for _ in range(min(count, len(waiting)))]:
+            for cluster in list(islice(_unhindered(waiting, running.values(), machines), count)):
+                waiting.remove(cluster)
                 running[workers.start(cluster)] = cluster
             if not running:
                 break
@@ -109,6 +119,17 @@ def side_by_side(
         else:
             remedy = f"repair that and {AGAIN}, or raise {argument('max_failures')}"
             yield unfinished(cluster, f"not started, since {tally.bad[-1]} is not well; {remedy}", Outcome.SKIPPED)
+
+
+def _unhindered(
+    waiting: Iterable[Cluster], running: Iterable[Cluster], machines: Mapping[str, frozenset[Hashable]]
+) -> Iterator[Cluster]:
+    """Yield the clusters that share no machine with a running one, or with each other."""
+    busy = {machine for cluster in running for machine in machines.get(cluster.name, ())}
+    for cluster in waiting:
+        if busy.isdisjoint(own := machines.get(cluster.name, ())):
+            busy.update(own)
+            yield cluster
 
 
 def _counted(tally: Tally, report: ClusterReport) -> Tally:

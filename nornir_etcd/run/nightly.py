@@ -20,6 +20,7 @@ from nornir_etcd.rehearsal.prove import proof_line, rehearse
 from nornir_etcd.report.model import ClusterReport, Outcome, StepStatus
 from nornir_etcd.report.night import PROOF, combined, expires_within, is_full, trouble
 from nornir_etcd.run.isolation import isolated
+from nornir_etcd.run.maintenance import run_maintenance
 from nornir_etcd.run.one_cluster import run_alone
 from nornir_etcd.run.runbook import Options, Part, Run, Runbook
 from nornir_etcd.settings import Settings
@@ -68,7 +69,7 @@ class _Night(NamedTuple):
         checks = SUBJECTS if part == "verify" else ()
         runbook = Runbook(self.run.runbook.name, CHANGES[part], checks, deep=part in {"maintain", "verify"})
         run = self.run._replace(runbook=runbook, options=options or self.run.options)
-        return run_alone(self.nr, self.inventory, self.cluster, run)
+        return (run_maintenance if part == "maintain" else run_alone)(self.nr, self.inventory, self.cluster, run)
 
     def has(self, part: Part) -> bool:
         """Whether a part is to run."""

@@ -50,9 +50,11 @@ def maintain(
     from nornir_etcd.checks.members import consensus, data, reachability
     from nornir_etcd.run.all_clusters import run_clusters
     from nornir_etcd.run.fleet import Fleet
+    from nornir_etcd.run.maintenance import run_maintenance
     from nornir_etcd.run.runbook import Options, Runbook
 
     checks = (reachability.check, data.check, database.check, consensus.check)
     options = Options(hosts, overrides, dry_run, events, accept_downtime=accept_downtime)
     fleet = Fleet(executor, results, canary, batch, max_failures)
-    return run_clusters(Runbook("maintain", frozenset({"space", "leader"}), checks), nr, options, fleet)
+    maintenance = Runbook("maintain", frozenset({"space", "leader"}), checks, sequence=run_maintenance)
+    return run_clusters(maintenance, nr, options, fleet)

@@ -109,7 +109,7 @@ def test_a_full_database_of_services_is_repaired_and_the_backup_has_the_former_r
 
     run = workspace.run("maintain")
     assert (run.code, actions(run), run.amiss) == (0, repair, []), run.out
-    assert re.search(r"was filled by .*configmaps", run.out), run.out
+    assert re.search(rf"was filled by: former revisions take .*, mostly of {LOOPING}", run.out), run.out
     assert "precious" not in run.out + json.dumps(run.report)
     assert workspace.verify().amiss == [], "also before the next write"
     assert is_repaired(systemd_lab)
@@ -123,7 +123,7 @@ def test_a_full_database_of_services_is_repaired_and_the_backup_has_the_former_r
     assert stays.code == 3
     (disarm,) = stays.steps("disarm-nospace")
     assert "the alarm stays: expected a database below 14.4 MiB" in disarm["error"]
-    assert re.search(r"was filled by events", stays.out), stays.out
+    assert re.search(r"was filled by: events", stays.out), stays.out
     systemd_lab.run("node-1", f"{ETCDCTL} del --prefix /registry/events/")
     assert workspace.run("maintain").code == 0
     assert is_repaired(systemd_lab)
