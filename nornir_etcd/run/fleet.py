@@ -84,6 +84,7 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
     rollout: Rollout,
     at_once: int,
     run: Run,
+    *,
     machines: Mapping[str, frozenset[Hashable]] = {},
 ) -> Iterator[ClusterReport]:
     """Start the clusters in their order, and yield a report for each of them, also for those that do not start.

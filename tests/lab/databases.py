@@ -30,8 +30,8 @@ def sizes(lab: Lab, etcdctl: str = ETCDCTL) -> list[int]:
     return [status["dbSize"] for status in statuses(lab, etcdctl)]
 
 
-def _put(etcdctl: str, key: str) -> str:
-    return f"head -c 1000000 /dev/zero | tr '\\0' x | {etcdctl} put {key} >/dev/null"
+def _put(etcdctl: str, key: str, size: int = 1_000_000) -> str:
+    return f"head -c {size} /dev/zero | tr '\\0' x | {etcdctl} put {key} >/dev/null"
 
 
 def fragment(lab: Lab, etcdctl: str = ETCDCTL) -> None:
@@ -48,10 +48,12 @@ def fragment(lab: Lab, etcdctl: str = ETCDCTL) -> None:
     wait_for(is_free, "the space is free", 30)
 
 
-def fill(lab: Lab, etcdctl: str = ETCDCTL, key: str = LOOPING) -> None:
+def fill(lab: Lab, etcdctl: str = ETCDCTL, key: str = LOOPING, size: int = 1_000_000) -> None:
     """Write until etcd raises the alarm NOSPACE. With $n in the key, no revision is a former one."""
     lab.run("node-1", f"{etcdctl} put {KEPT} precious")
-    lab.run("node-1", f"for n in $(seq 60); do {_put(etcdctl, key)} || exit 0; sleep 0.1; done; exit 1", timeout=120)
+    # etcd compares the size of the file with the quota, and writes to the file every 100 ms.
+    put = f"{_put(etcdctl, key, size)} || exit 0; sleep {size / 10_000_000}"
+    lab.run("node-1", f"for n in $(seq {100_000_000 // size}); do {put}; done; exit 1", timeout=180)
     wait_for(lambda: "NOSPACE" in lab.run("node-1", f"{etcdctl} alarm list").stdout, "the alarm is raised", 10)
 
 

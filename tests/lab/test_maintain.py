@@ -10,6 +10,7 @@ import pytest
 import yaml
 
 from nornir_etcd.lab.clusters import KINDS, hand_made, kubeadm
+from tests.contract.releases import programs
 from tests.faults.boundaries import Watched
 from tests.faults.test_controller_killed import kill_at_every_boundary, place
 from tests.lab import in_place
@@ -97,7 +98,8 @@ def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_al
 def test_a_full_database_of_services_is_repaired_and_the_backup_has_the_former_revisions(
     systemd_lab: Lab, tmp_path: Path
 ) -> None:
-    workspace = deployed(systemd_lab, tmp_path, etcd_deploy_mode="systemd", **QUOTA)
+    source = str(programs(SAFE["etcd_version"], tmp_path / "programs"))
+    workspace = deployed(systemd_lab, tmp_path, etcd_deploy_mode="systemd", etcd_programs=source, **QUOTA)
     fill(systemd_lab)
     (remedy,) = {one["remedy"] for one in workspace.verify(code=1).findings("cluster.alarm", "critical")}
     assert remedy.startswith("run `nornir-etcd maintain`")
@@ -118,15 +120,19 @@ def test_a_full_database_of_services_is_repaired_and_the_backup_has_the_former_r
     (manifest,) = (json.loads(path.read_text()) for path in tmp_path.glob("backups/example/*Z.json"))
     assert (manifest["compact_revision"] <= 0, manifest["alarms"]) == (True, ["NOSPACE"])
 
-    fill(systemd_lab, key="/registry/events/shop/$n")
+
+@pytest.mark.long
+def test_the_alarm_stays_while_present_keys_fill_the_database(fresh_lab: Lab, tmp_path: Path) -> None:
+    workspace = deployed(fresh_lab, tmp_path, etcd_quota_backend_bytes=32 * MIB)
+    fill(fresh_lab, key="/registry/events/shop/$n", size=100_000)
     stays = workspace.run("maintain")
-    assert stays.code == 3
+    assert stays.code == 3, stays.out
     (disarm,) = stays.steps("disarm-nospace")
-    assert "the alarm stays: expected a database below 14.4 MiB" in disarm["error"]
-    assert re.search(r"was filled by: events", stays.out), stays.out
-    systemd_lab.run("node-1", f"{ETCDCTL} del --prefix /registry/events/")
+    assert "the alarm stays: expected a database below 28.8 MiB" in disarm["error"]
+    assert "was filled by: events" in stays.out
+    fresh_lab.run("node-1", f"{ETCDCTL} del --prefix /registry/events/")
     assert workspace.run("maintain").code == 0
-    assert is_repaired(systemd_lab)
+    assert is_repaired(fresh_lab)
 
 
 def test_a_cluster_of_kubeadm_is_saved_before_it_is_defragmented(fresh_lab: Lab, tmp_path: Path) -> None:
