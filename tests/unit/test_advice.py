@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 PACKAGE, TESTS = Path(nornir_etcd.__file__).parent, Path(__file__).parent.parent
 OWN = r"`(nornir-etcd [\w{][^`]*)`"
-NAMES = "adopt|backup|certs|deploy|hosts trust|members apply|recover|restore|rotate-ca|upgrade|verify"
+NAMES = "adopt|backup|certs|deploy|hosts trust|maintain|members apply|recover|restore|rotate-ca|upgrade|verify"
 HALF = rf"\b(?:run|then|runbook) `?(?:{NAMES})\b|`(?:{NAMES})\b"
 """A command without the program's name, which nobody can paste into a shell."""
 

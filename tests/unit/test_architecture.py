@@ -17,7 +17,7 @@ DECISIONS = re.findall(r"^\| .+\? \| `([\w.]+)` \|$", PAGE, re.MULTILINE)
 
 
 def test_the_decisions_that_people_look_for_are_named() -> None:
-    assert len(DECISIONS) == 15
+    assert len(DECISIONS) == 17
 
 
 @pytest.mark.parametrize("name", DECISIONS)

@@ -177,6 +177,7 @@ def test_names_that_differ_in_case_alone_are_a_warning() -> None:
         ("etcd_backup_store", "elsewhere", "'backups'"),
         ("etcd_backup_keep_last", 8, "7"),
         ("etcd_snapshot_timeout", 60, "600"),
+        ("etcd_compaction_revisions", 60, "1000"),
     ],
 )
 def test_what_must_be_equal_names_hosts_and_values(key: str, value: object, default: str) -> None:

@@ -188,13 +188,41 @@ def test_the_live_table_has_the_totals_and_the_worst(nr: Nornir, clusters: Clust
     assert Standing(1).lines() == []
 
 
-@pytest.mark.parametrize("name", sorted(set(runbooks.__all__) - {"restore", "recover"}))
+@pytest.mark.parametrize("name", sorted(set(runbooks.__all__) - {"restore", "recover", "move_leader", "nightly"}))
 def test_every_runbook_reaches_a_worker_without_a_secret(nr: Nornir, clusters: Clusters, name: str) -> None:
     executor, runbook = Pickling(), getattr(runbooks, name)
     report = runbook(nr, hosts=["h0", "h1"], executor=executor)
     assert clusters.begun == ["c0", "c1"]
     assert report.clusters == runbook(nr, hosts=["h0", "h1"]).clusters
     assert not any(PASSWORD.encode() in job or b"nornir.core" in job for job in executor.sent)
+
+
+def test_the_nightly_job_covers_all_clusters_also_on_workers(nr: Nornir, clusters: Clusters) -> None:
+    clusters.states = {"c0": "critical", "c1": "failed"}
+    report = runbooks.nightly(nr, without="prove", executor=Pickling())
+    assert [clusters.begun.count(name) for name in ("c0", "c1", "c2", f"c{COUNT - 1}")] == [2, 2, 3, 3]
+    assert report.clusters[0].notes == ["not maintained, because the cluster is not well (member.slow)"]
+    assert report.clusters == runbooks.nightly(nr, without=["prove"]).clusters
+
+
+@pytest.mark.parametrize(
+    ("without", "problem"),
+    [("defrag", "expected one of backup, prove, "), ("backup,prove, maintain,renew,verify", "a part is left")],
+)
+def test_only_its_parts_can_be_left_out(nr: Nornir, without: str, problem: str) -> None:
+    with pytest.raises(InventoryError, match=problem):
+        runbooks.nightly(nr, without=without)
+
+
+def test_clusters_on_the_same_machine_are_changed_one_after_the_other(nr: Nornir, clusters: Clusters) -> None:
+    for name in ("h1", "h2"):
+        nr.inventory.hosts[name].data["etcd_address"] = nr.inventory.hosts[name].hostname
+        nr.inventory.hosts[name].hostname = nr.inventory.hosts["h0"].hostname
+    begun_at_end: dict[str, list[str]] = {}
+    deploy(nr, results=lambda report: begun_at_end.update({report.clusters[0].name: list(clusters.begun)}))
+    assert "c1" not in begun_at_end["c0"]
+    assert "c2" not in begun_at_end["c1"]
+    assert len(begun_at_end) == COUNT
 
 
 @pytest.mark.parametrize(

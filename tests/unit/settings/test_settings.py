@@ -121,7 +121,10 @@ def test_the_defaults_are_the_roles() -> None:
         "etcd_index_lag_warning": 1000,
         "etcd_leader_changes_warning": 10,
         "etcd_quota_warning_percent": 80,
-        "etcd_fragmentation_warning_bytes": 209715200,
+        "etcd_fragmentation_warning_bytes": 104857600,
+        "etcd_fragmentation_warning_percent": 45,
+        "etcd_compaction_revisions": 1000,
+        "etcd_maintenance_timeout": 600,
         "etcd_restarts_warning": 3,
         "etcd_waivers": (),
         "etcd_start_timeout": 300,
@@ -492,6 +495,7 @@ RIGHT = {
     (key, 0)
     for key in (
         *("etcd_metrics_window", "etcd_backup_warning_hours", "etcd_restart_pause_ms"),
+        "etcd_fragmentation_warning_percent",
         *(f"etcd_backup_keep_{unit}" for unit in ("hourly", "daily", "weekly")),
     )
 }
