@@ -17,8 +17,8 @@ from nornir_etcd.exceptions import EtcdRefused
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-PAUSE = 3
-"""After each answer, the member rests this many times as long as it took. So a busy member is asked less often."""
+PAUSE = 2
+"""After each answer, the member rests this many times as long as it worked. So a busy member is asked less often."""
 LONGEST_PAUSE = 1.0
 ATTEMPTS = 5
 """Compactions while one page is read. An API server compacts every five minutes."""
@@ -45,6 +45,7 @@ class Scan:
 
     def __init__(self, client: MultiEndpointEtcd3Client, *, timeout: float, tell: Callable[[int], None]) -> None:
         self._client, self._timeout, self._tell = client, timeout, tell
+        self._round_trip = timeout
         self._find_revisions()
         self.revision = self.last_revision
 
@@ -127,4 +128,6 @@ class Scan:
         try:
             return call_etcd(self._client, "KV/Range", self._timeout, serializable=True, **fields)
         finally:
-            time.sleep(min(LONGEST_PAUSE, PAUSE * (time.monotonic() - start)))
+            seconds = time.monotonic() - start
+            self._round_trip = min(self._round_trip, seconds)  # a distant member is not a busy one
+            time.sleep(min(LONGEST_PAUSE, PAUSE * (seconds - self._round_trip)))

@@ -159,8 +159,8 @@ def _usage(usage: UsageReport, cause: str, *, tables: bool, full: bool) -> Itera
     """Yield what fills the database, unless the heading shows it, then its tables, and what to do."""
     if (sentence := usage_sentence(usage)) != cause:
         yield [Text(f"database: {sentence}")]
-    if tables:
-        yield from ([TableView(*section, SPARE_USAGE, FIGURES)] for section in usage_sections(usage, full=full))
+    for section in usage_sections(usage, full=full) if tables else ():
+        yield [TableView(section.headings, section.rows, SPARE_USAGE, FIGURES)]
     yield [Text(f"→ {part.name}: {line}", style="cyan") for part in usage.resources for line in part.advice]
     if tables:
         yield [Text(f"· {line}", style="dim") for line in usage_facts(usage)]

@@ -17,6 +17,8 @@ from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Report, St
 from nornir_etcd.report.table import Table
 from nornir_etcd.report.tables import cell_text
 from nornir_etcd.report.text import harmless
+from nornir_etcd.report.usage import text as usage_text
+from nornir_etcd.report.usage import treemap
 
 SYMBOLS = {
     **dict.fromkeys(("ok", "open"), "✓"),
@@ -53,7 +55,7 @@ def to_html(report: Report) -> str:
     hashes. All text from the report is escaped. Control characters and characters that change the text direction are
     made visible.
     """
-    style, script = _page_part("page.css"), _page_part("tables.js") + _page_part("page.js")
+    style, script = _page_part("page.css") + _page_part("usage.css"), _page_part("tables.js") + _page_part("page.js")
     policy = (
         f"default-src 'none'; style-src '{_hash(style)}'; script-src '{_hash(script)}'; img-src data:; "
         "base-uri 'none'; form-action 'none'"
@@ -74,11 +76,16 @@ def page_environment() -> Environment:
         lstrip_blocks=True,
     )
     templates.globals |= {"attributes": attributes, "figures": figures, "problems": problems, "summary": summary}
-    templates.globals |= {"worst_first": worst_first, "with_details": with_details}
+    templates.globals |= {
+        "worst_first": worst_first,
+        "with_details": with_details,
+        "treemap": treemap,
+        "usage_text": usage_text,
+    }
     functions = (authority_line, cell_text, is_calm, problems.ordered_problems, remedy_parts, severity_counts, timeline)
     templates.globals |= {function.__name__: function for function in functions}
     templates.globals |= {"LOOKS": LOOKS, "SYMBOLS": SYMBOLS, "MANY": MANY, "LONG": LONG}
-    templates.tests |= {"unreached": summary.unreached, "calm": is_calm}
+    templates.tests |= {"unreached": summary.unreached, "calm": is_calm, "only_usage": problems.is_only_usage}
     return templates
 
 
@@ -102,7 +109,7 @@ def is_calm(cluster: ClusterReport) -> bool:
 def with_details(clusters: Sequence[ClusterReport]) -> list[ClusterReport]:
     """Return the clusters that get a section. One without problems needs none, if its details are in another file."""
     started = (cluster for cluster in clusters if cluster.outcome is not Outcome.SKIPPED)
-    return [cluster for cluster in started if not (cluster.omitted_ok and is_calm(cluster))]
+    return [cluster for cluster in started if not (cluster.omitted_ok and is_calm(cluster) and not cluster.usage)]
 
 
 class Bar(NamedTuple):
@@ -148,7 +155,8 @@ def to_cell(part: Report | ClusterReport | StepReport | Finding | Table) -> str:
         page_environment().get_template("cell.html.j2"),
         "Table" if isinstance(part, Table) else type(part).__name__,
     )
-    return cell.render(kind=kind, part=part, style=_page_part("cell.css"), script=_page_part("tables.js"))
+    style = _page_part("cell.css") + _page_part("usage.css")
+    return cell.render(kind=kind, part=part, style=style, script=_page_part("tables.js"))
 
 
 def _finalize(value: object) -> object:

@@ -6,6 +6,7 @@ from xml.etree import ElementTree as ET
 from nornir_etcd.report.model import ClusterReport, Finding, Report, Severity, StepStatus
 from nornir_etcd.report.summary import finding_counts, summary_line
 from nornir_etcd.report.text import harmless
+from nornir_etcd.report.usage.text import usage_sentence
 
 _ILLEGAL = "[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"
 """Characters that are not allowed in XML 1.0, not even as references (https://www.w3.org/TR/xml/#charsets)."""
@@ -50,6 +51,8 @@ def _seconds(report: Report) -> str:
 def _run_case(report: Report, cluster: ClusterReport) -> ET.Element:
     """Return the case for the run itself."""
     case = ET.Element("testcase", classname=_valid(cluster.name), name=_valid(report.runbook), time="0")
+    if cluster.usage:
+        ET.SubElement(case, "system-out").text = _valid(usage_sentence(cluster.usage))
     if cluster.stopped:
         outcome = cluster.outcome.value
         errors = (step.error for step in cluster.plan if step.status is StepStatus.FAILED)

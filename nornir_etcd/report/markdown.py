@@ -84,7 +84,7 @@ def _usage(usage: UsageReport) -> Iterator[str]:
     yield "### Usage"
     advice = (f"- **{escape(part.name)}:** {escape(line)}" for part in usage.resources for line in part.advice)
     yield "\n".join([*(f"- {escape(line)}" for line in usage_facts(usage)), *advice])
-    yield from (text_table(*section) for section in usage_sections(usage, full=True))
+    yield from (text_table(section.headings, section.rows) for section in usage_sections(usage, full=True))
 
 
 def _step(step: StepReport) -> list[str]:

@@ -14,6 +14,8 @@ LOOP = 100
 """Revisions of a key from which it is written in a loop: one every 3 s between two compactions of an API server."""
 FEW = 20
 """A key is named if it has as much of a resource's former revisions as one of this many keys."""
+MUCH = 4
+"""A namespace, or Helm, is named if it has one part in this many of a resource."""
 _NAME = "[a-z0-9][a-z0-9.-]*"
 """Only names that Kubernetes allows get into a command that people copy."""
 
@@ -36,7 +38,7 @@ def _advice(resource: ResourceUsage, usage: UsageReport) -> Iterator[str]:
 
 
 def _about_revisions(resource: ResourceUsage, usage: UsageReport) -> str:
-    compaction = "check --etcd-compaction-interval of the API servers, or etcd's --auto-compaction-retention"
+    compaction = "check `--etcd-compaction-interval` of the API servers, or etcd's `--auto-compaction-retention`"
     if not usage.compact_revision:
         compaction = f"etcd was never compacted: {compaction}"
     key = resource.busiest
@@ -52,19 +54,19 @@ def _about_objects(resource: ResourceUsage, usage: UsageReport) -> str:
     if not _is_resource(resource):
         return "these are not objects of Kubernetes: find the client that writes them, and let it delete what is old"
     first = max(resource.namespaces, key=lambda share: share.size, default=None)
-    stands_out = first and first.size * FIRST >= resource.size and re.fullmatch(_NAME, first.name)
+    stands_out = first and first.size * MUCH >= resource.size and re.fullmatch(_NAME, first.name)
     scope = f"-n {first.name}" if first and stands_out else "-A"
     if resource.name == "events":
         return (
-            f"find what repeats with `kubectl get events {scope}`; lower --event-ttl of the API servers (default: 1h), "
-            "or move events to another etcd with --etcd-servers-overrides=/events#URL"
+            f"find what repeats with `kubectl get events {scope}`; lower `--event-ttl` of the API servers (default: 1h), "
+            "or move events to another etcd with `--etcd-servers-overrides=/events#URL`"
         )
     if resource.name == "leases":
         return (
             "a node or a controller needs one lease, and those without an owner are never deleted: list them with "
             f"`kubectl get leases {scope}`, and delete those whose holder is gone"
         )
-    if resource.name == "secrets" and usage.helm.size * FIRST >= resource.size:
+    if resource.name == "secrets" and usage.helm.size * MUCH >= resource.size:
         return (
             f"Helm keeps {usage.helm.keys:,} revisions of releases in {size(usage.helm.size)}: list them with "
             "`kubectl get secrets -A -l owner=helm`, and keep fewer with `helm upgrade --history-max 3`"

@@ -1,13 +1,13 @@
 """How much was added to a database since an earlier report."""
 
 from collections.abc import Sequence
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from nornir_etcd.report.model import ClusterReport, Report
 from nornir_etcd.report.usage.model import OTHER, ResourceUsage, Share, UsageReport
 
 _Share = TypeVar("_Share", bound=Share)
-_NOTHING = {"keys": 0, "size": 0, "former_revisions": 0, "former_size": 0}
+_NOTHING: dict[str, Any] = {"keys": 0, "size": 0, "former_revisions": 0, "former_size": 0}
 
 
 def with_growth(report: Report, last: Report | None) -> Report:

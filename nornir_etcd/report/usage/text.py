@@ -19,6 +19,7 @@ FIGURES = ("keys", "size", "revisions", "former revisions", "former size", "shar
 class Section(NamedTuple):
     """A table."""
 
+    title: str
     headings: list[str]
     rows: list[list[str]]
 
@@ -89,19 +90,19 @@ def _shares(heading: str, shares: Sequence[Share], usage: UsageReport) -> Sectio
             f"{share.former_revisions:,}",
             former(share, usage),
             percent(share.total_size, usage.total.total_size),
-            *(["unknown" if share.added_keys is None else growth(share)] if usage.since else []),
+            *(["unknown" if share.added_keys is None else growth(share) or "-"] if usage.since else []),
         ]
         for share in shares
     ]
     headings = [heading, "keys", "size", "former revisions", "former size", "share"]
-    return Section([*headings, *(["growth"] if usage.since else [])], rows)
+    return Section(f"Largest {heading}s", [*headings, *(["growth"] if usage.since else [])], rows)
 
 
 def _keys(heading: str, keys: Sequence[KeyUsage], usage: UsageReport) -> Section:
     rows = [
         [key.key, size(key.size) if key.size else "deleted", f"{key.revisions:,}", former(key, usage)] for key in keys
     ]
-    return Section([heading, "size", "revisions", "former size"], rows)
+    return Section(heading.capitalize(), [heading, "size", "revisions", "former size"], rows)
 
 
 def former(part: Share | KeyUsage, usage: UsageReport) -> str:

@@ -1,0 +1,120 @@
+"""The treemap: a rectangle for each resource, and in it one for each namespace, as large as their bytes."""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from nornir_etcd.report.figures import size
+from nornir_etcd.report.usage.model import OTHER, Share, UsageReport
+from nornir_etcd.report.usage.text import growth, percent
+
+WIDTH, HEIGHT = 1200, 520
+COLOURS = 9
+LINE, LETTER, MARGIN, GAP = 17, 7.4, 7, 2
+"""Height of a line, average width of a letter, space before a text, and around a resource."""
+HEADING = 26
+LEAST_LETTERS = 6
+
+
+class Box(NamedTuple):
+    """A rectangle."""
+
+    x: float
+    y: float
+    width: float
+    height: float
+
+
+class Tile(NamedTuple):
+    """A resource or a namespace in the treemap.
+
+    Attributes:
+        box: where it is.
+        look: its classes in the style sheet.
+        title: all about it, for a tooltip.
+        lines: as much text as fits.
+        former: the part of it that former revisions take, from 0 to 1.
+    """
+
+    box: Box
+    look: str
+    title: str
+    lines: list[str]
+    former: float
+
+
+def squarified(sizes: Sequence[int], box: Box) -> list[Box]:
+    """Divide a box into one for each size, as square as possible (Bruls, Huizing and van Wijk, Squarified Treemaps).
+
+    Args:
+        sizes: all above 0, and the largest first.
+        box: it must have an area.
+    """
+    boxes: list[Box] = []
+    while rest := sizes[len(boxes) :]:
+        x, y, width, height = box
+        long, short, count = max(width, height), min(width, height), 1
+        shape = long / short / sum(rest)
+        while count < len(rest) and _worst(rest[: count + 1], shape) <= _worst(rest[:count], shape):
+            count += 1
+        thickness, left, start = long * sum(rest[:count]) / sum(rest), long * sum(rest[count:]) / sum(rest), 0.0
+        for part in rest[:count]:
+            length = short * part / sum(rest[:count])
+            boxes.append(
+                Box(x, y + start, thickness, length) if width >= height else Box(x + start, y, length, thickness)
+            )
+            start += length
+        box = Box(x + thickness, y, left, height) if width >= height else Box(x, y + thickness, width, left)
+    return boxes
+
+
+def _worst(row: Sequence[int], shape: float) -> float:
+    """Return the worst ratio of the sides among the boxes in a row along the shorter side."""
+    ratios = (shape * sum(row) ** 2 / part for part in row)
+    return max(max(ratio, 1 / ratio) for ratio in ratios)
+
+
+def treemap(usage: UsageReport) -> Iterator[Tile]:
+    """Yield each resource, and after it the namespaces that are drawn on it."""
+    resources = [resource for resource in usage.resources if resource.total_size]
+    boxes = squarified([resource.total_size for resource in resources], Box(0, 0, WIDTH, HEIGHT))
+    for number, (resource, (x, y, width, height)) in enumerate(zip(resources, boxes, strict=True)):
+        if min(width, height) <= 2 * GAP:
+            continue
+        box = Box(x + GAP, y + GAP, width - 2 * GAP, height - 2 * GAP)
+        colour = "rest" if resource.name == OTHER else f"colour-{number % COLOURS}"
+        shares = [share for share in resource.namespaces if share.total_size]
+        tile = _tile(resource, resource.name, box, f"resource {colour}", usage)
+        if not any(share.name for share in shares) or min(box.width, box.height) < 2 * HEADING:
+            yield tile
+            continue
+        figures = f"{_size(resource, usage)} · {percent(resource.total_size, usage.total.total_size)}"
+        headings = (f"{resource.name} · {figures}", f"{resource.name} · {_size(resource, usage)}")
+        heading = next((text for text in headings if _fitted([text], box) == [text]), resource.name)
+        yield tile._replace(lines=_fitted([heading], box), former=0)
+        inside = Box(box.x + GAP, box.y + HEADING, box.width - 2 * GAP, box.height - HEADING - GAP)
+        for share, part in zip(shares, squarified([share.total_size for share in shares], inside), strict=True):
+            name = f"{resource.name} in {share.name}" if share.name else f"{resource.name} without a namespace"
+            yield _tile(share, name, part, f"namespace {colour}", usage)
+
+
+def _tile(share: Share, name: str, box: Box, look: str, usage: UsageReport) -> Tile:
+    title = f"{name}: {share.keys:,} {'key' if share.keys == 1 else 'keys'}, {size(share.size)}"
+    if share.former_size:
+        title += f"; former revisions: {'about ' * usage.live}{size(share.former_size)}"
+    if added := growth(share):
+        title += f"; growth: {added}"
+    lines = _fitted([share.name or "no namespace", _size(share, usage)], box)
+    return Tile(Box(*(round(side, 1) for side in box)), look, title, lines, share.former_size / share.total_size)
+
+
+def _size(share: Share, usage: UsageReport) -> str:
+    return f"{'~' if usage.live and share.former_size else ''}{size(share.total_size)}"
+
+
+def _fitted(lines: Sequence[str], box: Box) -> list[str]:
+    """Return the lines that fit into a box. The first one is shortened if needed; a figure is not."""
+    letters, rows = int((box.width - 1.5 * MARGIN) / LETTER), int((box.height - MARGIN) / LINE)
+    first = lines[0] if len(lines[0]) <= letters else f"{lines[0][: letters - 1]}…"
+    if letters < min(LEAST_LETTERS, len(lines[0])) or rows < 1:
+        return []
+    return [first, *(line for line in lines[1:rows] if len(line) <= letters)]
