@@ -12,7 +12,7 @@ from importlib.metadata import distributions, version
 from pathlib import Path
 from typing import Any
 
-from benchmarks import compare, imports, restarts, scale, tables
+from benchmarks import compare, imports, restarts, scale, tables, usage
 from benchmarks.cost import run
 from benchmarks.figures import ANSIBLE, MEMBERS, OURS, PYINFRA, RESULTS, load, save
 from benchmarks.page import with_block
@@ -21,7 +21,7 @@ from benchmarks.subject import on_new_lab
 
 ROOT = Path(__file__).parent.parent
 PAGE = ROOT / "docs/performance.md"
-ALL = "--hosts 3 30 --scale 10 100 1000 3000 5000 --restarts --imports"
+ALL = "--hosts 3 30 --scale 10 100 1000 3000 5000 --restarts --imports --usage"
 
 
 def main() -> None:
@@ -46,6 +46,10 @@ def main() -> None:
         setting, seconds = _setting(), imports.measure()
         save("imports", {"setting": setting, "runs": seconds}, RESULTS)
         _write("imports", f"{setting}. Runs: {imports.RUNS}.\n\n{imports.table(seconds)}")
+    if options.usage:
+        setting, (subject_text, runs) = _setting(), usage.measure(options.runs)
+        save("usage", {"setting": f"{setting}, {subject_text}", "runs": runs}, RESULTS)
+        _write("usage", f"{setting}, {subject_text}. Runs: {options.runs}.\n\n{usage.tables(runs)}")
     if options.redraw:
         _redraw()
 
@@ -57,12 +61,13 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--scale", **numbers, help="run verify with inventories of these sizes")
     parser.add_argument("--restarts", action="store_true", help="restart members beside API servers")
     parser.add_argument("--imports", action="store_true", help="measure imports; needs no root")
+    parser.add_argument("--usage", action="store_true", help="count a million keys; needs no root, and 15 GiB of disk")
     parser.add_argument("--redraw", action="store_true", help="write the plot and its tables from the saved figures")
-    parser.add_argument("--runs", type=int, default=5, help="rounds of --hosts and --scale (default: 5)")
+    parser.add_argument("--runs", type=int, default=5, help="rounds of --hosts, --scale and --usage (default: 5)")
     options = parser.parse_args()
     if options.runs < 1:
         parser.error(f"--runs: expected at least 1, found {options.runs}")
-    if not any((options.hosts, options.scale, options.restarts, options.imports, options.redraw)):
+    if not any((options.hosts, options.scale, options.restarts, options.imports, options.usage, options.redraw)):
         options = parser.parse_args(ALL.split(), options)
     if (options.hosts or options.scale or options.redraw) and not BIN.is_dir():
         parser.error(f"{BIN.parent} is missing; `make bench` creates it")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from itertools import islice
+from itertools import accumulate, islice
 from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd_client.rpc import call_etcd
@@ -44,9 +44,11 @@ def fill(client: MultiEndpointEtcd3Client, share: float) -> None:
 
 
 def _puts(chance: random.Random, share: float) -> Iterator[dict[str, bytes]]:
-    objects = [(pattern, size) for pattern, count, size in OBJECTS for _ in range(round(count * share))]
-    chance.shuffle(objects)
-    weights = [1 / rank**1.3 for rank in range(1, len(NAMESPACES) + 1)]
-    for (pattern, size), namespace in zip(objects, chance.choices(NAMESPACES, weights, k=len(objects)), strict=True):
+    # Small: the peak memory of a program that this process starts is at least that of this process.
+    kinds = bytearray().join(bytes([kind]) * round(count * share) for kind, (_, count, _) in enumerate(OBJECTS))
+    chance.shuffle(kinds)
+    weights = list(accumulate(1 / rank**1.3 for rank in range(1, len(NAMESPACES) + 1)))
+    for kind in kinds:
+        (pattern, _, size), (namespace,) = OBJECTS[kind], chance.choices(NAMESPACES, cum_weights=weights)
         key = pattern.format(namespace=namespace, name=chance.randbytes(6).hex())
         yield {"key": f"/registry/{key}".encode(), "value": chance.randbytes(size)}

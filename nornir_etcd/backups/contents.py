@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from itertools import chain, islice
 from typing import BinaryIO
 
 from nornir_etcd.backups.archive import CHUNK
@@ -18,6 +19,8 @@ from nornir_etcd.exceptions import BackupDamaged
 
 _TRAILER, _UNIT = 32, 512
 """A snapshot is whole pages and their SHA-256."""
+_TOGETHER = 300
+"""Rows in one statement, which is twice as fast as executemany. SQLite before 3.32 takes 999 values."""
 _KEYS = """
     SELECT key, size, revisions, total - size FROM (
         SELECT key, max(revision), max(size, 0) AS size, count(*) AS revisions, sum(abs(size)) AS total
@@ -79,7 +82,9 @@ class Contents:
             matches = pool.submit(self._matches_checksum, stop)
             try:
                 self.compact_revision = compact_revision(self._read)
-                index.executemany("INSERT INTO revisions VALUES (?, ?, ?)", revisions(self._read, self.size))
+                rows = revisions(self._read, self.size)
+                while values := list(chain.from_iterable(islice(rows, _TOGETHER))):
+                    index.execute(f"INSERT INTO revisions VALUES {','.join(['(?,?,?)'] * (len(values) // 3))}", values)  # noqa: S608 - only placeholders
                 if not matches.result():
                     raise self._damaged("a snapshot that does not match its SHA-256")
             finally:

@@ -58,8 +58,8 @@ def _about_objects(resource: ResourceUsage, usage: UsageReport) -> str:
     scope = f"-n {first.name}" if first and stands_out else "-A"
     if resource.name == "events":
         return (
-            f"find what repeats with `kubectl get events {scope}`; lower `--event-ttl` of the API servers (default: 1h), "
-            "or move events to another etcd with `--etcd-servers-overrides=/events#URL`"
+            f"find what repeats with `kubectl get events {scope}`; lower `--event-ttl` of the API servers "
+            "(default: 1h), or move events to another etcd with `--etcd-servers-overrides=/events#URL`"
         )
     if resource.name == "leases":
         return (
