@@ -44,7 +44,6 @@ def fill(client: MultiEndpointEtcd3Client, share: float) -> None:
 
 
 def _puts(chance: random.Random, share: float) -> Iterator[dict[str, bytes]]:
-    # Small: the peak memory of a program that this process starts is at least that of this process.
     kinds = bytearray().join(bytes([kind]) * round(count * share) for kind, (_, count, _) in enumerate(OBJECTS))
     chance.shuffle(kinds)
     weights = list(accumulate(1 / rank**1.3 for rank in range(1, len(NAMESPACES) + 1)))

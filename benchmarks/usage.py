@@ -9,13 +9,14 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from statistics import median, quantiles
 from typing import TYPE_CHECKING, Any
 
 from benchmarks.cost import SECONDS, run
-from benchmarks.figures import MEMBERS, OURS
+from benchmarks.figures import MEMBERS, OURS, Cost
 from benchmarks.kubernetes_data import fill
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.report.document import from_json
@@ -37,6 +38,13 @@ QUIET, PAUSE = 30, 0.02
 SOURCES = LIVE, SNAPSHOT, BACKUP = ("live", "snapshot", "backup")
 FIGURES = ("median", "99th percentile", "slowest")
 
+_LAUNCHER = """
+import resource, subprocess, sys
+subprocess.run(sys.argv[1:], check=True)
+with open("peak", "w") as file:
+    print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss, file=file)
+"""
+
 Figures = dict[str, list[float]]
 """A figure of each round, by its name."""
 
@@ -46,7 +54,7 @@ def measure(runs: int, share: float = 1) -> tuple[str, Figures]:
     figures: Figures = {}
     with _filled(share * SMALL) as (cluster, files):
         for source in SOURCES:
-            _add(figures, f"{source} small MiB", run(_command(cluster, files.get(source)), cluster.directory).memory)
+            _add(figures, f"{source} small MiB", _cost(_command(cluster, files.get(source)), cluster.directory).memory)
     with _filled(share) as (cluster, files):
         for _ in range(runs):
             _live_round(cluster, figures)
@@ -55,7 +63,10 @@ def measure(runs: int, share: float = 1) -> tuple[str, Figures]:
         report = from_json((cluster.directory / "usage.json").read_text(encoding="utf-8"))
     usage = report.clusters[0].usage
     assert usage  # noqa: S101 - the command has succeeded
-    return f"etcd {report.members[0].version}, {usage.total.keys:,} keys, a database of {size(usage.db_size)}", figures
+    return (
+        f"etcd {report.members[0].version}, {usage.total.key_count:,} keys, a database of {size(usage.db_size)}",
+        figures,
+    )
 
 
 @contextmanager
@@ -86,6 +97,12 @@ def _command(cluster: EtcdCluster, path: Path | None = None) -> list[str | Path]
     return [PROGRAM, "usage", *(["--from", path] if path else [*_endpoints(cluster), "--output", "usage.json"])]
 
 
+def _cost(argv: list[str | Path], folder: Path) -> Cost:
+    """Run a program from a small process. Its peak memory would otherwise be at least that of this one."""
+    cost = run([sys.executable, "-S", "-c", _LAUNCHER, *argv], folder)
+    return replace(cost, memory=int((folder / "peak").read_text(encoding="ascii")) / 1024)
+
+
 def _live_round(cluster: EtcdCluster, figures: Figures) -> None:
     """Measure the clients alone, and then beside `usage`. The databases are in the page cache, as etcd expects."""
     for path in cluster.directory.glob("*/member/snap/db"):
@@ -93,7 +110,7 @@ def _live_round(cluster: EtcdCluster, figures: Figures) -> None:
     with _clients(cluster, figures, "alone"):
         time.sleep(QUIET)
     with _clients(cluster, figures, "beside"):
-        cost = run(_command(cluster), cluster.directory)
+        cost = _cost(_command(cluster), cluster.directory)
     _add(figures, f"{LIVE} s", cost.wall)
     _add(figures, f"{LIVE} MiB", cost.memory)
 
@@ -147,7 +164,7 @@ def _offline_round(source: str, path: Path, figures: Figures) -> None:
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         _add(figures, f"{source} read s", _seconds_to_read(path))
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-    cost = run([PROGRAM, "usage", "--from", path], path.parent)
+    cost = _cost([PROGRAM, "usage", "--from", path], path.parent)
     _add(figures, f"{source} s", cost.wall)
     _add(figures, f"{source} MiB", cost.memory)
 

@@ -59,6 +59,8 @@ def decrypt(chunks: Iterable[bytes], target: Output, identities: Sequence[Any]) 
             pyrage.decrypt_io(streams, streams, identities)
         except (pyrage.DecryptError, OSError) as error:
             remedy = "the backup is damaged: use another one"
+            if "No matching keys" in str(error):  # without a manifest, `identities_in` cannot compare the keys
+                remedy = f"set {IDENTITY} to the key of a recipient; if it is one, {remedy}"
             raise BackupDamaged("the archive cannot be decrypted", found=str(error), remedy=remedy) from error
 
 

@@ -45,7 +45,7 @@ class Scan:
 
     def __init__(self, client: MultiEndpointEtcd3Client, *, timeout: float, tell: Callable[[int], None]) -> None:
         self._client, self._timeout, self._tell = client, timeout, tell
-        self._round_trip = timeout
+        self._round_trip, self.last_revision = timeout, 0
         self._find_revisions()
         self.revision = self.last_revision
 
@@ -104,15 +104,18 @@ class Scan:
         while keys:
             ends = {"key": keys[0], "range_end": keys[-1] + b"\0"}
             answer = self._range(**ends, limit=MOST_KEYS, revision=self.compact_revision, keys_only=True)
-            versions |= {pair.key: pair.version for pair in answer.kvs if pair.key in keys}
+            then = {pair.key: pair.version for pair in answer.kvs}
+            versions |= {key: then[key] for key in keys if key in then}
             keys = [key for key in keys if answer.more and key > answer.kvs[-1].key]
         return versions
 
     def _find_revisions(self) -> None:
-        """Find the newest and the oldest revision. HashKV would tell the latter, but reads the whole database."""
-        self.last_revision: int = self._range(key=b"health", count_only=True).header.revision
-        oldest = bisect_left(range(self.last_revision), True, lo=1, key=self._is_kept)
+        """Find the oldest revision, and one to read. HashKV would tell the oldest, but reads the whole database."""
+        newest = self._range(key=b"health", count_only=True).header.revision
+        oldest = bisect_left(range(newest), True, lo=1, key=self._is_kept)
         self.compact_revision = oldest if oldest > 1 else 0
+        if self.last_revision < oldest:
+            self.last_revision = newest
 
     def _is_kept(self, revision: int) -> bool:
         try:

@@ -25,7 +25,7 @@ from nornir_etcd.report.table import Table as Rows
 from nornir_etcd.report.tables import cell_text
 from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.model import UsageReport
-from nornir_etcd.report.usage.text import FIGURES, usage_facts, usage_sections, usage_sentence
+from nornir_etcd.report.usage.text import FIGURES, usage_facts, usage_growth, usage_sections, usage_sentence
 
 STYLES = {
     **dict.fromkeys(("ok", "unchanged", "done", "open", "healthy"), "green"),
@@ -158,7 +158,7 @@ def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> Render
 def _usage(usage: UsageReport, cause: str, *, tables: bool, full: bool) -> Iterator[list[RenderableType]]:
     """Yield what fills the database, unless the heading shows it, then its tables, and what to do."""
     if (sentence := usage_sentence(usage)) != cause:
-        yield [Text(f"database: {sentence}")]
+        yield [Text(f"database: {sentence}"), *map(Text, () if tables else usage_growth(usage))]
     for section in usage_sections(usage, full=full) if tables else ():
         yield [TableView(section.headings, section.rows, SPARE_USAGE, FIGURES)]
     yield [Text(f"→ {part.name}: {line}", style="cyan") for part in usage.resources for line in part.advice]

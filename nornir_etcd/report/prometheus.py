@@ -116,13 +116,13 @@ def _usage(usage: UsageReport) -> Iterator[Sample]:
     yield f"{prefix}_db_size_bytes", "Size of the database that was counted.", usage.db_size, {}
     largest = max((key.size for key in usage.largest), default=0)
     yield f"{prefix}_largest_key_bytes", "Size of the largest key with its value.", largest, {}
-    most = max((key.revisions for key in usage.most_revised), default=min(1, usage.total.keys))
+    most = max((key.revisions for key in usage.most_revised), default=min(1, usage.total.key_count))
     yield f"{prefix}_most_revisions", "Revisions that are kept of the key that has the most.", most, {}
     estimated = {"estimated": str(usage.live).lower()}
     for kind, shares in (("resource", usage.resources), ("namespace", usage.namespaces)):
         for share in shares:
             name, label = f"{prefix}_{kind}", {kind: share.name}
-            yield f"{name}_keys", f"Keys of the {kind}.", share.keys, label
+            yield f"{name}_keys", f"Keys of the {kind}.", share.key_count, label
             yield f"{name}_bytes", "Size of their newest revisions.", share.size, label
             yield f"{name}_former_revisions", "Their other revisions.", share.former_revisions, label | estimated
             yield f"{name}_former_bytes", "Size of their other revisions.", share.former_size, label | estimated

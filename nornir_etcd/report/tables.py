@@ -81,7 +81,7 @@ TABLES = {
     "usage": _Layout(
         _usage,
         ("resource", "namespace", *list(Share.model_fields)[1:], "live"),
-        ("resource", "namespace", "keys", "size", "former_revisions"),
+        ("resource", "namespace", "key_count", "size", "former_revisions"),
     ),
 }
 

@@ -21,6 +21,7 @@ from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.events import Announcer, to_all
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
+from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.advice import with_advice
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.tally import Tally
@@ -67,8 +68,9 @@ def file_usage(nr: Nornir | None, options: Options) -> Report:
     """
     path, started = Path(str(options.source.file)), datetime.now(tz=timezone.utc)
     listeners = (getattr(processor, "show_event", None) for processor in (nr.processors if nr else ()))
-    announce, name = Announcer(to_all(options.events, *listeners), "usage"), f"file {path}"
-    begin = partial(teller, announce._replace(cluster=path.name), path.name, interrupted=bool)
+    announce, name = Announcer(to_all(options.events, *listeners), "usage"), harmless(f"file {path}")
+    cluster = harmless(path.name)
+    begin = partial(teller, announce._replace(cluster=cluster), cluster, interrupted=bool)
     announce("run-started", total=1)
     with file_errors(path), ExitStack() as stack:
         if not stat.S_ISREG((status := path.stat()).st_mode):  # opening a pipe would wait
@@ -79,7 +81,7 @@ def file_usage(nr: Nornir | None, options: Options) -> Report:
             file = stack.enter_context(unpacked_database(file, name, keys, begin(status.st_size)))
         usage = _counted(file, name, datetime.fromtimestamp(status.st_mtime, timezone.utc), begin)
     announce("run-finished", status="0")
-    clusters = [ClusterReport(name=path.name, outcome=Outcome.CHECKED, members=[], usage=usage)]
+    clusters = [ClusterReport(name=cluster, outcome=Outcome.CHECKED, members=[], usage=usage)]
     now = datetime.now(tz=timezone.utc)
     return Report(tool=tool(), runbook="usage", dry_run=False, started_at=started, finished_at=now, clusters=clusters)
 

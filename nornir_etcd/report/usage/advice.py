@@ -68,7 +68,7 @@ def _about_objects(resource: ResourceUsage, usage: UsageReport) -> str:
         )
     if resource.name == "secrets" and usage.helm.size * MUCH >= resource.size:
         return (
-            f"Helm keeps {usage.helm.keys:,} revisions of releases in {size(usage.helm.size)}: list them with "
+            f"Helm keeps {usage.helm.key_count:,} revisions of releases in {size(usage.helm.size)}: list them with "
             "`kubectl get secrets -A -l owner=helm`, and keep fewer with `helm upgrade --history-max 3`"
         )
     return (

@@ -7,7 +7,7 @@ from nornir_etcd.report.model import ClusterReport, Report
 from nornir_etcd.report.usage.model import OTHER, ResourceUsage, Share, UsageReport
 
 _Share = TypeVar("_Share", bound=Share)
-_NOTHING: dict[str, Any] = {"keys": 0, "size": 0, "former_revisions": 0, "former_size": 0}
+_NOTHING: dict[str, Any] = {"key_count": 0, "size": 0, "former_revisions": 0, "former_size": 0}
 
 
 def with_growth(report: Report, last: Report | None) -> Report:
@@ -46,7 +46,7 @@ def _grown_usage(usage: UsageReport, before: UsageReport) -> UsageReport:
         for resource in _all_grown(usage.resources, before.resources)
     ]
     names = {resource.name for resource in resources}
-    gone = [resource for resource in before.resources if resource.keys and not names & {resource.name, OTHER}]
+    gone = [resource for resource in before.resources if resource.key_count and not names & {resource.name, OTHER}]
     resources += [_grown(ResourceUsage(name=resource.name, **_NOTHING), resource) for resource in gone]
     grown = {"total": _grown(usage.total, before.total), "helm": _grown(usage.helm, before.helm)}
     lists = {"resources": resources, "namespaces": _all_grown(usage.namespaces, before.namespaces)}
@@ -63,4 +63,6 @@ def _all_grown(shares: Sequence[_Share], before: Sequence[Share]) -> list[_Share
 def _grown(share: _Share, before: Share | None) -> _Share:
     if before is None:
         return share
-    return share.model_copy(update={"added_keys": share.keys - before.keys, "added_size": share.size - before.size})
+    return share.model_copy(
+        update={"added_keys": share.key_count - before.key_count, "added_size": share.size - before.size}
+    )

@@ -15,7 +15,7 @@ class Share(Part):
     """What some keys take: those of a namespace, of a resource, or all."""
 
     name: Annotated[str, Field(description=f"Empty for keys without a namespace; {OTHER} for all that are not listed")]
-    keys: Annotated[int, Field(ge=0, description="Keys that exist")]
+    key_count: Annotated[int, Field(ge=0, description="Keys that exist")]
     size: Annotated[int, Field(ge=0, description="Bytes of their newest revisions, with their names")]
     former_revisions: Annotated[int, Field(ge=0, description="Other revisions that are kept; live: at least")]
     former_size: Annotated[int, Field(ge=0, description="Bytes of those; live: estimated")]
@@ -65,4 +65,4 @@ class UsageReport(Part):
     since: Annotated[datetime | None, Field(description="taken_at of the earlier report; null without one")] = None
 
     def __repr__(self) -> str:
-        return f"<UsageReport {self.source}: {self.total.keys} keys, {self.total.size} bytes>"
+        return f"<UsageReport {self.source}: {self.total.key_count} keys, {self.total.size} bytes>"

@@ -16,15 +16,15 @@ MOST_NAMESPACES = 10_000
 class _Sum:
     """The sums of some keys, and of the largest groups among them."""
 
-    __slots__ = ("busiest", "former_revisions", "former_size", "groups", "keys", "size")
+    __slots__ = ("busiest", "former_revisions", "former_size", "groups", "key_count", "size")
 
     def __init__(self) -> None:
-        self.keys = self.size = self.former_revisions = self.former_size = 0
+        self.key_count = self.size = self.former_revisions = self.former_size = 0
         self.busiest: StoredKey = (b"", 0, 0, 0)
         self.groups: dict[str, _Sum] = {}
 
     def add(self, other: "_Sum") -> None:
-        self.keys += other.keys
+        self.key_count += other.key_count
         self.size += other.size
         self.former_revisions += other.former_revisions
         self.former_size += other.former_size
@@ -33,7 +33,7 @@ class _Sum:
 
     def count(self, stored: StoredKey) -> None:
         _, size, revisions, former_size = stored
-        self.keys += size > 0
+        self.key_count += size > 0
         self.size += size
         if former_size:
             self.former_revisions += revisions - (size > 0)
@@ -64,7 +64,7 @@ class _Sum:
         return list(self.groups.items())
 
     def fields(self, name: str) -> dict[str, Any]:
-        sums = ("keys", "size", "former_revisions", "former_size")
+        sums = ("key_count", "size", "former_revisions", "former_size")
         return {"name": name} | {field: getattr(self, field) for field in sums}
 
     def shares(self, most: int) -> list[Share]:

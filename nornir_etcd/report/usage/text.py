@@ -48,15 +48,22 @@ def usage_facts(usage: UsageReport) -> Iterator[str]:
     total, in_use = usage.total, f", {size(usage.db_size_in_use)} in use" if usage.db_size_in_use else ""
     compacted = f"compacted at {usage.compact_revision}" if usage.compact_revision else "never compacted"
     yield (
-        f"{total.keys:,} {'key takes' if total.keys == 1 else 'keys take'} {size(total.size)} in a database of "
+        f"{total.key_count:,} {'key takes' if total.key_count == 1 else 'keys take'} {size(total.size)} in a database of "
         f"{size(usage.db_size)}{in_use} ({usage.source}, revision {usage.revision}, {compacted})"
     )
-    if usage.since:
-        yield f"since {moment(usage.since)}: {growth(total) or 'no growth'}"
+    yield from usage_growth(usage)
     if usage.last_revision != usage.revision:
         yield f"etcd was compacted meanwhile, so later keys were counted at revisions up to {usage.last_revision}"
     if usage.live:
         yield "~ is estimated from the newest revision, and deleted keys are missing; a backup shows both (--from)"
+
+
+def usage_growth(usage: UsageReport) -> Iterator[str]:
+    """Yield how all keys have grown, and which resource the most, if there is an earlier report."""
+    if usage.since:
+        most = max(usage.resources, key=lambda resource: resource.added_size or 0, default=None)
+        of_most = f"; the most in {most.name}: {growth(most)}" if most and (most.added_size or 0) > 0 else ""
+        yield f"since {moment(usage.since)}: {growth(usage.total) or 'no growth'}{of_most}"
 
 
 def usage_sections(usage: UsageReport, *, full: bool) -> list[Section]:
@@ -85,7 +92,7 @@ def _shares(heading: str, shares: Sequence[Share], usage: UsageReport) -> Sectio
     rows = [
         [
             share.name,
-            f"{share.keys:,}",
+            f"{share.key_count:,}",
             size(share.size),
             f"{share.former_revisions:,}",
             former(share, usage),

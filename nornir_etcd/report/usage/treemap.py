@@ -98,7 +98,7 @@ def treemap(usage: UsageReport) -> Iterator[Tile]:
 
 
 def _tile(share: Share, name: str, box: Box, look: str, usage: UsageReport) -> Tile:
-    title = f"{name}: {share.keys:,} {'key' if share.keys == 1 else 'keys'}, {size(share.size)}"
+    title = f"{name}: {share.key_count:,} {'key' if share.key_count == 1 else 'keys'}, {size(share.size)}"
     if share.former_size:
         title += f"; former revisions: {'about ' * usage.live}{size(share.former_size)}"
     if added := growth(share):

@@ -174,7 +174,8 @@ def test_a_runbook_offers_every_option_that_says_something_to_it_and_no_other(nr
     runbook = getattr(runbooks, name)
     keywords = set(signature(runbook).parameters) - {"nr"}
     shown = {option.name: option.default.default for option in offered(runbook) if not option.default.hidden}
-    assert set(shown) - set(CommonOptions._fields) == keywords - {"ask", "offer", "executor", "results", "last"}
+    no_options = {"ask", "offer", "executor", "results", *(() if name == "usage" else ["last"])}
+    assert set(shown) - set(CommonOptions._fields) == keywords - no_options
     session = {option for option in shown if option in CommonOptions._fields and (name, option) not in ALSO}
     assert session == {option for option in CommonOptions._fields if NEEDS.get(option, "events") in keywords}
     values = {option: shown.get(option) for option in keywords - {"ask", "offer", "last"}}

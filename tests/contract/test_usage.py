@@ -1,0 +1,264 @@
+"""`usage` on real members of every release at hand, on their snapshots, and on their backups."""
+
+from __future__ import annotations
+
+import os
+import random
+import signal
+from contextlib import closing, contextmanager
+from typing import TYPE_CHECKING, Any
+
+import pyrage
+import pytest
+
+from benchmarks.kubernetes_data import fill
+from nornir_etcd import usage
+from nornir_etcd.cli.endpoints import nornir_for
+from nornir_etcd.etcd_client import rpc
+from nornir_etcd.etcd_client.scan import Scan
+from nornir_etcd.exceptions import BackupError, EtcdRefused
+from nornir_etcd.report.document import from_json
+from nornir_etcd.report.outputs import FORMS
+from tests.contract.backups import TIMEOUT, database
+from tests.contract.etcd_cluster import EtcdCluster
+from tests.contract.inventory import nornir
+from tests.contract.releases import RELEASES, programs
+from tests.unit.program import PROGRAM, run
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+    from etcd3 import MultiEndpointEtcd3Client
+
+    from nornir_etcd.report.model import Report
+    from nornir_etcd.report.usage.model import UsageReport
+
+pytestmark = pytest.mark.contract
+
+SECRET = "the-content-of-a-secret"  # noqa: S105 - what must appear nowhere
+MIB = 1024 * 1024
+
+
+@contextmanager
+def client_of(cluster: EtcdCluster) -> Iterator[MultiEndpointEtcd3Client]:
+    cluster.wait_healthy()
+    with closing(cluster.open(cluster.nodes[0], timeout=TIMEOUT)) as plugin:
+        yield plugin.connection
+
+
+def put(client: MultiEndpointEtcd3Client, key: bytes, value: bytes = b"value") -> int:
+    answer = rpc.call_etcd(client, "KV/Txn", TIMEOUT, success=[{"request_put": {"key": key, "value": value}}])
+    return answer.header.revision
+
+
+def endpoints(cluster: EtcdCluster) -> list[str]:
+    files, addresses = cluster.client_files, ",".join(node.address for node in cluster.nodes)
+    return [f"--endpoints={addresses}", f"--cacert={cluster.ca.path}", f"--cert={files.cert}", f"--key={files.key}"]
+
+
+def live(cluster: EtcdCluster, **arguments: Any) -> Report:
+    files, addresses = cluster.client_files, [node.address for node in cluster.nodes]
+    return usage(nornir_for(addresses, cacert=cluster.ca.path, cert=files.cert, key=files.key), ssh=False, **arguments)
+
+
+def usage_in(report: Report) -> UsageReport:
+    (cluster,) = report.clusters
+    assert cluster.usage, cluster.error
+    assert report.exit_code == 0
+    return cluster.usage
+
+
+def offline(client: MultiEndpointEtcd3Client, folder: Path) -> UsageReport:
+    (folder / "snapshot.db").write_bytes(database(client))
+    return usage_in(usage(None, source=folder / "snapshot.db"))
+
+
+def measured(counted: UsageReport) -> dict[str, Any]:
+    """Return all that a member and its snapshot must agree on."""
+
+    def without_estimates(part: Any) -> Any:
+        if isinstance(part, list):
+            return list(map(without_estimates, part))
+        if isinstance(part, dict):
+            return {name: without_estimates(value) for name, value in part.items() if name != "former_size"}
+        return part
+
+    return without_estimates(counted.model_dump(exclude={"source", "live", "taken_at", "db_size", "db_size_in_use"}))
+
+
+@pytest.fixture(scope="module")
+def filled(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdCluster]:
+    """One member with a thousand keys and a secret."""
+    with EtcdCluster(tmp_path_factory.mktemp("filled")) as cluster, client_of(cluster) as client:
+        fill(client, 0.001)
+        put(client, b"/registry/secrets/shop/password", SECRET.encode() * 20_000)
+        yield cluster
+
+
+@pytest.fixture(scope="module")
+def snapshot(filled: EtcdCluster) -> bytes:
+    with client_of(filled) as client:
+        return database(client)
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_member_and_its_snapshot_agree(release: str, tmp_path: Path) -> None:
+    cluster, loop = EtcdCluster(tmp_path), b"/registry/configmaps/ci/state"
+    cluster.nodes[0].binary = programs(release, tmp_path) / "etcd"
+    with cluster, client_of(cluster) as client:
+        assert measured(offline(client, tmp_path)) == measured(usage_in(live(cluster)))
+        fill(client, 0.006)
+        for key in (b"\0", b"\xff\xff", b"/registry/pods/ci/" + b"long" * 5000, *[loop] * 10):
+            revision = put(client, key)
+        client.compact(revision - 3, physical=True)
+        for key in (loop, loop, b"/new", b"/new", b"\0"):
+            put(client, key)
+        counted = usage_in(live(cluster))
+        assert measured(offline(client, tmp_path)) == measured(counted)
+        assert counted.total.key_count == rpc.count_keys(client, revision=0, timeout=TIMEOUT)
+        assert counted.compact_revision == revision - 3
+        assert [(key.key, key.revisions) for key in counted.most_revised] == [
+            (loop.decode(), 6),
+            ("\\x00", 2),
+            ("/new", 2),
+        ]
+
+
+def test_a_copy_of_the_database_shows_deleted_keys(tmp_path: Path) -> None:
+    with EtcdCluster(tmp_path) as cluster:
+        with client_of(cluster) as client:
+            for key in (b"/registry/jobs/ci/gone", b"/registry/jobs/ci/back"):
+                put(client, key, bytes(10_000))
+                client.delete(key)
+            put(client, key)
+        cluster.nodes[0].stop()
+    counted = usage_in(usage(None, source=tmp_path / "m1/member/snap/db"))
+    assert (counted.total.key_count, counted.total.former_revisions, counted.revision) == (1, 4, 6)
+    assert 20_000 < counted.total.former_size < 20_200
+    assert [(key.revisions, key.size > 0) for key in counted.most_revised] == [(3, True), (2, False)]
+
+
+@pytest.mark.parametrize("behind", [0, 1000])
+def test_writes_do_not_count_until_a_compaction_removes_the_revision(tmp_path: Path, behind: int) -> None:
+    with EtcdCluster(tmp_path) as cluster, client_of(cluster) as client:
+        for key in [b"/a/%d" % number for number in range(10)] * 3:
+            revision = put(client, key)
+        client.compact(12)
+        scan = Scan(client, timeout=TIMEOUT, tell=lambda _: None)
+        keys = iter(scan)
+        first = next(keys)
+        newest = put(client, b"/z")
+        client.compact(max(22, newest - behind))
+        names = [key[0] for key in (first, *keys)]
+    assert names == [b"/a/%d" % number for number in range(10)] + ([] if behind else [b"/z"])
+    assert (scan.revision, scan.last_revision) == (revision, revision if behind else newest)
+
+
+def test_values_that_exceed_one_answer_are_counted_under_a_nospace_alarm(tmp_path: Path) -> None:
+    flags = [f"--max-request-bytes={6 * MIB}", f"--quota-backend-bytes={14 * MIB}"]
+    with EtcdCluster(tmp_path, flags=flags) as cluster, client_of(cluster) as client:
+        for number in range(20):
+            put(client, b"/a/%02d" % number)
+        put(client, b"/a/huge", bytes(5 * MIB))
+        with pytest.raises(EtcdRefused, match="space exceeded"):
+            [put(client, b"/a/large-%d" % number, bytes(MIB)) and database(client) for number in range(20)]
+        report = live(cluster)
+        assert report.members[0].alarms == ["NOSPACE"]
+        counted, saved = usage_in(report).total, offline(client, tmp_path).total
+        assert (counted.key_count, counted.size) == (saved.key_count, pytest.approx(saved.size, abs=8))
+
+
+def test_a_follower_is_read_and_without_a_quorum_whoever_answers(tmp_path: Path) -> None:
+    with EtcdCluster(tmp_path, 3) as cluster:
+        with client_of(cluster) as client:
+            put(client, b"/a/key")
+        cluster.wait_healthy()
+        report = live(cluster)
+        assert usage_in(report).source in [f"member {one.name}" for one in report.members if one.role == "follower"]
+        for node in cluster.nodes[:2]:
+            node.stop(signal.SIGKILL)
+        assert usage_in(live(cluster, overrides={"etcd_timeout": "1"})).total.key_count == 1
+    report = live(cluster)
+    assert (report.exit_code, len(report.members)) == (3, 3)
+    assert "expected a member that answers, found none" in report.headline
+
+
+def test_the_command_shows_growth_and_the_name_of_a_secret_but_never_its_content(
+    filled: EtcdCluster, tmp_path: Path
+) -> None:
+    key, work, temporary = pyrage.x25519.Identity.generate(), tmp_path / "work", tmp_path / "tmp"
+    work.mkdir()
+    temporary.mkdir()
+    identity = tmp_path / "identity"
+    identity.touch(mode=0o600)
+    identity.write_text(str(key), encoding="utf-8")
+    recipients = f"--set=etcd_backup_recipients={key.to_public()}"
+    assert run(PROGRAM, "backup", "create", *endpoints(filled), recipients, cwd=work).code == 0
+    (archive,) = work.glob("backups/*/*.age")
+    outputs = [f"--output=report{suffix}" for suffix in FORMS]
+    common = [*outputs, "--since=report.json", "--events=events", f"--set=etcd_backup_identity={identity}", "-v"]
+    sources = (endpoints(filled), [*endpoints(filled), "--from=newest"], [f"--from={archive.relative_to(work)}"])
+    totals = []
+    for source in sources:
+        done = run(PROGRAM, "usage", *source, *common, cwd=work, env={"TMPDIR": str(temporary)})
+        assert (done.code, done.err) == (0, ""), done.out
+        assert "/registry/secrets/shop/password" in done.out
+        assert (": no growth" in done.out) == bool(totals)
+        assert SECRET not in done.out
+        assert [path for path in tmp_path.rglob("*") if path.is_file() and SECRET.encode() in path.read_bytes()] == []
+        assert list(temporary.iterdir()) == []
+        totals.append(usage_in(from_json((work / "report.json").read_text())).total.size)
+    assert len(set(totals)) == 1
+
+    identity.write_text(str(pyrage.x25519.Identity.generate()), encoding="utf-8")
+    for words, problem in (
+        ([f"--from={archive}"], "the backup is encrypted"),
+        ([f"--from={archive}", f"--set=etcd_backup_identity={identity}"], "set etcd_backup_identity to the key of"),
+        ([f"--from={archive}", "--since=missing.json"], "--since: "),
+        ([f"--from={archive}", "--since=report.md"], "expected a report of nornir-etcd"),
+    ):
+        done = run(PROGRAM, "usage", *words, cwd=work)
+        assert (done.code, done.out, done.err.count("\n")) == (2, "", 1)
+        assert problem in done.err
+
+
+def test_a_backup_is_counted_without_its_hosts(filled: EtcdCluster, tmp_path: Path) -> None:
+    assert run(PROGRAM, "backup", "create", *endpoints(filled), cwd=tmp_path).code == 0
+    (archive,) = tmp_path.glob("backups/endpoints/*.zst")
+    nr, _ = nornir(filled, deploy_name="endpoints", etcd_backup_store=str(tmp_path / "backups"))
+    backup_id, events = archive.name.partition(".")[0], []
+    report = usage(nr, source=backup_id, events=events.append)
+    assert (usage_in(report).source, report.members) == (f"backup {backup_id}", [])
+    assert "observed" not in [event.event for event in events]
+    assert f"found none; the newest is {backup_id}" in usage(nr, source="20000101T000000Z").headline
+    archive.write_bytes(archive.read_bytes()[:100_000])
+    report = usage(nr, source="newest")
+    assert (report.exit_code, "a truncated archive" in report.headline) == (3, True)
+
+
+@pytest.mark.parametrize("damage", ["missing", "folder", "pipe", "empty", "text", "zstd", "truncated", "altered"])
+def test_a_wrong_file_is_an_error_of_one_line(snapshot: bytes, tmp_path: Path, damage: str) -> None:
+    path = tmp_path / "file"
+    contents = {"empty": b"", "text": b"text\n" * 999, "zstd": b"\x28\xb5\x2f\xfd" + snapshot}
+    contents |= {"truncated": snapshot[:MIB], "altered": snapshot.replace(SECRET.encode(), SECRET.upper().encode(), 1)}
+    if damage in contents:
+        path.write_bytes(contents[damage])
+    elif damage != "missing":
+        (os.mkfifo if damage == "pipe" else os.mkdir)(path)
+    with pytest.raises(BackupError, match=str(path)):
+        usage(None, source=path)
+
+
+def test_damaged_pages_without_a_checksum_are_counted_or_refused(snapshot: bytes, tmp_path: Path) -> None:
+    chance, path, refused = random.Random(1), tmp_path / "db", 0  # noqa: S311 - test data
+    for _ in range(60):
+        content = bytearray(snapshot[:-32])
+        for _ in range(20):  # the head of a page, and its first elements
+            content[chance.randrange(len(content) // 4096) * 4096 + chance.randrange(64)] = chance.randrange(256)
+        path.write_bytes(content)
+        try:
+            usage(None, source=path)
+        except BackupError as error:
+            refused += SECRET not in str(error)
+    assert refused
