@@ -173,8 +173,8 @@ def is_only_usage(cluster: ClusterReport) -> bool:
 def _calm(clusters: Sequence[ClusterReport]) -> str:
     """Return what there is to report about clusters without problems."""
     if all(map(is_only_usage, clusters)) and (usages := [cluster.usage for cluster in clusters if cluster.usage]):
-        keys = f"{sum(usage.total.key_count for usage in usages):,} keys take {size(sum(usage.total.size for usage in usages))}"
-        return usage_sentence(usages[0]) if len(usages) == 1 else keys
+        count, total = sum(usage.total.key_count for usage in usages), sum(usage.total.size for usage in usages)
+        return usage_sentence(usages[0]) if len(usages) == 1 else f"{count:,} keys take {size(total)}"
     steps = [step for cluster in clusters for step in cluster.plan]
     planned = sum(step.status is StepStatus.PLANNED for step in steps)
     done = f"{plural(planned, 'step')} planned, " if planned else ""

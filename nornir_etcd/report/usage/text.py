@@ -48,8 +48,8 @@ def usage_facts(usage: UsageReport) -> Iterator[str]:
     total, in_use = usage.total, f", {size(usage.db_size_in_use)} in use" if usage.db_size_in_use else ""
     compacted = f"compacted at {usage.compact_revision}" if usage.compact_revision else "never compacted"
     yield (
-        f"{total.key_count:,} {'key takes' if total.key_count == 1 else 'keys take'} {size(total.size)} in a database of "
-        f"{size(usage.db_size)}{in_use} ({usage.source}, revision {usage.revision}, {compacted})"
+        f"{total.key_count:,} {'key takes' if total.key_count == 1 else 'keys take'} {size(total.size)} in a "
+        f"database of {size(usage.db_size)}{in_use} ({usage.source}, revision {usage.revision}, {compacted})"
     )
     yield from usage_growth(usage)
     if usage.last_revision != usage.revision:
