@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.lab.in_place import adopted, writer
+from tests.lab.workspace import PROGRAM
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -23,7 +24,8 @@ def test_an_adopted_cluster_is_counted_directly_through_ssh_and_from_its_backup(
         runs = [workspace.run("usage", "--no-ssh"), workspace.run("usage", "--set", "etcd_via=ssh")]
         assert writing.stop().ok
     assert workspace.run("backup", "create").code == 0
-    runs += [workspace.run("usage", "--processes", "1"), workspace.run("usage", "--from", "newest")]
+    runs.append(workspace.finish(workspace.launch(str(PROGRAM), "usage", "--processes=1", "--output=report.json")))
+    runs.append(workspace.run("usage", "--from", "newest"))
     assert [run.code for run in runs] == [0] * 4, [run.out + run.err for run in runs]
     direct, tunnelled, last, saved = (run.cluster["usage"]["total"] for run in runs)
     assert 0 < direct["key_count"] <= tunnelled["key_count"] <= last["key_count"]

@@ -99,6 +99,7 @@ def test_no_field_is_for_key_material() -> None:
     names = {
         name for part in [report_schema(), *report_schema()["$defs"].values()] for name in part.get("properties", ())
     }
+    names -= {"key", "key_count", "added_keys"}  # the name of a key in etcd, and numbers of them
     assert not {name for name in names for word in ("key", "pem", "secret", "password", "token") if word in name}
 
 
