@@ -52,7 +52,9 @@ def test_csv_takes_a_table() -> None:
 
 
 def test_an_unknown_table_is_refused_with_the_known_ones() -> None:
-    with pytest.raises(InventoryError, match="expected one of members, findings, certificates, plan, usage, found 'member'"):
+    with pytest.raises(
+        InventoryError, match="expected one of members, findings, certificates, plan, usage, found 'member'"
+    ):
         samples.second_deploy().table("member")
 
 
