@@ -155,7 +155,7 @@ def to_cell(part: Report | ClusterReport | StepReport | Finding | Table) -> str:
         page_environment().get_template("cell.html.j2"),
         "Table" if isinstance(part, Table) else type(part).__name__,
     )
-    style = _page_part("cell.css") + _page_part("usage.css")
+    style = _page_part("cell.css") + _page_part("usage.css").replace("\n.", "\n.nornir-etcd .")
     return cell.render(kind=kind, part=part, style=style, script=_page_part("tables.js"))
 
 
