@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.news import news
     from nornir_etcd.report.outputs import output
     from nornir_etcd.report.table import Table
+    from nornir_etcd.report.usage.model import UsageReport
     from nornir_etcd.run.interruption import RunInterrupted, interrupt
     from nornir_etcd.run.inventory import WholeInventory, clusters_in
     from nornir_etcd.run.member_log import MemberLog, member_log
@@ -76,6 +77,7 @@ __all__ = [
     "StepStatus",
     "StopAnswer",
     "Table",
+    "UsageReport",
     "WholeInventory",
     "adopt",
     "apiservers",
@@ -118,6 +120,7 @@ _MODULES = {
     "report.news": ("news",),
     "report.outputs": ("output",),
     "report.table": ("Table",),
+    "report.usage.model": ("UsageReport",),
     "run.interruption": ("RunInterrupted", "interrupt"),
     "run.inventory": ("WholeInventory", "clusters_in"),
     "run.member_log": ("MemberLog", "member_log"),

@@ -148,7 +148,8 @@ def on_hosts(context: Context, wave: Sequence[Step], observation: ClusterObserva
                 applied.notes += (result.line,)
         diff = next((subtask.diff for subtask in results[name] if subtask.diff), "")
         log = logs.get(name, []) if name in not_started else []
-        applied.steps.append(running.report(error=errors.get(name, ""), log=log, diff=diff))
+        pause = result.pause_seconds if action is Action.DEFRAGMENT and name not in errors else None
+        applied.steps.append(running.report(error=errors.get(name, ""), log=log, diff=diff, pause_seconds=pause))
 
 
 def _carry_out(task: Task, steps: Mapping[str, _Running], observation: ClusterObservation) -> Result:

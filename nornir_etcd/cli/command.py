@@ -219,7 +219,7 @@ def _finish(session: CommonOptions, report: Report, unwritten: Mapping[Path, str
             if news and has_problems:
                 prompts.say("")
                 print_report(report, verbose=session.verbose)
-    elif has_problems or not session.quiet:
+    elif has_problems or not session.quiet or report.changed or (report.dry_run and report.plan):
         print_report(report, verbose=session.verbose)
     return code
 

@@ -39,8 +39,11 @@ NEEDS = (
     | dict.fromkeys(("processes", "dask"), "executor")
 )
 """The argument that a runbook must have for an option of `Session`. All runbooks have the others."""
-ALSO = {("members_plan", "ask_ca_passphrase")}
-"""Preflight checks that the CA can sign the planned certificates."""
+ALSO = {
+    ("members_plan", "ask_ca_passphrase"),  # preflight checks that the CA can sign the planned certificates
+    *((job, option) for job in ("maintain", "nightly") for option in ("lock", "quiet", "only_changes")),
+}
+"""The exceptions: runbooks, each with an option that it has anyway."""
 
 
 class CommonOptions(NamedTuple):
@@ -76,7 +79,7 @@ class CommonOptions(NamedTuple):
     only_changes: Annotated[
         Path | None,
         Option(
-            "Print only if a problem is new, different or gone since the last run, whose report this file keeps.",
+            "Print only what the run has changed, and problems that are not as in the last report, which this file keeps.",
             "FILE",
         ),
     ] = None

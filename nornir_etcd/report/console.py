@@ -132,7 +132,9 @@ def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> Render
     blocks += [_problem(problem, now, verbose=verbose) for problem in remaining if problem.counts]
     blocks.append([TableView(*member_table(cluster.members), SPARE)] if cluster.members else [])
     if cluster.usage:
-        blocks += _usage(cluster.usage, cause, tables=verbose or report.runbook == "usage", full=verbose)
+        blocks += _usage(
+            cluster.usage, [cause, *cluster.notes], tables=verbose or report.runbook == "usage", full=verbose
+        )
     if cluster.plan:
         full = verbose or report.dry_run
         blocks += [[_plan(cluster, full=full)], *_failures(cluster.plan, cause), *(_diffs(cluster) if full else ())]
@@ -155,9 +157,10 @@ def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> Render
     return Group(heading, _indented(Group(*parts if in_heading else (Text(), *parts))))
 
 
-def _usage(usage: UsageReport, cause: str, *, tables: bool, full: bool) -> Iterator[list[RenderableType]]:
-    """Yield what fills the database, unless the heading shows it, then its tables, and what to do."""
-    if (sentence := usage_sentence(usage)) != cause:
+def _usage(usage: UsageReport, shown: Sequence[str], *, tables: bool, full: bool) -> Iterator[list[RenderableType]]:
+    """Yield what fills the database, unless the heading or a note shows it, then its tables, and what to do."""
+    sentence = usage_sentence(usage)
+    if not any(text.endswith(sentence) for text in shown):
         yield [Text(f"database: {sentence}"), *map(Text, () if tables else usage_growth(usage))]
     for section in usage_sections(usage, full=full) if tables else ():
         yield [TableView(section.headings, section.rows, SPARE_USAGE, FIGURES)]

@@ -123,6 +123,7 @@ class StepReport(Part):
     seconds: Annotated[float, Field(ge=0.0)] = 0.0
     error: str = ""
     log: Annotated[list[str], Field(description="Last lines of the container's log, if the step failed")] = []
+    pause_seconds: Annotated[float | None, Field(description="How long a defragmented member did not answer")] = None
 
 
 class CertificateReport(Part):

@@ -92,8 +92,9 @@ def summary(report: Report) -> list[tuple[str, Severity | None]]:
     skipped = sum(cluster.outcome is Outcome.SKIPPED for cluster in report.clusters)
     changed += f", {plural(skipped, 'cluster')} not started" if skipped else ""
     members = sum(len(cluster.members) for cluster in report.clusters if cluster.outcome is not Outcome.SKIPPED)
+    is_offline = not members and all(cluster.usage for cluster in report.clusters) and report.runbook == "usage"
     return [
-        (f"{run_name(report)}: {healthy(report)} of {members} members healthy{changed}", None),
+        (run_name(report) + ("" if is_offline else f": {healthy(report)} of {members} members healthy{changed}"), None),
         *finding_counts(report),
         (f"{(report.finished_at - report.started_at).total_seconds():.1f} s", None),
     ]

@@ -22,6 +22,7 @@ from nornir_etcd.run.checks_list import added_kinds
 from nornir_etcd.run.fleet import QUEUED, Fleet, Threads, Workers, side_by_side, threads_for
 from nornir_etcd.run.interruption import RunInterrupted, interruptible
 from nornir_etcd.run.inventory import check_selection, clusters_in, host_names, whole_inventory
+from nornir_etcd.run.machines import shared_machines, spread_leaders
 from nornir_etcd.run.mistakes import check_access, common_refusal
 from nornir_etcd.run.one_cluster import read_members
 from nornir_etcd.run.runbook import Options, Run, Runbook, tool
@@ -84,6 +85,8 @@ def _run_clusters(
     }
     if _is_here(fleet):  # workers have their own keys
         check_access(members_by_host, nr.config, ssh=options.ssh and all(cluster.declared for cluster in selected))
+    if "leader" in runbook.changes and not options.leaders:
+        run = run._replace(options=options._replace(leaders=spread_leaders(nr, inventory, clusters, run.scope)))
     names = waivers.subject_names(clusters)
     kinds, announce = (*KINDS, *users_kinds), Announcer(options.events, runbook.name)
     warnings += tuple(line for cluster in selected for line in waivers.unmatched_waivers(cluster, kinds, names))
@@ -146,7 +149,8 @@ def _results(
                 executor = stack.enter_context(Sites(executor._client))  # type: ignore[attr-defined] # noqa: SLF001 - no other way to it
             workers = OtherProcesses(executor, inventory, run)
         Announcer(run.options.events, run.runbook.name)("run-started", total=len(clusters))
-        for result in side_by_side(clusters, workers, rollout, at_once, run):
+        machines = shared_machines(inventory, clusters) if run.changes_hosts else {}
+        for result in side_by_side(clusters, workers, rollout, at_once, run, machines=machines):
             announce = Announcer(run.options.events, run.runbook.name, result.name)
             announce("cluster-finished", status=result.outcome.value, text=": ".join(headline(result)))
             yield result

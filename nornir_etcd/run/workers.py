@@ -118,6 +118,7 @@ class OtherProcesses:
             events=None,
             confirmations=Confirmations(confirmed.accept_no_margin, confirmed.repair),
             scrapes={name: scrapes[name] for name in names if name in scrapes},
+            leaders={name: why for name, why in run.options.leaders.items() if name in names},
             lock_seconds=LOCK_SECONDS,
         )
         plain = Run(
@@ -160,7 +161,7 @@ def work(job: Job) -> Answer:
             templates=texts,
             interrupted=interrupted.is_set,
         )
-        return run_alone(nr, nr.inventory, cluster, run).model_dump_json(), events
+        return (run.runbook.sequence or run_alone)(nr, nr.inventory, cluster, run).model_dump_json(), events
 
 
 def _loaded(job: Job) -> tuple[Nornir, Cluster, dict[str, str]]:
