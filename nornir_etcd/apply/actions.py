@@ -694,7 +694,8 @@ def _compact(task: Task, work: Work) -> Result:
 )
 def _defragment(task: Task, work: Work) -> Result:
     """Release the free space in a member's database."""
-    return maintenance.defragment(task, work.cluster.member(task.host.name), work.step.revision)
+    member = cluster_state(work.cluster, work.observation).member(task.host.name)
+    return maintenance.defragment(task, member, work.step.revision, divert=work.step.diverts)
 
 
 @carries_out(

@@ -79,7 +79,7 @@ class CommonOptions(NamedTuple):
     only_changes: Annotated[
         Path | None,
         Option(
-            "Print only what the run has changed, and problems that are not as in the last report, which this file keeps.",
+            "Print only changes, and problems that are not as in the last report, which this file keeps.",
             "FILE",
         ),
     ] = None

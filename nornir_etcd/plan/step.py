@@ -21,6 +21,7 @@ class Step:
     member_id: int = 0  # for a membership change: the member's ID; 0 if etcd has yet to assign it
     peer_url: str = ""  # for a membership change: the new peer URL
     revision: int = 0  # for maintenance: the revision up to which the cluster is compacted
+    diverts: bool = False  # for a defragmentation: whether the member's clients are sent to the others meanwhile
 
     @property
     def id(self) -> str:

@@ -175,6 +175,9 @@ class Settings(BaseModel):
     """Seconds to wait until a member has sent its whole database."""
     etcd_maintenance_timeout: Seconds = 600
     """Seconds to wait until a member has compacted or defragmented its database."""
+    etcd_divert_clients: Literal["auto", "always", "never"] = "auto"
+    """Whether a member refuses its clients while it is defragmented, so that they use the others. auto: if API servers
+    on the members' hosts use it, and all of them have other members."""
     # As in the example of https://etcd.io/docs/v3.5/op-guide/maintenance/ ("Auto Compaction").
     etcd_compaction_revisions: Entries = 1000
     """Revisions that maintain keeps if a database is near its quota and nothing else compacts it."""

@@ -1,23 +1,21 @@
 """Compacts, defragments, and disarms the alarm NOSPACE. Each task asks the member on its own host."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterator
-from contextlib import contextmanager
-from typing import TYPE_CHECKING, NamedTuple
+from contextlib import contextmanager, nullcontext
+from functools import partial
+from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
+from nornir_etcd.apply.data.diversion import diverted
 from nornir_etcd.apply.task_host import remaining_problem
 from nornir_etcd.exceptions import EtcdError, EtcdTimeout, StepFailed
 from nornir_etcd.model.cluster import Member
-from nornir_etcd.observe.connect import etcd_client, maybe
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.observe.connect import disconnect, etcd_client, maybe
 from nornir_etcd.report.figures import duration, size
 from nornir_etcd.unknown import Unknown
-
-if TYPE_CHECKING:
-    from etcd3 import MultiEndpointEtcd3Client
 
 PAUSE = 0.1
 """Seconds between two reads that wait for a member."""
@@ -30,18 +28,20 @@ class Defragmented(NamedTuple):
     pause_seconds: float  # from the request until the member has answered a linearizable read again
     before: int  # bytes of the database
     after: int
+    not_diverted: str  # why its clients were not sent to the other members, although that was planned
 
     @property
     def line(self) -> str:
         """What to tell the operator."""
-        return f"{self.host}: paused for {duration(self.pause_seconds)}; {size(self.before)} → {size(self.after)}"
+        line = f"{self.host}: paused for {duration(self.pause_seconds)}; {size(self.before)} → {size(self.after)}"
+        return f"{line}; its clients had to wait: {self.not_diverted}" if self.not_diverted else line
 
 
 @contextmanager
-def _asking(task: Task, member: Member, work: str) -> Iterator[MultiEndpointEtcd3Client]:
-    """Yield the member's client. An error names host and work."""
+def _explained(member: Member, work: str) -> Iterator[None]:
+    """Let an error of etcd name host and work."""
     try:
-        yield etcd_client(task.host, task.nornir.config, member)
+        yield
     except EtcdError as error:
         remedy = error.remedy or "see the member's log"
         if isinstance(error, EtcdTimeout):
@@ -54,12 +54,13 @@ def compact(task: Task, member: Member, revision: int) -> Result:
     """Drop the cluster's revisions before this one."""
     from nornir_etcd.etcd_client import maintenance_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
-    with _asking(task, member, "compaction") as client:
+    client = etcd_client(task.host, task.nornir.config, member)
+    with _explained(member, "compaction"):
         maintenance_rpc.compact(client, revision=revision, timeout=member.settings.etcd_maintenance_timeout)
     return Result(task.host, changed=True)
 
 
-def defragment(task: Task, member: Member, compacted: int) -> Result:
+def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool) -> Result:
     """Defragment a member, and wait until it has caught up. The result is a `Defragmented`.
 
     Args:
@@ -67,33 +68,42 @@ def defragment(task: Task, member: Member, compacted: int) -> Result:
         member: the host's member.
         compacted: the revision up to which the cluster is compacted; 0 if it is not. Each member removes former
             revisions in its own time, and those that are left would be copied.
+        divert: send its clients to the other members meanwhile.
     """
     from nornir_etcd.etcd_client import maintenance_rpc, rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
-    settings = member.settings
+    settings, client = member.settings, partial(etcd_client, task.host, task.nornir.config, member)
     timeout, patience = settings.etcd_maintenance_timeout, settings.etcd_timeout
-    with _asking(task, member, "defragmentation") as client:
+
+    def connect() -> None:
+        disconnect(task.host)
+        rpc.member_status(client(), timeout=patience)
+
+    def silence() -> str:
+        answer = maybe(lambda: rpc.linearizable_read(client(), timeout=patience))
+        return answer.reason if isinstance(answer, Unknown) else ""
+
+    with _explained(member, "defragmentation"):
         if compacted:
-            maintenance_rpc.compact(client, revision=compacted, timeout=timeout)
-        before, start = rpc.member_status(client, timeout=patience).db_size, time.monotonic()
-        maintenance_rpc.defragment(client, timeout=timeout)
-
-        def silence() -> str:
-            answer = maybe(lambda: rpc.linearizable_read(client, timeout=patience))
-            return answer.reason if isinstance(answer, Unknown) else ""
-
-        if problem := remaining_problem(silence, settings.etcd_health_timeout, PAUSE):
+            maintenance_rpc.compact(client(), revision=compacted, timeout=timeout)
+        before = rpc.member_status(client(), timeout=patience).db_size
+        with diverted(task, member, connect) if divert else nullcontext("") as not_diverted:
+            start = time.monotonic()
+            maintenance_rpc.defragment(client(), timeout=timeout)
+            problem, seconds = remaining_problem(silence, settings.etcd_health_timeout, PAUSE), time.monotonic() - start
+        if problem:
             expected, remedy = "a member that answers again", "see its log; no other member was defragmented after it"
             raise StepFailed("defragmentation", host=member.name, expected=expected, found=problem, remedy=remedy)
-        seconds, after = time.monotonic() - start, rpc.member_status(client, timeout=patience).db_size
-    return Result(task.host, changed=True, result=Defragmented(member.name, seconds, before, after))
+        after = rpc.member_status(client(), timeout=patience).db_size
+    return Result(task.host, changed=True, result=Defragmented(member.name, seconds, before, after, not_diverted))
 
 
 def disarm_nospace(task: Task, member: Member, member_ids: Collection[int]) -> Result:
     """Disarm the alarm NOSPACE of these members."""
     from nornir_etcd.etcd_client import membership_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
-    with _asking(task, member, "alarm NOSPACE") as client:
+    client = etcd_client(task.host, task.nornir.config, member)
+    with _explained(member, "alarm NOSPACE"):
         for member_id in member_ids:
             membership_rpc.disarm_alarm(
                 client, member_id=member_id, kind="NOSPACE", timeout=member.settings.etcd_timeout

@@ -4,13 +4,14 @@ The steps are those of https://etcd.io/docs/v3.5/op-guide/maintenance/.
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from nornir_etcd.etcd.answers import HashKv, MemberStatus
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.reliance import improvable
+from nornir_etcd.plan.apiserver.reliance import endpoints_by_host, improvable, sole_members
 from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.backup import backed_up, sender
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
@@ -25,6 +26,8 @@ from nornir_etcd.unknown import Unknown
 
 RESERVE = 128 * 2**20
 """Bytes that must stay free beside the new file of a defragmentation: two segments of the growing WAL."""
+BRIEF = 32 * 2**20
+"""Bytes in use up to which a pause is some tenths of a second. That harms less than cutting connections."""
 LOST = "no present key is lost, but former revisions are, and watchers list again"
 Statuses = dict[str, MemberStatus]
 
@@ -164,8 +167,20 @@ def _defragmentation(state: ClusterState, reasons: dict[str, str], revision: int
             steps.append(move_leader_first(member.name, others, Action.DEFRAGMENT))
         reason = f"{reasons[member.name]} ({'the leader, last' if is_leader else 'a follower'})"
         margin, compacted = str(margin_without(member, state)), revision or _compacted(state)
-        steps.append(Step(member.name, Action.DEFRAGMENT, reason, disruptive=True, margin=margin, revision=compacted))
+        step = Step(member.name, Action.DEFRAGMENT, reason, disruptive=True, margin=margin, revision=compacted)
+        if others and _diverts(member, state):
+            step = replace(step, reason=f"{reason}, with its clients sent to the others", diverts=True)
+        steps.append(step)
     return steps
+
+
+def _diverts(member: MemberState, state: ClusterState) -> bool:
+    """Whether a member refuses its clients during its pause. By default, only if API servers have others."""
+    if (choice := member.settings.etcd_divert_clients) != "auto":
+        return choice == "always"
+    is_used = any(member.name in endpoints.named.values() for endpoints in endpoints_by_host(state).values())
+    is_long = member.status is not None and member.status.db_size_in_use > BRIEF
+    return is_used and is_long and member.name not in sole_members(state).values()
 
 
 def _completed(steps: list[Step], notes: list[str], desired: Desired, state: ClusterState) -> Plan:

@@ -1,0 +1,78 @@
+"""Sends the clients of a member to the other members while it pauses.
+
+etcd's client uses all its endpoints in turn, also one that does not answer, so every API server would wait for the
+member. It skips an endpoint that refuses connections. etcd can report a defragmentation to clients
+(--experimental-stop-grpc-service-on-defrag), but only to those that ask for its health, which API servers do not.
+"""
+
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+from urllib.parse import urlsplit
+
+from nornir.core.task import Task
+
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.settings.addresses import ip
+from nornir_etcd.ssh.run import run_script, start_script
+from nornir_etcd.ssh.script import load_scripts
+
+TABLE = "nornir_etcd_diversion"
+DEADLINE = 30.0
+"""Seconds for the host to list connections, and to add or remove the rules."""
+PURPOSE = "diversion of etcd's clients"
+
+
+def client_addresses(member: MemberState) -> list[str]:
+    """Return the IP addresses at which a member listens for clients; none if it does so at all of them."""
+    hosts = [urlsplit(url).hostname or "" for url in member.flag("listen-client-urls").split(",")]
+    addresses = [ip("127.0.0.1" if host == "localhost" else host) for host in hosts]
+    return [] if any(not address or address.is_unspecified for address in addresses) else list(map(str, addresses))
+
+
+def rules(addresses: list[str], port: int, seconds: int) -> str:
+    """Return a table of nftables that refuses new connections. It stops doing so by itself, if it is never removed."""
+    targets = [f"ip{'6' if ':' in address else ''} daddr {address} " for address in addresses] or [""]
+    refusals = (f"{target}tcp dport @port tcp flags & (syn | ack) == syn reject with tcp reset" for target in targets)
+    return "\n".join(
+        (
+            *(f"add table inet {TABLE}", f"delete table inet {TABLE}", f"table inet {TABLE} {{"),
+            f"set port {{ type inet_service; flags timeout; elements = {{ {port} timeout {seconds}s }}; }}",
+            *("chain input { type filter hook input priority -10;", *refusals, "}", "}"),
+        )
+    )
+
+
+@contextmanager
+def diverted(task: Task, member: MemberState, connect: Callable[[], object]) -> Iterator[str]:
+    """Divert the member's clients while the block runs. Yield why that is not possible on its host; empty if it is.
+
+    The host ends the diversion by itself if the controller dies: see ssh/finally.sh.
+
+    Args:
+        task: the Nornir task.
+        member: the host's member.
+        connect: opens a new connection to the member, which stays.
+
+    Raises:
+        RemoteError: a script could not be run.
+    """
+    host, config, port = task.host, task.nornir.config, member.client_port
+    addresses, seconds = client_addresses(member), member.settings.etcd_maintenance_timeout
+    sources = " or ".join(f"src [{address}]" if ":" in address else f"src {address}" for address in addresses)
+    sockets = f"sport = :{port}" + (f" and ( {sources} )" if sources else "")
+    script = load_scripts("ssh/finally.sh", "apply/data/diversion.sh", sockets=sockets)
+    listed = run_script(host, config, f"{script}\nlist", deadline=DEADLINE, purpose=PURPOSE, check=False)
+    known = listed.stdout.decode(errors="replace").strip()
+    connect()
+    if listed.exit_status:
+        yield f"the host has no {known or 'working ss'}"
+        return
+    variables = load_scripts(rules=rules(addresses, port, seconds), table=TABLE, known=known, seconds=seconds)
+    channel, line = start_script(host, config, f"{variables}\n{script}\ndivert", deadline=DEADLINE, purpose=PURPOSE)
+    with closing(channel):
+        try:
+            yield "" if line == b"diverted" else line.decode(errors="replace")
+        finally:
+            with suppress(OSError):  # the script has ended, or ends with its session
+                channel.shutdown_write()
+                channel.status_event.wait(DEADLINE)

@@ -1,0 +1,28 @@
+# shellcheck shell=sh
+# Sends the clients of a member to the other members. `sockets` is a filter of ss for its client port.
+: "${sockets?}"
+set -f
+
+# shellcheck disable=SC2086 # the words of a filter
+clients() { ss -Htn state established $sockets | awk '{ print $4 }'; }
+
+# list: prints the clients, or fails with the name of a missing tool.
+list() {
+    for tool in nft ss; do command -v "$tool" >/dev/null || { echo "$tool"; return 1; }; done
+    clients
+}
+
+# divert: refuses new connections with the nftables `rules`, and cuts those that are in `known`. Later ones stay: one of
+# them is the controller's. Prints `diverted`, or why not. The rules are removed when stdin ends, at most after `seconds`.
+divert() {
+    : "${rules?}" "${table?}" "${known?}" "${seconds?}"
+    finally "! nft list table inet $table || nft delete table inet $table"
+    why=$(printf '%s\n' "$rules" | nft -f - 2>&1) || { printf '%s\n' "$why" | head -n 1; return; }
+    others=$sockets
+    for client in $(clients | grep -vxF -e "$known"); do others="$others and not dport = :${client##*:}"; done
+    # shellcheck disable=SC2086 # the words of a filter
+    ss -K -t state established $others >/dev/null 2>&1
+    if clients | grep -qxF -e "$known"; then echo "ss -K cannot close connections with this kernel"; return; fi
+    echo diverted
+    timeout "$seconds" cat >/dev/null
+}
