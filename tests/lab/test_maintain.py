@@ -45,7 +45,7 @@ def actions(run: Run, status: str = "done") -> list[str]:
 def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_all_are_healthy(
     fresh_lab: Lab, tmp_path: Path
 ) -> None:
-    workspace = deployed(fresh_lab, tmp_path)
+    workspace = deployed(fresh_lab, tmp_path, etcd_divert_clients="always")
     fragment(fresh_lab)
     first, containers = leader(workspace), workspace.containers()
     warned = workspace.verify().findings("member.db.fragmentation", "warning")
@@ -61,14 +61,14 @@ def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_al
         writes.wait()
         verdict = writes.stop()
     assert verdict.ok, verdict
-    assert not verdict.failed_twice
     assert (run.code, run.cluster["outcome"], run.amiss) == (0, "changed", []), run.out
     hosts = [step["host"] for step in run.steps("defragment")]
     assert done not in hosts
     assert hosts[-1] == first != leader(workspace)
     for step in run.steps("defragment"):
         assert 0 < step["pause_seconds"] <= step["seconds"]
-        assert re.search(rf"{step['host']}: paused for [\d.]+ m?s; [\d.]+ MiB → [\d.]+ [KM]iB", run.out)
+        assert "with its clients sent to the others" in step["reason"]
+        assert re.search(rf"{step['host']}: paused for [\d.]+ m?s; [\d.]+ MiB → [\d.]+ [KM]iB\n", run.out), run.out
     assert max(sizes(fresh_lab)) < 4 * MIB
     assert workspace.containers() == containers, "no member was restarted"
     assert not list(tmp_path.glob("backups/*/*")), "nothing is dropped, so it needs no backup"
@@ -186,7 +186,7 @@ def test_revisions_that_nobody_compacts_are_dropped_before_the_database_is_full(
 
 @pytest.mark.long
 def test_it_is_completed_if_it_is_killed_at_every_boundary_in_turn(fresh_lab: Lab, tmp_path: Path) -> None:
-    workspace = deployed(fresh_lab, tmp_path, **QUOTA)
+    workspace = deployed(fresh_lab, tmp_path, **QUOTA, etcd_divert_clients="always")
     fill(fresh_lab)
     struck = kill_at_every_boundary(workspace, place, "maintain", lives=True)
     assert {"save-backup", "compact", "defragment", "disarm-nospace"} <= {step.split("/")[-1] for _, step in struck}

@@ -22,6 +22,8 @@ from nornir_etcd.unknown import Unknown
 from tests.effort import examples
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import endpoint, found, host, status
+from tests.unit.plan.test_apiserver_endpoints import OWN
+from tests.unit.plan.test_restarts import ALL, with_apiservers
 
 MIB = 2**20
 QUOTA = 2048
@@ -106,6 +108,31 @@ def test_a_disk_without_room_for_the_new_file_is_left_out() -> None:
     host(world, "master-1", host_details=details._replace(volumes=small))
     assert ids(world) == IN_TURN[1:]
     assert "expected 428 MiB free in /var/lib/etcd for the new file, found 400 MiB" in planned(world).notes[0]
+
+
+@pytest.mark.parametrize(
+    ("servers", "in_use", "diverted"),
+    [
+        ((ALL, ALL, ALL), 300, ["master-1", "master-3", "master-2"]),
+        ((ALL, ALL, ALL), 30, []),
+        ((ALL, OWN, ""), 300, ["master-1", "master-3"]),
+        ((OWN, OWN, OWN), 300, []),
+        (("", "", ""), 300, []),
+    ],
+)
+def test_clients_are_only_diverted_if_api_servers_have_other_members(
+    servers: tuple[str, ...], in_use: int, diverted: list[str]
+) -> None:
+    result = planned(cluster(1000, in_use, world=with_apiservers(deployed(etcd_version="3.5.30-0"), *servers)))
+    assert [step.host for step in result.steps if step.diverts] == diverted
+    assert any("`nornir-etcd apiservers`" in note for note in result.notes) == (OWN in servers)
+
+
+@pytest.mark.parametrize(("choice", "size", "count"), [("always", 3, 3), ("always", 1, 0), ("never", 3, 0)])
+def test_the_inventory_can_decide_about_that(choice: str, size: int, count: int) -> None:
+    world = deployed(size, etcd_version="3.5.30-0", etcd_divert_clients=choice)
+    world = cluster(1000, 300, world=with_apiservers(world, *[ALL] * size) if choice == "never" else world)
+    assert sum(step.diverts for step in planned(world, accept_downtime=True).steps) == count
 
 
 def unwell(name: str) -> World:

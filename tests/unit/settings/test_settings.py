@@ -125,6 +125,7 @@ def test_the_defaults_are_the_roles() -> None:
         "etcd_fragmentation_warning_percent": 45,
         "etcd_compaction_revisions": 1000,
         "etcd_maintenance_timeout": 600,
+        "etcd_divert_clients": "auto",
         "etcd_restarts_warning": 3,
         "etcd_waivers": (),
         "etcd_start_timeout": 300,

@@ -1,0 +1,84 @@
+"""While its clients are diverted, a member only keeps the controller's connection. That ends, whatever happens."""
+
+from __future__ import annotations
+
+import socket
+from contextlib import ExitStack
+from typing import TYPE_CHECKING
+
+import pytest
+
+from nornir_etcd import clusters_in
+from nornir_etcd.apply.data.diversion import TABLE, diverted
+from nornir_etcd.apply.task_host import member_state
+from tests.faults.faults import wait_for
+from tests.lab.workspace import ETCDCTL, Workspace
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from nornir.core.task import Task
+
+    from nornir_etcd.lab import Lab
+
+pytestmark = pytest.mark.lab
+
+
+def is_open(connection: socket.socket) -> bool:
+    try:
+        return bool(connection.recv(1, socket.MSG_DONTWAIT))
+    except BlockingIOError:
+        return True
+    except ConnectionError:
+        return False
+
+
+def test_clients_are_cut_and_refused_until_the_block_or_the_script_ends(fresh_lab: Lab, tmp_path: Path) -> None:
+    lab, workspace = fresh_lab, Workspace(fresh_lab, tmp_path)
+    workspace.inventory()
+    workspace.deployed()
+    nr = workspace.nornir()
+    (cluster,), _ = clusters_in(nr.inventory)
+    sockets, own = ExitStack(), list[socket.socket]()
+
+    def connect(port: int = 2379) -> socket.socket:
+        connection = sockets.enter_context(socket.create_connection((lab.node("node-1").address, port), timeout=10))
+        connection.settimeout(None)
+        return connection
+
+    def has_rules() -> bool:
+        return TABLE in lab.run("node-1", "nft list tables").stdout
+
+    def work(task: Task) -> None:
+        member, client, peer = member_state(task, cluster), connect(), connect(2380)
+        with diverted(task, member, lambda: own.append(connect())) as problem:
+            assert problem == ""
+            wait_for(lambda: not is_open(client), "the client is cut")
+            assert (is_open(own[0]), is_open(peer)) == (True, True)
+            with pytest.raises(ConnectionRefusedError):
+                connect()
+            assert lab.run("node-1", f"{ETCDCTL} --command-timeout=1s get x", check=False).returncode, (
+                "also on loopback"
+            )
+        assert not has_rules()
+        lab.run("node-1", f"{ETCDCTL} get x")
+
+        with diverted(task, member, connect):
+            script = "$(ps -o ppid= -p $(pgrep -fx 'timeout 600 cat'))"
+            wait_for(lambda: not lab.run("node-1", "pgrep -fx 'timeout 600 cat'", check=False).returncode, "it waits")
+            lab.run("node-1", f"kill -KILL {script}")
+            wait_for(lambda: not has_rules(), "its guard removes the rules")
+        with diverted(task, member, connect):
+            task.host.close_connections()
+            wait_for(lambda: not has_rules(), "the rules end with the session")
+
+        lab.run("node-1", "mv /usr/sbin/nft /root/nft")
+        try:
+            with diverted(task, member, connect) as problem:
+                assert (problem, is_open(connect())) == ("the host has no nft", True)
+        finally:
+            lab.run("node-1", "mv /root/nft /usr/sbin/nft")
+
+    with sockets, nr:
+        result = nr.filter(name="node-1").run(task=work)["node-1"]
+    assert not result.failed, result[0].result
