@@ -8,6 +8,7 @@ from nornir_etcd.plan.members.data_directory import returning
 GUIDE = "https://etcd.io/docs/v3.5/op-guide/maintenance/"
 CORRUPTION = "https://etcd.io/docs/v3.5/op-guide/data_corruption/"
 DEFRAGMENT = "etcdctl defrag --command-timeout=10m"
+MAINTAIN = "run `nornir-etcd maintain`"
 DISARM = "etcdctl alarm disarm"
 
 
@@ -24,7 +25,7 @@ def alarm_remedy(kind: str, state: ClusterState) -> str:
 
 def _nospace_remedy(state: ClusterState) -> str:
     if not space.full_members(state):  # the quota was raised since, or space was freed
-        return "run `nornir-etcd maintain`" if state.cluster.declared else _by_hand(DISARM)
+        return MAINTAIN if state.cluster.declared else _by_hand(DISARM)
     statuses = [member.status for member in state.members if member.status]
     if unsafe := next(filter(None, map(space.upgrade_first, statuses)), ""):
         if not state.cluster.declared:
@@ -44,7 +45,7 @@ def defragment_remedy(status: MemberStatus, state: ClusterState) -> str:
 
 
 def _maintain(state: ClusterState) -> str:
-    return f"run `nornir-etcd maintain{' --accept-downtime' if space.needs_every_member(state) else ''}`"
+    return "run `nornir-etcd maintain --accept-downtime`" if space.needs_every_member(state) else MAINTAIN
 
 
 def _by_hand(*commands: str) -> str:

@@ -20,7 +20,6 @@ from nornir_etcd.plan.members.leaders import leader_steps
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.wellness import ailment
-from nornir_etcd.report.figures import plural, size
 from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
 
@@ -52,7 +51,7 @@ def _plan_due(desired: Desired, state: ClusterState, statuses: Statuses) -> Plan
         if (status := statuses.get(member.name)) and (revision or space.is_fragmented(member, status, state))
     }
     obstacles = {name: why for name in reasons if (why := _obstacle(state.member(name), state, desired))}
-    kept = plural(state.members[0].settings.etcd_compaction_revisions, "revision")
+    kept = f"the newest revisions ({state.members[0].settings.etcd_compaction_revisions})"
     steps = _compaction(state, revision, f"the database is near its quota, and nothing else compacts it: keeps {kept}")
     steps += _defragmentation(state, {name: why for name, why in reasons.items() if name not in obstacles}, revision)
     notes = [f"{name}: not defragmented; {why}" for name, why in obstacles.items()]
@@ -115,9 +114,13 @@ def _old_revisions(desired: Desired, state: ClusterState, statuses: Statuses) ->
     return revision if revision - _compacted(state) >= kept else 0  # less would not be worth a backup and the pauses
 
 
+def _mib(count: float) -> str:
+    return f"{count / 2**20:.{0 if count >= 100 * 2**20 else 1}f} MiB"
+
+
 def _free_space(status: MemberStatus) -> str:
     free = status.db_size - status.db_size_in_use
-    return f"{size(free)} of {size(status.db_size)} are free ({100 * free / status.db_size:.0f} %)"
+    return f"{_mib(free)} of {_mib(status.db_size)} are free ({100 * free / status.db_size:.0f} %)"
 
 
 def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> str:
@@ -135,7 +138,7 @@ def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> str
     if isinstance(volumes, Unknown):
         return f"the free space of {path} is not known: {volumes.reason}"
     if (free := volumes[path].free) < (needed := member.status.db_size_in_use + RESERVE):
-        return f"expected {size(needed)} free in {path} for the new file, found {size(free)}; free space there"
+        return f"expected {_mib(needed)} free in {path} for the new file, found {_mib(free)}; free space there"
     return ""
 
 
@@ -201,8 +204,8 @@ def step_refusal(step: Step, state: ClusterState, desired: Desired) -> str:
     if step.action is Action.DEFRAGMENT and (why := _obstacle(state.member(step.host), state, desired)):
         return f"{step.host}: not defragmented; {why}"
     for member in space.full_members(state) if step.action is Action.DISARM_NOSPACE else ():
-        found = size(member.status.db_size if member.status else 0)
-        fault = f"expected a database below {size(space.full_limit(member, state))}, found {found} of present keys"
+        found = _mib(member.status.db_size if member.status else 0)
+        fault = f"expected a database below {_mib(space.full_limit(member, state))}, found {found} of present keys"
         return (
             f"{member.name}: the alarm stays: {fault}; delete keys, or {space.MORE_QUOTA}; then run this command again"
         )

@@ -178,7 +178,7 @@ def test_a_full_database_is_saved_compacted_and_defragmented_before_the_alarm_en
     assert {step.revision for step in planned(world).steps if step.action in {"compact", "defragment"}} == {5000}
     assert "select all" in planned(world, scope=frozenset({"master-1"})).refusals[0]
     stays = step_refusal(planned(world).steps[-1], cluster_state(world.cluster, world.seen), desired(world))
-    assert stays.startswith("master-1: the alarm stays: expected a database below 1.80 GiB, found 2.00 GiB")
+    assert stays.startswith("master-1: the alarm stays: expected a database below 1843 MiB, found 2048 MiB")
 
 
 def test_an_interrupted_repair_continues_with_what_is_left() -> None:
