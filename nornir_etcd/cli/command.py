@@ -201,6 +201,7 @@ def _finish(session: CommonOptions, report: Report, unwritten: Mapping[Path, str
     from nornir_etcd.report.console import print_report
     from nornir_etcd.report.exit_codes import exit_code, status_line
     from nornir_etcd.report.model import Severity
+    from nornir_etcd.report.news import is_change
     from nornir_etcd.report.outputs import write_outputs
     from nornir_etcd.report.problems import verdict
 
@@ -219,7 +220,7 @@ def _finish(session: CommonOptions, report: Report, unwritten: Mapping[Path, str
             if news and has_problems:
                 prompts.say("")
                 print_report(report, verbose=session.verbose)
-    elif has_problems or not session.quiet or report.changed or (report.dry_run and report.plan):
+    elif has_problems or not session.quiet or any(map(is_change, report.plan)):
         print_report(report, verbose=session.verbose)
     return code
 

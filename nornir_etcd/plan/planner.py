@@ -75,7 +75,9 @@ def plan(desired: Desired, observation: ClusterObservation, store: StoreContent)
 def _refusals(desired: Desired, state: ClusterState) -> list[str]:
     """Return why a cluster must not be changed, if all other unknown values would follow from that."""
     allowed = desired.allowed
-    refusals = origin.origin_refusals(state, data=bool(allowed - {"certificates", *BY_RPC}))
+    refusals = origin.origin_refusals(
+        state, data=bool(allowed - {"certificates", *BY_RPC}), loopback=bool(allowed - BY_RPC)
+    )
     if unclear := list_disagreement(state):
         refusals.append(f"{state.name}: {unclear}")
     continues = "data" in allowed or ("quorum" in allowed and progress.interrupted_command(state) != "restore")

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.diff import differences, to_line
 from nornir_etcd.report.figures import moment
-from nornir_etcd.report.model import ClusterReport, Report, StepStatus
+from nornir_etcd.report.model import ClusterReport, Report, StepReport, StepStatus
 from nornir_etcd.report.night import PROOF
 from nornir_etcd.report.problems import FIGURE
 from nornir_etcd.report.text import harmless
@@ -29,11 +29,15 @@ def news(before: Report | None, after: Report) -> list[str]:
     return [after.headline, *lines] if lines else []
 
 
+def is_change(step: StepReport) -> bool:
+    """Whether a step changes something, and does not only save or prove a backup."""
+    return step.action not in (Action.SAVE_BACKUP, PROOF.action)
+
+
 def work(report: Report) -> Iterator[str]:
     """Yield the steps and the notes of each cluster that the run has changed."""
     for cluster in report.clusters:
-        steps = [step for step in cluster.plan if step.status is StepStatus.DONE]
-        if steps := [step for step in steps if step.action not in (Action.SAVE_BACKUP, PROOF.action)]:
+        if steps := [step for step in cluster.plan if step.status is StepStatus.DONE and is_change(step)]:
             lines = (*(f"{step.host or 'controller'} {step.action}: {step.reason}" for step in steps), *cluster.notes)
             yield f"done in {cluster.name}:"
             yield from (f"  {harmless(' '.join(line.split()))}" for line in lines)

@@ -72,12 +72,12 @@ def test_clients_are_cut_and_refused_until_the_block_or_the_script_ends(fresh_la
             task.host.close_connections()
             wait_for(lambda: not has_rules(), "the rules end with the session")
 
-        lab.run("node-1", "mv /usr/sbin/nft /root/nft")
+        lab.run("node-1", "mount --bind /dev/null /usr/sbin/nft")
         try:
             with diverted(task, member, connect) as problem:
                 assert (problem, is_open(connect())) == ("the host has no nft", True)
         finally:
-            lab.run("node-1", "mv /root/nft /usr/sbin/nft")
+            lab.run("node-1", "umount /usr/sbin/nft")
 
     with sockets, nr:
         result = nr.filter(name="node-1").run(task=work)["node-1"]

@@ -15,8 +15,8 @@ from tests.faults.boundaries import Watched
 from tests.faults.test_controller_killed import kill_at_every_boundary, place
 from tests.lab import in_place
 from tests.lab.databases import KEPT, LOOPING, MIB, SAFE, SMALL, fill, fragment, is_repaired, sizes, statuses
-from tests.lab.upgrades import leader, writer
-from tests.lab.workspace import ETCDCTL, ONE_LEADER, Workspace
+from tests.lab.upgrades import leader, paused, writer
+from tests.lab.workspace import ETCDCTL, OF_ANY_LAB, ONE_LEADER, Workspace
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -28,11 +28,12 @@ pytestmark = pytest.mark.lab
 
 NODES = ("node-1", "node-2", "node-3")
 QUOTA = {"etcd_quota_backend_bytes": 16 * MIB}
+WAIVED = {"etcd_waivers": [{"code": code, "reason": "a lab"} for code in sorted({*OF_ANY_LAB, "member.round_trip"})]}
 
 
 def deployed(lab: Lab, directory: Path, **data: object) -> Workspace:
     workspace = Workspace(lab, directory)
-    workspace.inventory(data=SAFE | SMALL | ONE_LEADER | data)
+    workspace.inventory(data=SAFE | SMALL | ONE_LEADER | WAIVED | data)
     workspace.deploy()
     return workspace
 
@@ -50,7 +51,8 @@ def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_al
     first, containers = leader(workspace), workspace.containers()
     warned = workspace.verify().findings("member.db.fragmentation", "warning")
     assert [finding["remedy"] for finding in warned] == ["run `nornir-etcd maintain`"] * 3
-    planned = workspace.run("maintain", "--dry-run")
+    planned = workspace.run("maintain", "--dry-run", "--quiet")
+    assert "4 steps planned" in planned.out
     assert actions(planned, "planned") == ["defragment", "defragment", "move-leader", "defragment"]
     assert min(sizes(fresh_lab)) > 8 * MIB
 
@@ -72,8 +74,7 @@ def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_al
     assert max(sizes(fresh_lab)) < 4 * MIB
     assert workspace.containers() == containers, "no member was restarted"
     assert not list(tmp_path.glob("backups/*/*")), "nothing is dropped, so it needs no backup"
-    waived = json.dumps([{"code": "member.slow", "reason": "a lab"}])
-    again = workspace.run("maintain", "--quiet", "--set", f"etcd_waivers={waived}")
+    again = workspace.run("maintain", "--quiet")
     assert (again.code, again.cluster["outcome"], again.out + again.err) == (0, "unchanged", "")
 
     moved = workspace.run("move-leader", "--to", first)
@@ -85,7 +86,8 @@ def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_al
     down = max(set(NODES) - {first, "node-1"})
     with Watched(workspace, "maintain") as run_on:
         run_on.planned()
-        fresh_lab.kill(down)
+        with paused(run_on):
+            fresh_lab.kill(down)
         stopped = run_on.finish()
     assert stopped.code == 3, stopped.out
     assert first not in [step["host"] for step in stopped.steps("defragment") if step["status"] == "done"]
@@ -213,13 +215,15 @@ def second_cluster(lab: Lab) -> dict[str, str]:
         leaf = ["extendedKeyUsage=serverAuth,clientAuth", f"subjectAltName=IP:{addresses[node.name]},IP:{node.address}"]
         kubeadm.certificate_paths(node, f"{hand_made.PKI}/events").issue(node.name, 365, leaf, ca)
         unit = (node.root() / "etc/systemd/system/etcd.service").read_text()
+        unit = unit.replace("--name=", f"--election-timeout={ONE_LEADER['etcd_election_timeout']} --name=")
+        node.write("/etc/systemd/system/etcd.service", unit)
         unit = re.sub(r"https?://127.0.0.1:\d+,?|--listen-metrics-urls=\S+", "", unit)
         unit = re.sub(r"/(server|peer)\.", "/events.", unit).replace("/var/lib/etcd", "/var/lib/etcd/events")
         for other in lab.nodes:
             unit = unit.replace(f"{other.address}:", f"{addresses[other.name]}:")
         node.write("/etc/systemd/system/etcd-events.service", unit)
         node.run(f"ip address add {addresses[node.name]}/24 dev eth0 && chown -R etcd {hand_made.PKI}")
-        node.run("systemctl daemon-reload && systemctl start --no-block etcd-events")
+        node.run("systemctl daemon-reload && systemctl restart --no-block etcd etcd-events")
     return addresses
 
 
@@ -247,8 +251,8 @@ def test_leaders_of_clusters_on_the_same_hosts_are_spread(systemd_lab: Lab, tmp_
         for name in ("ca.pem", "client.pem", "client-key.pem"):
             (certs / "events" / name).touch(mode=0o600)
             (certs / "events" / name).write_bytes((certs / "etcd" / name).read_bytes())
-        etcdctl = hand_made.CLIENT.etcdctl.replace("127.0.0.1", addresses["node-1"])
-        systemd_lab.run("node-1", f"until {etcdctl} endpoint health --cluster; do sleep 0.2; done", timeout=60)
+        for name in NODES:
+            systemd_lab.run(name, "systemctl start etcd etcd-events", timeout=90)  # waits for the restarts
         for host in ("node-1", "events-node-1"):
             moved = workspace.run("move-leader", "--to", host)
             assert moved.code == 0, moved.out

@@ -11,9 +11,8 @@ from nornir_etcd.lab.clusters import KINDS
 from tests.faults.test_controller_killed import kill_at_every_boundary, place
 from tests.lab import in_place
 from tests.lab.databases import MIB, SAFE, fill, fragment, is_repaired, sizes
-from tests.lab.test_maintain import QUOTA, actions, deployed
+from tests.lab.test_maintain import QUOTA, WAIVED, actions, deployed
 from tests.lab.upgrades import writer
-from tests.lab.workspace import OF_ANY_LAB
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -23,7 +22,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-WAIVED = {"etcd_waivers": [{"code": code, "reason": "a lab"} for code in sorted(OF_ANY_LAB)]}
 MAIL = ("--only-changes", "last.json")
 DUE = ("--set", "etcd_cert_days=800", "--set", "etcd_renew_days=400")
 SAVED = ["save-backup", "prove-backup"]
@@ -35,13 +33,13 @@ def in_order(run: Run) -> list[str]:
 
 
 def days_left(run: Run) -> list[int]:
-    return [member["certificate_days_left"] for member in run.cluster["members"]]
+    return [member["certificate_days_left"] for member in run.cluster["members"] if member["healthy"]]
 
 
 def test_it_does_what_is_due_in_order_and_changes_an_unwell_cluster_only_to_heal_it(
     fresh_lab: Lab, tmp_path: Path
 ) -> None:
-    workspace = deployed(fresh_lab, tmp_path, **WAIVED, etcd_quota_backend_bytes=32 * MIB)
+    workspace = deployed(fresh_lab, tmp_path, etcd_quota_backend_bytes=32 * MIB)
     silent = workspace.run("nightly", *MAIL)
     assert (silent.code, silent.out + silent.err, actions(silent)) == (0, "", SAVED)
     assert (silent.cluster["outcome"], len(silent.findings("backup.proven", "ok"))) == ("unchanged", 1)
@@ -82,7 +80,7 @@ def test_it_does_what_is_due_in_order_and_changes_an_unwell_cluster_only_to_heal
 
 @pytest.mark.long
 def test_without_a_backup_nothing_is_changed_and_a_full_database_is_not_proven(fresh_lab: Lab, tmp_path: Path) -> None:
-    workspace = deployed(fresh_lab, tmp_path, **WAIVED, **QUOTA)
+    workspace = deployed(fresh_lab, tmp_path, **QUOTA)
     fragment(fresh_lab)
     (tmp_path / "file").touch()
     refused = workspace.run("nightly", *DUE, "--set", "etcd_backup_store=file/store")
@@ -96,7 +94,7 @@ def test_without_a_backup_nothing_is_changed_and_a_full_database_is_not_proven(f
 
 @pytest.mark.long
 def test_it_is_completed_under_a_writer_if_it_is_killed_at_every_boundary(fresh_lab: Lab, tmp_path: Path) -> None:
-    workspace = deployed(fresh_lab, tmp_path, **WAIVED)
+    workspace = deployed(fresh_lab, tmp_path)
     fragment(fresh_lab)
     with writer(workspace) as writes:
         struck = kill_at_every_boundary(workspace, place, "nightly", *DUE, lives=True)

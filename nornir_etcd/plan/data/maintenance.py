@@ -14,6 +14,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.reliance import endpoints_by_host, improvable, sole_members
 from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.backup import backed_up, sender
+from nornir_etcd.plan.deployment.origin import data_elsewhere
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.members.leaders import leader_steps
@@ -134,10 +135,17 @@ def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> str
             "it is the only member, so etcd would pause" if len(state.voters) == 1 else "the quorum needs both members"
         )
         return f"{why}; pass {argument('accept_downtime', '=True')} to confirm"
+    return _without_room(member, member.status)
+
+
+def _without_room(member: MemberState, status: MemberStatus) -> str:
+    """Return why the member's disk may not hold the new file beside the old one; empty if it does."""
     volumes, path = member.host_details.volumes, member.paths.data
+    if elsewhere := data_elsewhere(member):
+        return str(elsewhere)
     if isinstance(volumes, Unknown):
         return f"the free space of {path} is not known: {volumes.reason}"
-    if (free := volumes[path].free) < (needed := member.status.db_size_in_use + RESERVE):
+    if (free := volumes[path].free) < (needed := status.db_size_in_use + RESERVE):
         return f"expected {_mib(needed)} free in {path} for the new file, found {_mib(free)}; free space there"
     return ""
 

@@ -21,6 +21,7 @@ from nornir_etcd.model.sibling import lost_addresses
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.runtimes.container import Container
+from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
@@ -42,19 +43,20 @@ REPLACE = "run `nornir-etcd backup create` now, then replace the members one at 
 _UNIT = r"(?<![\w@:.\\-])([\w@:\\-][\w@:.\\-]{0,255}\.service)"
 
 
-def origin_refusals(state: ClusterState, *, data: bool = True) -> list[str]:
+def origin_refusals(state: ClusterState, *, data: bool = True, loopback: bool = True) -> list[str]:
     """Return why a cluster must not be changed: others run it, or it does not match the inventory.
 
     Args:
         state: the cluster's state.
         data: whether members may be stopped and started, and not only get certificates.
+        loopback: whether it matters who listens on loopback. It may be a member of another cluster on the same host.
     """
     return [
         f"{member.name}: {reason}"
         for member in state.hosts
         if member.host.error is None
         and (
-            reason := _process(member)
+            reason := _process(member, loopback=loopback)
             or _text(member)
             or (data and (data_elsewhere(member) or log_elsewhere(member)))
             or _address(member)
@@ -62,9 +64,10 @@ def origin_refusals(state: ClusterState, *, data: bool = True) -> list[str]:
     ]
 
 
-def _process(member: MemberState) -> str:
+def _process(member: MemberState, *, loopback: bool) -> str:
     """Return that an etcd without a kubelet uses the member's ports; empty if there is none."""
     listeners = () if isinstance(member.host.listeners, Unknown) else member.host.listeners
+    listeners = tuple(listener for listener in listeners if loopback or not is_loopback(listener.address))
     etcds = [listener for listener in conflicts(listeners, member) if _is_foreign(listener, member)]
     listener = next((etcd for etcd in etcds if not _is_moved(etcd, member)), None)
     if listener is None:
