@@ -105,7 +105,10 @@ def _changes(night: _Night, state: ClusterReport, saved: list[ClusterReport]) ->
     problem, now = problem or trouble(state, reports), datetime.now(tz=timezone.utc)
     days = min(settings.etcd_renew_days, settings.etcd_cert_critical_days) if problem else settings.etcd_renew_days
     if night.has("renew") and expires_within(state, days, now):
-        reports.append(night.do("renew"))
+        readable = {
+            member.name for member in state.members if member.ssh == "ok"
+        }  # a lost host must not stop the others
+        reports.append(night._replace(run=night.run._replace(scope=night.run.scope & readable)).do("renew"))
     elif night.has("renew") and expires_within(state, settings.etcd_renew_days, now):
         notes.append(f"certificates are not renewed until fewer than {days} days are left, because {problem}")
     return reports, notes

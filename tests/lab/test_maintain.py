@@ -117,7 +117,7 @@ def test_a_full_database_of_services_is_repaired_and_the_backup_has_the_former_r
     assert "precious" not in run.out + json.dumps(run.report)
     assert workspace.verify().amiss == [], "also before the next write"
     assert is_repaired(systemd_lab)
-    assert max(sizes(systemd_lab)) < 4 * MIB
+    assert max(sizes(systemd_lab)) < 8 * MIB, "one value of 1 MB, whose pages each write copies"
     assert "compacted" in systemd_lab.run("node-1", f"{ETCDCTL} get --rev=3 {LOOPING}", check=False).stderr
     (manifest,) = (json.loads(path.read_text()) for path in tmp_path.glob("backups/example/*Z.json"))
     assert (manifest["compact_revision"] <= 0, manifest["alarms"]) == (True, ["NOSPACE"])
@@ -223,7 +223,8 @@ def second_cluster(lab: Lab) -> dict[str, str]:
             unit = unit.replace(f"{other.address}:", f"{addresses[other.name]}:")
         node.write("/etc/systemd/system/etcd-events.service", unit)
         node.run(f"ip address add {addresses[node.name]}/24 dev eth0 && chown -R etcd {hand_made.PKI}")
-        node.run("systemctl daemon-reload && systemctl restart --no-block etcd etcd-events")
+        node.run("systemctl daemon-reload && systemctl kill -s KILL etcd")  # it would wait to hand over
+        node.run("systemctl restart --no-block etcd etcd-events")
     return addresses
 
 

@@ -11,8 +11,8 @@ from nornir_etcd.lab.clusters import KINDS
 from tests.faults.test_controller_killed import kill_at_every_boundary, place
 from tests.lab import in_place
 from tests.lab.databases import MIB, SAFE, fill, fragment, is_repaired, sizes
-from tests.lab.test_maintain import QUOTA, WAIVED, actions, deployed
-from tests.lab.upgrades import writer
+from tests.lab.test_maintain import WAIVED, actions, deployed
+from tests.lab.upgrades import leader, writer
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -24,6 +24,8 @@ pytestmark = pytest.mark.lab
 
 MAIL = ("--only-changes", "last.json")
 DUE = ("--set", "etcd_cert_days=800", "--set", "etcd_renew_days=400")
+QUOTA = {"etcd_quota_backend_bytes": 48 * MIB}
+"""Far above the file of a fragmented database, which may have twice its free space."""
 SAVED = ["save-backup", "prove-backup"]
 
 
@@ -39,7 +41,7 @@ def days_left(run: Run) -> list[int]:
 def test_it_does_what_is_due_in_order_and_changes_an_unwell_cluster_only_to_heal_it(
     fresh_lab: Lab, tmp_path: Path
 ) -> None:
-    workspace = deployed(fresh_lab, tmp_path, etcd_quota_backend_bytes=32 * MIB)
+    workspace = deployed(fresh_lab, tmp_path, **QUOTA)
     silent = workspace.run("nightly", *MAIL)
     assert (silent.code, silent.out + silent.err, actions(silent)) == (0, "", SAVED)
     assert (silent.cluster["outcome"], len(silent.findings("backup.proven", "ok"))) == ("unchanged", 1)
@@ -66,8 +68,7 @@ def test_it_does_what_is_due_in_order_and_changes_an_unwell_cluster_only_to_heal
     assert is_repaired(fresh_lab)
 
     fragment(fresh_lab)
-    fresh_lab.run("node-3", "mv /etc/kubernetes/manifests/etcd.yaml /root/")
-    workspace.await_stop("node-3")
+    fresh_lab.kill(max({"node-2", "node-3"} - {leader(workspace)}))
     later = ("--set", "etcd_cert_days=1600", "--set", "etcd_renew_days=1000")
     unwell = workspace.run("nightly", *MAIL, *later, "--without", "prove")
     assert (unwell.code, actions(unwell)) == (1, ["save-backup"]), unwell.out
@@ -87,7 +88,7 @@ def test_without_a_backup_nothing_is_changed_and_a_full_database_is_not_proven(f
     assert (refused.code, refused.cluster["plan"]) == (3, []), refused.out
     assert min(sizes(fresh_lab)) > 8 * MIB
     fill(fresh_lab)
-    run = workspace.run("nightly", "--processes", "1")
+    run = workspace.run("nightly")
     assert (run.code, in_order(run)) == (0, ["save-backup", "compact", "defragment", "disarm-nospace"]), run.out
     assert "is not proven: its database is full" in run.out
 

@@ -41,7 +41,9 @@ def _size(check: Check, member: MemberState) -> Finding:
     percent, limit = 100 * status.db_size / quota, member.settings.etcd_quota_warning_percent
     message = f"the database has {size(status.db_size)}, {percent:.0f} % of its quota"
     check = check.showing(bytes=status.db_size, in_use=status.db_size_in_use, quota=quota)
-    remedy = f"see what fills it with `nornir-etcd usage`, or {space.MORE_QUOTA}"
+    remedy = (
+        "see what fills it with `nornir-etcd usage`, or raise etcd_quota_backend_bytes and run `nornir-etcd deploy`"
+    )
     if space.is_fragmented(member, status, check.state) and not space.upgrade_first(status):
         remedy = defragment_remedy(status, check.state)
     if percent >= CRITICAL_PERCENT:

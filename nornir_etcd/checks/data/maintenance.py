@@ -30,7 +30,7 @@ def _nospace_remedy(state: ClusterState) -> str:
     if unsafe := next(filter(None, map(space.upgrade_first, statuses)), ""):
         if not state.cluster.declared:
             return f"raise --quota-backend-bytes on every member, and {_by_hand(DISARM)}; to shrink it, {unsafe}"
-        return f"{space.MORE_QUOTA}, then `nornir-etcd maintain`; to shrink it, {unsafe}"
+        return f"{space.more_quota(state)}, then `nornir-etcd maintain`; to shrink it, {unsafe}"
     compact = f"etcdctl compact {max(status.revision for status in statuses)}"
     return (
         f"{_maintain(state)}: it saves a backup first"

@@ -64,26 +64,26 @@ def _plan_full(desired: Desired, state: ClusterState, statuses: Statuses) -> Pla
     if left_out := sorted({member.name for member in state.members} - desired.scope):
         fault = f"the alarm NOSPACE concerns all members, the selection leaves out {', '.join(left_out)}"
         return Plan(refusals=(f"{state.name}: {fault}; select all",), final=True)
-    steps: list[Step] = []
-    if full := space.full_members(state):
-        revision = max(status.revision for status in statuses.values())
-        revision = revision if revision > _compacted(state) else 0
-        members = state.members if revision else full  # an interrupted run may have done the others
-        if refusals := tuple(_full_refusals(members, state, desired)):
-            return Plan(refusals=refusals, final=True)
-        steps += _compaction(state, revision, "the database is full: keeps only the current revision")
-        steps += _defragmentation(state, {member.name: "the database is full" for member in members}, revision)
-    reason = (
-        f"{'if' if steps else 'since'} every database is below {space.FULL_PERCENT} % of its quota: writes work again"
-    )
-    steps.append(Step(_any_host(state), Action.DISARM_NOSPACE, reason))
+    below = f"every database is below {space.FULL_PERCENT} % of its quota"
+    if not (full := space.full_members(state)):
+        disarm = Step(_any_host(state), Action.DISARM_NOSPACE, f"{below}: writes can work again")
+        return Plan(((disarm,),), notes=("what else is due is planned after that",), again=True)
+    revision = max(status.revision for status in statuses.values())
+    revision = revision if revision > _compacted(state) else 0
+    members = state.members if revision else full  # an interrupted run may have done the others
+    if refusals := tuple(_full_refusals(members, state, desired)):
+        return Plan(refusals=refusals, final=True)
+    steps = _compaction(state, revision, "the database is full: keeps only the current revision")
+    steps += _defragmentation(state, {member.name: "the database is full" for member in members}, revision)
+    steps.append(Step(_any_host(state), Action.DISARM_NOSPACE, f"if {below}, writes work again"))
     return _completed(steps, [], desired, state)
 
 
 def _full_refusals(members: Sequence[MemberState], state: ClusterState, desired: Desired) -> Iterator[str]:
     """Yield why a full database cannot be made smaller. Compaction alone does not: the file keeps its size."""
     if unsafe := next(filter(None, (space.upgrade_first(member.status) for member in members if member.status)), ""):
-        yield f"{state.name}: the database is full; {space.MORE_QUOTA} and this command again; to shrink it, {unsafe}"
+        remedy = f"{space.more_quota(state)}, then this command again"
+        yield f"{state.name}: the database is full; {remedy}; to shrink it, {unsafe}"
         return
     for member in members:
         if why := _obstacle(member, state, desired):
@@ -131,9 +131,7 @@ def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> str
     if unsafe := space.upgrade_first(member.status):
         return unsafe
     if space.needs_every_member(state) and not desired.accept_downtime:
-        why = (
-            "it is the only member, so etcd would pause" if len(state.voters) == 1 else "the quorum needs both members"
-        )
+        why = "the quorum needs both members" if state.voters[1:] else "it is the only member, so etcd would pause"
         return f"{why}; pass {argument('accept_downtime', '=True')} to confirm"
     return _without_room(member, member.status)
 
@@ -214,7 +212,6 @@ def step_refusal(step: Step, state: ClusterState, desired: Desired) -> str:
     for member in space.full_members(state) if step.action is Action.DISARM_NOSPACE else ():
         found = _mib(member.status.db_size if member.status else 0)
         fault = f"expected a database below {_mib(space.full_limit(member, state))}, found {found} of present keys"
-        return (
-            f"{member.name}: the alarm stays: {fault}; delete keys, or {space.MORE_QUOTA}; then run this command again"
-        )
+        remedy = f"delete keys, or {space.more_quota(state)}; then run this command again"
+        return f"{member.name}: the alarm stays: {fault}; {remedy}"
     return ""

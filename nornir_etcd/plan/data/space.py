@@ -1,5 +1,7 @@
 """When a database is full, and when defragmenting it pays. `verify` and `maintain` share these rules. Pure: no I/O."""
 
+import math
+
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.etcd.flags import REQUEST_BYTES
 from nornir_etcd.etcd.versions import DEFRAGMENT, has_feature, version_or_none
@@ -12,7 +14,6 @@ FULL_PERCENT = 90
 """Percentage of the quota from which the alarm NOSPACE stays, as etcd would soon raise it again: our own choice."""
 LEAST_FREE_PERCENT = 10
 """Free space that is worth a pause if a database is near its quota, as a percentage of the file: our own choice."""
-MORE_QUOTA = "raise etcd_quota_backend_bytes in the inventory, and run `nornir-etcd deploy`"
 
 
 def quota_of(member: MemberState, state: ClusterState) -> Maybe[int]:
@@ -38,6 +39,13 @@ def full_limit(member: MemberState, state: ClusterState) -> float:
 def full_members(state: ClusterState) -> list[MemberState]:
     """Return the members whose database is full."""
     return [member for member in state.members if member.status and member.status.db_size >= full_limit(member, state)]
+
+
+def more_quota(state: ClusterState) -> str:
+    """Return how to give full databases room. A file may have grown beyond the quota, so it is half as much again."""
+    largest = max(member.status.db_size for member in state.members if member.status)
+    quota = math.ceil(1.5 * (largest + REQUEST_BYTES) / 2**20) * 2**20
+    return f"set etcd_quota_backend_bytes to {quota} in the inventory, and run `nornir-etcd deploy`"
 
 
 def warning_limit(member: MemberState, state: ClusterState) -> float:

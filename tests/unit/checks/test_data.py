@@ -238,7 +238,7 @@ def test_maintain_is_the_remedy_for_the_alarm_nospace(mebibytes: int, quota: int
 @pytest.mark.parametrize(
     ("versions", "declared", "first"),
     [
-        (("3.5.30", "3.5.22", "3.5.30"), True, "raise etcd_quota_backend_bytes in the inventory"),
+        (("3.5.30", "3.5.22", "3.5.30"), True, "set etcd_quota_backend_bytes to "),
         (("3.5.30", "3.5.22", "3.5.30"), False, "raise --quota-backend-bytes on every member"),
         (("3.5.23",), True, "run `nornir-etcd maintain --accept-downtime`"),
         (("3.5.23",), False, "run `etcdctl compact 7; etcdctl defrag --command-timeout=10m; etcdctl alarm disarm`"),

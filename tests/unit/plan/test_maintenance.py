@@ -89,7 +89,7 @@ def test_only_releases_that_keep_their_data_defragment(version: str, may: bool) 
     assert any(note.startswith("master-1: not defragmented; ") for note in planned(world).notes) != may
     full = cluster(QUOTA, 300, alarm=True)
     status(full, "master-1", version=version)
-    assert bool(planned(full).steps) == may != any("raise etcd_quota" in line for line in planned(full).refusals)
+    assert bool(planned(full).steps) == may != any("bytes to 3224371200 " in line for line in planned(full).refusals)
 
 
 @pytest.mark.parametrize("size", [1, 2])
@@ -187,7 +187,8 @@ def test_an_interrupted_repair_continues_with_what_is_left() -> None:
         endpoint(world, name, hash=HashKv(1, 5000, 5000))
     status(world, "master-1", db_size=300 * MIB, db_size_in_use=300 * MIB)
     assert ids(world) == [*IN_TURN[1:], "master-2/disarm-nospace"]
-    assert ids(cluster(300, 300, alarm=True)) == ["master-2/disarm-nospace"]
+    assert ids(cluster(1000, 300, alarm=True)) == ["master-2/disarm-nospace"]
+    assert planned(cluster(1000, 300, alarm=True)).again, "then it is defragmented"
 
 
 def test_revisions_are_only_dropped_near_the_quota_and_if_nothing_else_does_it() -> None:
