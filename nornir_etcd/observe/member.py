@@ -230,7 +230,8 @@ def examine(
     hash_kv: Maybe[HashKv] = Unknown("hashes are compared at one revision, and no member reports one")
     if revision is not None:
         timeout = route.timeout + size / HASHED_BYTES
-        hash_kv = maybe(lambda: _hash(route, revision, timeout))
+        is_full = not isinstance(endpoint.alarms, Unknown) and any(alarm.kind == "NOSPACE" for alarm in endpoint.alarms)
+        hash_kv = maybe(lambda: _hash(route, revision, timeout, is_full=is_full))
     # If no quorum answered the read, do not wait for it again.
     if isinstance(read_seconds, Unknown):
         endpoint = endpoint._replace(auth=read_seconds)
@@ -240,10 +241,16 @@ def examine(
     return endpoint._replace(hash=hash_kv, metrics=metrics)
 
 
-def _hash(route: Route, revision: int, timeout: float) -> HashKv:
-    """Return the hash at a revision, or at the member's newest one if the cluster was just compacted up to it."""
+def _hash(route: Route, revision: int, timeout: float, *, is_full: bool) -> HashKv:
+    """Return the hash at a revision, or at the member's newest one if the cluster was just compacted up to it.
+
+    For that revision, older releases refuse, and 3.5.30 repeats the hash and the compact revision from before the
+    compaction. A full database stays at it during its repair, which has to see the data as it is now.
+    """
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
+    if is_full and (newest := rpc.hash_kv(route.client(), revision=0, timeout=timeout)).revision == revision:
+        return newest
     try:
         return rpc.hash_kv(route.client(), revision=revision, timeout=timeout)
     except EtcdRefused as error:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from nornir_etcd.model.state import ClusterState, list_disagreement
+from nornir_etcd.model.state import ClusterState, is_blind, list_disagreement
 from nornir_etcd.plan.members.corruption import corrupt_alarms
 from nornir_etcd.plan.members.hashes import hash_disagreement
 from nornir_etcd.plan.unlisted import is_joining
@@ -26,7 +26,7 @@ def _ailments(state: ClusterState) -> Iterator[str]:
     yield from (f"{info.label} is not in the inventory" for info in state.listed if info.id not in state.by_id)
     for member in state.members:
         if member.name not in state.healthy:
-            yield f"{member.name} is not healthy"
+            yield f"{member.name} {'cannot be asked from here' if is_blind(member.endpoint) else 'is not healthy'}"
         if member.host.error is not None:
             yield f"{member.name} cannot be read over SSH"
         if member.name in state.restarting:

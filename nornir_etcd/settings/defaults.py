@@ -234,8 +234,11 @@ class Settings(BaseModel):
     etcd_fragmentation_warning_bytes: Bytes = 104857600
     """Free bytes inside the database file above which verify warns and maintain defragments, if the percentage is
     exceeded too."""
-    etcd_fragmentation_warning_percent: Annotated[int, BeforeValidator(values.whole_number(0, 100, "percent"))] = 45
-    """The same as a percentage of the file. 100: only a database that is near its quota is defragmented."""
+    etcd_fragmentation_warning_percent: Annotated[int, BeforeValidator(values.whole_number(0, 100, "percent"))] = (
+        "{{ 45 if etcd_fragmentation_warning_bytes | int == 104857600 else 0 }}"  # type: ignore[assignment]  # as above
+    )
+    """The same as a percentage of the file. If only the bytes are changed, they alone decide. 100: only a database that
+    is near its quota is defragmented."""
     etcd_restarts_warning: Annotated[int, BeforeValidator(values.whole_number(1, 1000000, "restarts"))] = 3
     """Restarts of the container above which it is a warning."""
     etcd_waivers: Annotated[tuple[waivers.WaiverRule, ...], BeforeValidator(waivers.waivers)] = ()

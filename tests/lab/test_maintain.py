@@ -54,6 +54,9 @@ def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_al
     planned = workspace.run("maintain", "--dry-run", "--quiet")
     assert "4 steps planned" in planned.out
     assert actions(planned, "planned") == ["defragment", "defragment", "move-leader", "defragment"]
+    assert workspace.finish(workspace.start("safe-to-stop", "node-1", "--hold", "10m")).code == 0
+    assert "the right to stop a member is held by" in workspace.run("maintain").cluster["refusals"][0]
+    assert workspace.finish(workspace.start("safe-to-stop", "node-1", "--release")).code == 0
     assert min(sizes(fresh_lab)) > 8 * MIB
 
     with writer(workspace) as writes:
@@ -132,6 +135,7 @@ def test_the_alarm_stays_while_present_keys_fill_the_database(fresh_lab: Lab, tm
     (disarm,) = stays.steps("disarm-nospace")
     assert "the alarm stays: expected a database below 28.8 MiB" in disarm["error"]
     assert "was filled by: events" in stays.out
+    assert not workspace.run("maintain", "--dry-run").steps("compact"), "it is compacted up to this revision"
     fresh_lab.run("node-1", f"{ETCDCTL} del --prefix /registry/events/")
     assert workspace.run("maintain").code == 0
     assert is_repaired(fresh_lab)

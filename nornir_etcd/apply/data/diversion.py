@@ -23,8 +23,13 @@ PURPOSE = "diversion of etcd's clients"
 
 
 def client_addresses(member: MemberState) -> list[str]:
-    """Return the IP addresses at which a member listens for clients; none if it does so at all of them."""
-    hosts = [urlsplit(url).hostname or "" for url in member.flag("listen-client-urls").split(",")]
+    """Return the IP addresses at which a member listens for clients; none if it does so at all of them.
+
+    If its flags do not show them, only its own address counts: another cluster may use the host's other ones.
+    """
+    hosts = [
+        urlsplit(url).hostname or "" for url in (member.flag("listen-client-urls") or member.client_url).split(",")
+    ]
     addresses = [ip("127.0.0.1" if host == "localhost" else host) for host in hosts]
     return [] if any(not address or address.is_unspecified for address in addresses) else list(map(str, addresses))
 

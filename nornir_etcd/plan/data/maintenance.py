@@ -28,6 +28,7 @@ RESERVE = 128 * 2**20
 """Bytes that must stay free beside the new file of a defragmentation: two segments of the growing WAL."""
 BRIEF = 32 * 2**20
 """Bytes in use up to which a pause is some tenths of a second. That harms less than cutting connections."""
+SEE = "`nornir-etcd verify` shows the cause, and what to do"
 LOST = "no present key is lost, but former revisions are, and watchers list again"
 Statuses = dict[str, MemberStatus]
 
@@ -39,7 +40,7 @@ def plan_maintenance(desired: Desired, state: ClusterState, _store: StoreContent
     statuses = {member.name: member.status for member in state.members if member.status}
     planned = (_plan_full if space.nospace_alarms(state) else _plan_due)(desired, state, statuses)
     if (planned.steps or planned.refusals) and (problem := ailment(state)):
-        return Plan(refusals=(f"{state.name}: not maintained: {problem}; {HEALTHY_FIRST}",), final=True)
+        return Plan(refusals=(f"{state.name}: not maintained: {problem}; {SEE}",), final=True)
     return planned
 
 
@@ -206,7 +207,7 @@ def _completed(steps: list[Step], notes: list[str], desired: Desired, state: Clu
 def step_refusal(step: Step, state: ClusterState, desired: Desired) -> str:
     """Return why a new, deep observation does not allow a step of this plan; empty if it does."""
     if problem := ailment(state):
-        return f"{step.host}: {step.action} was not started: {problem}; {HEALTHY_FIRST}"
+        return f"{step.host}: {step.action} was not started: {problem}; {SEE}"
     if step.action is Action.DEFRAGMENT and (why := _obstacle(state.member(step.host), state, desired)):
         return f"{step.host}: not defragmented; {why}"
     for member in space.full_members(state) if step.action is Action.DISARM_NOSPACE else ():

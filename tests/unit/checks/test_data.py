@@ -129,6 +129,14 @@ def test_free_space_inside_the_file_is_told(total: int, free: int, severity: Sev
     assert {code for code, _ in bad(world)} <= {"member.db.fragmentation", *["member.db.size"] * (total == 7000)}
 
 
+@pytest.mark.parametrize("limit", [200 * 2**20, str(200 * 2**20)])
+def test_a_limit_in_bytes_that_the_inventory_sets_decides_alone_as_in_the_releases(limit: object) -> None:
+    for free, severity in ((200, OK), (201, WARNING)):
+        world = deployed(etcd_fragmentation_warning_bytes=limit)
+        status(world, "master-1", db_size=1000 * 2**20, db_size_in_use=(1000 - free) * 2**20)
+        assert found(world, "member.db.fragmentation").severity is severity
+
+
 @pytest.mark.parametrize(
     ("version", "first"), [("3.5.22", "upgrade to 3.5.23 or later"), ("3.5.23", "run `nornir-etcd maintain`")]
 )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from dataclasses import replace
 
@@ -9,6 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nornir_etcd.apply.data.diversion import client_addresses
 from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo
 from nornir_etcd.model.observation import Volume
 from nornir_etcd.model.state import cluster_state
@@ -170,6 +172,26 @@ def test_a_cluster_that_is_not_well_is_not_changed_even_with_a_quorum_to_spare(p
         assert problem in step_refusal(
             Step("master-1", action, ""), cluster_state(world.cluster, world.seen), desired(world)
         )
+
+
+def test_a_member_that_only_the_controller_cannot_ask_is_not_called_unhealthy() -> None:
+    world, blind = cluster(1000, 300), Unknown("certificate refused")
+    endpoint(world, "master-3", status=blind, read_seconds=blind, blind=blind)
+    assert planned(world).refusals[0].startswith("example: not maintained: master-3 cannot be asked from here; ")
+
+
+@pytest.mark.parametrize(
+    ("flag", "addresses"),
+    [
+        ("--listen-client-urls=https://localhost:2379,https://[2001:db8::1]:2379", ["127.0.0.1", "2001:db8::1"]),
+        ("--listen-client-urls=https://0.0.0.0:2379", []),
+        ("--log-level=info", ["192.0.2.11"]),
+    ],
+)
+def test_only_the_members_own_addresses_refuse_clients(flag: str, addresses: list[str]) -> None:
+    world = deployed()
+    world[1].manifest = re.sub(r'--listen-client-urls=[^"\s]+', flag, world[1].manifest)
+    assert client_addresses(world.state.members[0]) == addresses
 
 
 def test_a_full_database_is_saved_compacted_and_defragmented_before_the_alarm_ends() -> None:
