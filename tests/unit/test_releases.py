@@ -211,7 +211,8 @@ def test_init_offers_what_is_new_and_keeps_what_a_person_has_changed(workspace: 
     (workspace / "runbooks" / "verify.py").chmod(0o755)
     lay_out(tmp_path / "today")
     before, today = files_of(workspace), files_of(tmp_path / "today")
-    has_news = any(today[name] != before.get(name) for name in RELEASED if name not in {*own, "notebooks/ops.ipynb"})
+    shipped = today.keys() & RELEASED  # a release may have had files that this version no longer writes
+    has_news = any(today[name] != before.get(name) for name in shipped - {*own, "notebooks/ops.ipynb"})
 
     done = run(PROGRAM, "init", ".", cwd=workspace)
     assert files_of(workspace) == before
