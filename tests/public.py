@@ -10,9 +10,10 @@ import json
 import re
 from importlib import import_module
 from importlib.metadata import entry_points
-from itertools import chain
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, get_args
 
+import nbformat
+from prometheus_client.parser import text_string_to_metric_families
 from typer.main import get_command
 
 import nornir_etcd
@@ -20,16 +21,25 @@ from nornir_etcd import exceptions, tasks
 from nornir_etcd.cli.main import app
 from nornir_etcd.lab.cli import app as lab
 from nornir_etcd.model.cluster import Cluster, Member
-from nornir_etcd.report import model
-from nornir_etcd.report.events import Event
+from nornir_etcd.report import model, outputs
+from nornir_etcd.report.events import Boundary, Event
+from nornir_etcd.report.prometheus import to_prometheus
+from nornir_etcd.report.usage import model as usage_model
+from nornir_etcd.run.checks_list import GROUP as CHECKS_GROUP
 from nornir_etcd.run.checks_list import catalogue
 from nornir_etcd.settings import Settings
+from tests.signatures import arguments, attributes, fields, is_ours, methods, types_in_signature, types_of_attribute
 from tests.unit.program import ROOT
+from tests.unit.report import samples
+from tests.unit.report.test_prometheus import full
+from tests.unit.report.test_usage import counted, objects, report_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Container, Iterator
+    from pathlib import Path
 
 IMPORT = r"^ *from (nornir_etcd[\w.]*) import ([\w, ]+)$"
+NAMED = r"`(\w+)` in\s+`(nornir_etcd\.[\w.]+)`"
 
 
 def commands(command: Any, name: str) -> Iterator[tuple[str, list[str]]]:
@@ -41,30 +51,104 @@ def commands(command: Any, name: str) -> Iterator[tuple[str, list[str]]]:
             yield from commands(command.get_command(context, one), f"{name} {one}")
 
 
-def parameters(found: Any) -> list[str]:
+def parameters(thing: Any) -> list[str]:
     """Return the names of a function's parameters, or of an object's attributes that this package defines."""
-    if inspect.isfunction(found):
-        return sorted(inspect.signature(found).parameters)
-    kind = found if inspect.isclass(found) else type(found)
-    own = [vars(base) for base in kind.__mro__ if base.__module__.startswith("nornir_etcd")]
-    return sorted({name for name in chain(fields(kind), *own) if not name.startswith(("_", "model_"))})
+    if inspect.isfunction(thing):
+        return sorted(inspect.signature(thing).parameters)
+    return attributes(class_of(thing))
 
 
-def fields(found: Any) -> list[str]:
-    """Return the fields of a model or dataclass."""
-    return list(getattr(found, "model_fields", getattr(found, "__dataclass_fields__", ())))
+def class_of(thing: Any) -> type:
+    """Return a class, or that of an object."""
+    return thing if inspect.isclass(thing) else type(thing)
+
+
+def pages() -> str:
+    """Return the text of the documentation."""
+    return "\n".join(path.read_text(encoding="utf-8") for path in (ROOT / "README.md", *(ROOT / "docs").glob("*.md")))
+
+
+def sources(folder: Path) -> Iterator[str]:
+    """Yield the text of each script in a workspace, and of the cells of each notebook."""
+    yield from (path.read_text(encoding="utf-8") for path in folder.glob("runbooks/*.py"))
+    for path in folder.glob("notebooks/*.ipynb"):
+        notebook = nbformat.read(path, as_version=4)  # type: ignore[no-untyped-call] # nbformat's own
+        yield "\n".join(cell.source for cell in notebook.cells if cell.cell_type == "code")
 
 
 def documented() -> list[str]:
-    """Return what the pages import in their examples."""
-    pages = "\n".join(path.read_text(encoding="utf-8") for path in (ROOT / "README.md", *(ROOT / "docs").glob("*.md")))
-    found = re.findall(IMPORT, pages, re.MULTILINE)
-    return sorted({f"{module}.{name.strip()}" for module, names in found for name in names.split(",")})
+    """Return what the pages import or name with its module, and what the files of `init` import."""
+    text = "\n".join((pages(), *sources(ROOT)))
+    imports = re.findall(IMPORT, text, re.MULTILINE)
+    imports += [(module, name) for name, module in re.findall(NAMED, text)]
+    return sorted({f"{module}.{name.strip()}" for module, names in imports for name in names.split(",")})
 
 
-def public() -> dict[str, dict[str, list[str]]]:
-    """Return everything that a program can use, by kind and name, with its parameters or fields."""
-    models = {name: one for name, one in vars(model).items() if fields(one) and not name.startswith("_")}
+def offered() -> dict[str, Any]:
+    """Return what is exported or documented, by its path. What a release has documented stays, if the page does not."""
+    lists = [json.loads(path.read_text(encoding="utf-8")) for path in ROOT.glob("tests/data/releases/*/public.json")]
+    earlier = [path for recorded in lists for path in recorded["documented"]["imports"]]
+    exported = [f"{module.__name__}.{name}" for module in (nornir_etcd, tasks) for name in module.__all__]
+    things = {path: value(path) for path in sorted({*exported, *documented(), *earlier})}
+    return {path: thing for path, thing in things.items() if is_ours(thing)}
+
+
+def calls() -> dict[str, list[str]]:
+    """Return how each function, method and constructor that is offered can be called."""
+    functions = {}
+    for path, thing in offered().items():
+        if inspect.isfunction(thing):
+            functions[path] = thing
+            continue
+        functions |= {f"{path}.{name}": method for name, method in methods(class_of(thing)).items()}
+        if inspect.isclass(thing) and is_ours(vars(thing).get("__init__")) and not fields(thing):
+            functions[path] = thing.__init__
+    return {path: arguments(function) for path, function in functions.items()}
+
+
+def types(words: Container[str] | None) -> dict[str, list[str]]:
+    """Return the attributes of the classes that are offered, and of those in the signatures of functions.
+
+    Args:
+        words: classes that are only reached through attributes are public as far as they are documented, so only these
+            of their attributes are listed. None: all.
+    """
+    things = offered().values()
+    whole = {Cluster, Member, *(class_of(thing) for thing in things if not inspect.isfunction(thing))}
+    whole.update(kind for thing in things if inspect.isfunction(thing) for kind in types_in_signature(thing))
+    reached = set(whole)
+    waiting = list(whole)
+    listed: dict[str, set[str]] = {}
+    while waiting:
+        kind = waiting.pop()
+        names = [name for name in attributes(kind) if kind in whole or words is None or name in words]
+        listed.setdefault(kind.__name__, set()).update(names)
+        followed = [name for name in names if words is None or name in words]
+        held = {other for name in followed for other in types_of_attribute(kind, name)} - reached
+        reached |= held
+        waiting += held
+    return {name: sorted(listed[name]) for name in sorted(listed) if listed[name]}
+
+
+def report_models() -> dict[str, list[str]]:
+    """Return the attributes of everything that a report can contain."""
+    modules = vars(model) | vars(usage_model)
+    return {name: attributes(kind) for name, kind in modules.items() if fields(kind) and not name.startswith("_")}
+
+
+def metrics() -> dict[str, list[str]]:
+    """Return the labels of each metric."""
+    usage = counted(objects("secrets/team/", 2, 10, revisions=2), live=True)
+    text = to_prometheus(samples.report("verify", full())) + to_prometheus(report_of(usage))
+    return {family.name: sorted(family.samples[0].labels) for family in text_string_to_metric_families(text)}
+
+
+def public(words: Container[str] | None = None) -> dict[str, dict[str, list[str]]]:
+    """Return everything that a program can use, by kind and name, with its parameters or fields.
+
+    Args:
+        words: see `types`.
+    """
     errors = {name: one for name, one in vars(exceptions).items() if inspect.isclass(one)}
     plugins = {
         group: sorted(one.name for one in entry_points(group=group) if one.value.startswith("nornir_etcd."))
@@ -74,14 +158,17 @@ def public() -> dict[str, dict[str, list[str]]]:
         "commands": dict(commands(get_command(app), "nornir-etcd"))
         | dict(commands(get_command(lab), "nornir-etcd lab")),
         "names": {name: parameters(getattr(nornir_etcd, name)) for name in nornir_etcd.__all__},
-        "types": {one.__name__: parameters(one) for one in (Cluster, Member)},
+        "calls": calls(),
+        "types": types(words),
         "tasks": {name: parameters(getattr(tasks, name)) for name in tasks.__all__},
         "errors": {name: sorted(base.__name__ for base in one.__mro__) for name, one in errors.items()},
         "variables": {"of an inventory": sorted(Settings.model_fields)},
-        "events": {"fields": fields(Event)},
-        "report": {name: parameters(one) for name, one in models.items()},
+        "events": {"fields": fields(Event), "kinds": list(get_args(Boundary))},
+        "report": report_models(),
+        "outputs": {"suffixes": sorted(outputs.FORMS)},
+        "metrics": metrics(),
         "checks": {"codes": sorted(one.code for one in catalogue())},
-        "plugins": plugins,
+        "plugins": plugins | {"groups for other packages": [CHECKS_GROUP, outputs.GROUP]},
         "documented": {"imports": documented()},
     }
 
@@ -93,4 +180,5 @@ def value(path: str) -> object:
 
 
 if __name__ == "__main__":
-    print(json.dumps(public(), indent=1))  # noqa: T201 - its result
+    code = " ".join(re.findall(r"`([^`]+)`", (ROOT / "docs" / "python-reference.md").read_text(encoding="utf-8")))
+    print(json.dumps(public(set(re.findall(r"\w+", code))), indent=1))  # noqa: T201 - its result

@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-RESTORE = {"927b9dc": "--file kept/example/*.db", "45a4f7b": ""}
-"""927b9dc saved snapshots, and 45a4f7b backups."""
+RESTORE = {"927b9dc": "--file kept/example/*.db", "45a4f7b": "", "aa3f642": ""}
+"""927b9dc saved snapshots, and later releases backups."""
 COMMANDS = """
     verify
     deploy
@@ -37,6 +37,9 @@ COMMANDS = """
     backup create
     backup list
     backup check
+    maintain
+    usage
+    nightly
     images list
     hosts trust
     init ../to-verify --to-verify

@@ -12,16 +12,17 @@ import re
 import shutil
 import subprocess
 import sys
+from datetime import timedelta
 from hashlib import sha256
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-import nbformat
 import pytest
 
 from nornir_etcd import earlier_names
 from nornir_etcd.apply.locks import etcd, host_lock
 from nornir_etcd.apply.locks.holder import Holder, read_holder
+from nornir_etcd.cli import last_run
 from nornir_etcd.exceptions import BackupError, NornirEtcdError, PkiError, SnapshotError
 from nornir_etcd.report.document import from_json
 from nornir_etcd.workspace import lay_out
@@ -30,13 +31,11 @@ from tests.unit.program import PROGRAM, ROOT, run
 from tests.unit.test_workspace import files_of
 from tests.unit.tools import need
 
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
 RELEASES = sorted((ROOT / "tests" / "data" / "releases").iterdir())
 LISTS = {
     "45a4f7b": "9a5525c536c057ed1f44bfc6c7a019cddee014b4ba9030cfe77f0ecd0268c21c",
     "927b9dc": "10784223e7ba929d32fe618ea03cba0d0982400af178c0163f8d6387b7d6950e",
+    "aa3f642": "f1ffc6ffd578c453af2e26dc358d4c73f2a67f0bc570a09a604f8ba2e8114845",
 }
 """SHA-256 of what each release could do."""
 NOBODY = "error: --hosts: nobody is not in the group etcd; it contains node-1, node-2, node-3\n"
@@ -86,14 +85,6 @@ def copy_of(release: Path, folder: Path) -> Path:
     return folder
 
 
-def sources(folder: Path) -> Iterator[str]:
-    """Yield the text of each script, and of the cells of each notebook."""
-    yield from (path.read_text(encoding="utf-8") for path in folder.glob("runbooks/*.py"))
-    for path in folder.glob("notebooks/*.ipynb"):
-        notebook = nbformat.read(path, as_version=4)  # type: ignore[no-untyped-call] # nbformat's own
-        yield "\n".join(cell.source for cell in notebook.cells if cell.cell_type == "code")
-
-
 def test_the_list_of_a_release_never_changes() -> None:
     assert {release.name: sha256((release / "public.json").read_bytes()).hexdigest() for release in RELEASES} == LISTS
 
@@ -113,7 +104,7 @@ def test_what_a_release_could_do_still_works(release: Path, today: dict[str, dic
 
 def test_what_its_documentation_and_files_import_is_there(release: Path) -> None:
     recorded = json.loads((release / "public.json").read_text(encoding="utf-8"))["documented"]["imports"]
-    nodes = [node for text in sources(release / "workspace") for node in ast.walk(ast.parse(text))]
+    nodes = [node for text in public.sources(release / "workspace") for node in ast.walk(ast.parse(text))]
     imports = [
         node for node in nodes if isinstance(node, ast.ImportFrom) and str(node.module).startswith("nornir_etcd")
     ]
@@ -175,6 +166,14 @@ def test_its_reports_are_read_shown_and_compared(workspace: Path) -> None:
         assert shown.code == 0
         assert "3 of 3 members healthy" in shown.out
     assert run(PROGRAM, "report", "diff", before, after, cwd=workspace).err == ""
+
+
+def test_all_that_its_commands_have_reported_is_read(workspace: Path) -> None:
+    """The reports of --only-changes, too: otherwise every known problem would be mailed again."""
+    for path in workspace.glob("*.json"):
+        assert last_run.read(path) is not None, path.name
+        shown = run(PROGRAM, "report", "show", path.name, cwd=workspace)
+        assert (shown.code, shown.err) == (0, ""), path.name
 
 
 def test_its_metrics_have_the_same_names_and_labels(workspace: Path) -> None:
@@ -279,3 +278,11 @@ def test_its_notes_about_who_holds_a_lock_are_read(release: Path) -> None:
     assert isinstance(holder, Holder)
     assert holder.runbook == "deploy"
     assert (host_lock.FOLDER, etcd.KEY) == ("/run/nornir-etcd", b"nornir-etcd/lock")
+
+
+@pytest.mark.parametrize("path", [path for release in RELEASES for path in release.glob("hold.json")])
+def test_its_hold_is_read(path: Path) -> None:
+    holder = read_holder(path.read_text(encoding="utf-8"))
+    assert isinstance(holder, Holder)
+    assert holder.member == "node-2"
+    assert holder.until == holder.since + timedelta(minutes=30)
