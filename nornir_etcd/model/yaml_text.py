@@ -1,6 +1,7 @@
 """Edits YAML as text. All bytes outside of an edit stay the same. Pure: no I/O.
 
 No library's dump does this: ruamel.yaml's round trip rewrites `null`, folds long lines and moves the dashes of lists.
+PyYAML's also drops the quotes of "1e-3", "0o17" and "y", which Go then reads as numbers and as a boolean.
 Here, a parser only finds the positions. Callers must parse the result again and check it, because YAML has more forms
 than these functions handle.
 """
@@ -25,9 +26,11 @@ _DEEPEST = 100
 
 # Text that every YAML parser reads as a string without quotes: a flag, a path or an image, and an annotation's key.
 _PLAIN = r"(?a)(?:--|/|[A-Za-z][\w.-]*(?::\d+)?/)[\w./=@%+-]+(?:[:,][\w./=@%+-]+)*"
-_PLAIN_KEY = r"(?a)annotations|imageTag|[A-Za-z][\w.-]*/[\w.-]*\w"
+_PLAIN_KEY = r"(?a)annotations|imageTag|extraArgs|etcd-servers|[A-Za-z][\w.-]*/[\w.-]*\w"
 _UNPRINTABLE = "[\x7f-\xa0\u2028\u2029\ud800-\udfff\ufeff\ufffe\uffff]"
 _DASH = r"[ \t]*-[ \t]+"
+_NULL = "tag:yaml.org,2002:null"
+_MERGE = "tag:yaml.org,2002:merge"
 
 
 def odd_shape(text: str) -> str:
@@ -55,8 +58,8 @@ class Edit(NamedTuple):
 
 
 def quoted(value: object) -> str:
-    """Return a value as a JSON string, or a mapping as JSON. YAML reads any such text as the same value."""
-    text = json.dumps(value if isinstance(value, dict) else str(value), ensure_ascii=False)
+    """Return a value as a JSON string, or a mapping or list as JSON. YAML reads such text as the same value."""
+    text = json.dumps(value if isinstance(value, dict | list) else str(value), ensure_ascii=False)
     return re.sub(_UNPRINTABLE, lambda match: f"\\u{ord(match[0]):04x}", text)
 
 
@@ -76,6 +79,25 @@ def compose(text: str) -> yaml.MappingNode:
     if not isinstance(node, yaml.MappingNode):
         raise ValueError("expected a mapping, found something else")  # noqa: TRY004 - the text is wrong, not the call
     return node
+
+
+def strings(node: yaml.Node) -> Any:
+    """Return the content of a node, with each scalar as its text, or None if it is null.
+
+    Parsers disagree about the types of scalars. PyYAML even fails on some strings that Go writes without quotes, such
+    as `=` and `2026-13-01`.
+
+    Raises:
+        ValueError: a key is not a name.
+    """
+    if isinstance(node, yaml.ScalarNode):
+        return None if node.tag == _NULL else node.value
+    if isinstance(node, yaml.SequenceNode):
+        return [strings(item) for item in node.value]
+    for key, _ in node.value:
+        if not isinstance(key, yaml.ScalarNode) or key.tag == _MERGE:
+            raise ValueError(f"expected a name as key, found something else in line {key.start_mark.line + 1}")
+    return {key.value: strings(value) for key, value in node.value}
 
 
 def mapping_entry(node: yaml.Node, *keys: str) -> tuple[yaml.Node, yaml.Node] | None:
@@ -111,7 +133,50 @@ def replace_scalar(node: yaml.Node, value: str, *, flow: bool = False) -> Edit:
         text = value
     else:
         text = quoted(value)
-    return Edit(node.start_mark.index, node.end_mark.index, text)
+    return _replace(node, text)
+
+
+def replace_value(text: str, node: yaml.Node, value: object) -> Edit:
+    """Return the edit that replaces a scalar of any style, or a collection in brackets, with a value as JSON."""
+    written = text[node.start_mark.index : node.end_mark.index]
+    line_ends = written[len(written.rstrip("\r\n")) :]  # they are part of a scalar that begins with | or >
+    return _replace(node, quoted(value) + line_ends)
+
+
+def _replace(node: yaml.Node, text: str) -> Edit:
+    start = node.start_mark.index
+    end = node.end_mark.index
+    return Edit(start, end, text if start < end else f" {text}")  # an empty value directly follows its colon
+
+
+def append_mapping(text: str, sequence: yaml.SequenceNode, entries: dict[str, str]) -> Edit:
+    """Return the edit that adds a mapping to the end of a list. Its keys are written without quotes."""
+    if not sequence.value:
+        return replace_value(text, sequence, [entries])
+    at = _item_end(text, sequence, len(sequence.value) - 1)
+    if sequence.flow_style:
+        return Edit(at, at, f", {quoted(entries)}")
+    newline = _newline(text)
+    indent = " " * sequence.start_mark.column
+    item = f"{newline}{indent}  ".join(f"{key}: {_name(value)}" for key, value in entries.items())
+    is_new_line = text[at - 1] == "\n"
+    return Edit(at, at, f"{indent}- {item}{newline}" if is_new_line else f"{newline}{indent}- {item}")
+
+
+def remove_later_item(text: str, sequence: yaml.SequenceNode, at: int) -> Edit:
+    """Return the edit that removes an item of any kind from a list, with its lines. It must not be the first."""
+    return Edit(_item_end(text, sequence, at - 1), _item_end(text, sequence, at), "")
+
+
+def _item_end(text: str, sequence: yaml.SequenceNode, at: int) -> int:
+    """Return the position behind a list's item: in `[...]` directly, and otherwise behind its last line."""
+    node = sequence.value[at]
+    if sequence.flow_style:
+        return int(node.end_mark.index)
+    # A collection without brackets ends where the next value begins, behind the comments about that one.
+    while isinstance(node, yaml.CollectionNode) and not node.flow_style:
+        node = node.value[-1][1] if isinstance(node, yaml.MappingNode) else node.value[-1]
+    return text.find("\n", node.end_mark.index - 1) + 1 or len(text)
 
 
 def append_items(text: str, sequence: yaml.SequenceNode, values: Iterable[str], *, after: int = -1) -> Edit:
@@ -165,15 +230,15 @@ def insert_entries(text: str, pair: tuple[yaml.Node, yaml.Node], entries: dict[s
     Args:
         text: the document.
         pair: the mapping's key, and the mapping.
-        entries: strings, or mappings of strings, by new keys.
+        entries: strings, lists or mappings, by new keys.
 
     Raises:
         ValueError: it is neither a mapping nor empty, or begins in an unexpected form.
     """
     key, node = pair
-    start, end = node.start_mark.index, node.end_mark.index
-    if isinstance(node, yaml.ScalarNode) and node.tag == "tag:yaml.org,2002:null":
-        return Edit(start, end, f"{' ' if start == end else ''}{quoted(entries)}")
+    start = node.start_mark.index
+    if isinstance(node, yaml.ScalarNode) and node.tag == _NULL:
+        return _replace(node, quoted(entries))
     if not isinstance(node, yaml.MappingNode):
         line = node.start_mark.line + 1
         raise ValueError(f"expected a mapping, found something else in line {line}")  # noqa: TRY004 - see above
@@ -185,8 +250,19 @@ def insert_entries(text: str, pair: tuple[yaml.Node, yaml.Node], entries: dict[s
     if first.index <= at:
         raise ValueError(f"expected a mapping below its key, found something else in line {first.line + 1}")
     start = f"{_newline(text)}{' ' * first.column}"
-    keys = {name: name if re.fullmatch(_PLAIN_KEY, name) else quoted(name) for name in entries}
-    return Edit(at, at, "".join(f"{start}{keys[name]}: {quoted(value)}" for name, value in entries.items()))
+    return Edit(at, at, "".join(f"{start}{_name(name)}: {quoted(value)}" for name, value in entries.items()))
+
+
+def insert_section(text: str, document: yaml.MappingNode, key: str, entries: dict[str, Any]) -> Edit:
+    """Return the edit that adds a mapping to the beginning of a document. Its key is written without quotes.
+
+    Raises:
+        ValueError: the document is in braces.
+    """
+    if document.flow_style:
+        raise ValueError("expected one section on each line, found a document in braces")
+    first = document.value[0][0].start_mark
+    return Edit(first.index, first.index, f"{key}: {quoted(entries)}{_newline(text)}{' ' * first.column}")
 
 
 def apply_edits(text: str, edits: Iterable[Edit]) -> str:
@@ -213,6 +289,10 @@ def require_expected(content: object, expected: object, noun: str) -> None:
 
 def _plain(value: str) -> str:
     return value if re.fullmatch(_PLAIN, value) else quoted(value)
+
+
+def _name(name: str) -> str:
+    return name if re.fullmatch(_PLAIN_KEY, name) else quoted(name)
 
 
 def _newline(text: str) -> str:

@@ -183,8 +183,7 @@ def test_kubeadms_configuration_gets_the_members_and_keeps_all_else(
     present = {**(section or {}), "extraArgs": as_written(arguments)} if arguments else section
     parts = ["" if present is None else yaml.safe_dump({"apiServer": present}), CONFIG.format(version=version)]
     edited = with_etcd_servers("".join(parts if is_first else parts[::-1]), [M1, M2])
-    others = {name: value for name, value in arguments.items() if name != "etcd-servers"}
-    expected = {**(section or {}), "extraArgs": as_written(others | {"etcd-servers": f"{M1},{M2}"})}
+    expected = {**(section or {}), "extraArgs": as_written(arguments | {"etcd-servers": f"{M1},{M2}"})}
     assert yaml.safe_load(edited)["apiServer"] == expected
     assert parts[1] in edited
     assert (etcd_servers(edited), with_etcd_servers(edited, [M2, M1])) == ([M1, M2], edited)
