@@ -44,10 +44,11 @@ def _junit(report: Report) -> str:
     return to_junit(report)
 
 
-def _prometheus(report: Report) -> str:
+def _prometheus(report: Report, path: Path | None = None) -> str:
+    from nornir_etcd.report.metrics_folder import owners_beside  # noqa: PLC0415
     from nornir_etcd.report.prometheus import to_prometheus  # noqa: PLC0415
 
-    return to_prometheus(report)
+    return to_prometheus(report, owners_beside(path) if path else ())
 
 
 FORMS: dict[str, Callable[[Report], str]] = {
@@ -112,7 +113,8 @@ def write_outputs(paths: Sequence[Path], report: Report) -> Iterator[str]:
 def _write(path: Path, report: Report) -> str:
     """Write one file. Return why it could not be written, or an empty string."""
     try:
-        text = FORMS.get(path.suffix.lower(), FORMS[".json"])(report)
+        form = FORMS.get(path.suffix.lower(), FORMS[".json"])
+        text = _prometheus(report, path) if form is _prometheus else form(report)
         if textfile.is_device(path):
             with os.fdopen(textfile.opened(path, os.O_WRONLY), "w", encoding="utf-8") as stream:
                 stream.write(text)

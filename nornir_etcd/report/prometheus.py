@@ -3,13 +3,16 @@
 Every metric is a gauge with the cluster as a label, so that one folder can contain files from several workspaces.
 Unknown values have no sample, because 0 would be a value. Names follow https://prometheus.io/docs/practices/naming/.
 There are no timestamps, because the collector rejects them.
+
+Of a series that is in two files, the collector logs an error and serves either value. So each command has its own:
+those of a verification have no further label, and those of any other command have its name as the label `runbook`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from posixpath import basename
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
@@ -25,20 +28,37 @@ if TYPE_CHECKING:
 
 FINDING_VALUES = {Severity.OK: 0, Severity.WARNING: 1, Severity.CRITICAL: 2, Severity.UNKNOWN: 3, Severity.ADVICE: 0}
 """Severities as numbers, the same as in monitoring plugins."""
+VERIFICATIONS = ("verify", "nightly")
+"""The runbooks that run all checks. The alert rules name them, too."""
+WRITER = "runbook"
+RUN_INFO = "nornir_etcd_run_info"
+RUN_TIME = "nornir_etcd_run_timestamp_seconds"
 
 
-def to_prometheus(report: Report) -> str:
+class Owner(NamedTuple):
+    """The runbook whose file has the series of a cluster without the label `runbook`."""
+
+    cluster: str
+    runbook: str
+
+
+def to_prometheus(report: Report, owners: Collection[Owner] = ()) -> str:
     """Return the report in Prometheus' text format.
 
     A waived finding is only in `nornir_etcd_findings_waived` and `nornir_etcd_finding_waived`. A finding that follows
     from another one has no sample, so that one fault raises one alert. If several findings have the same code and
     subject, the worst one is used. Findings below min_severity have samples too: alerts have their own thresholds.
+
+    Args:
+        report: the report.
+        owners: those of the other files in the folder.
     """
+    writer = {} if _is_owner(report, owners) else {WRITER: report.runbook}
     registry = CollectorRegistry(auto_describe=False)
     gauges: dict[str, Gauge] = {}
     for shown in report.clusters:
         cluster = shown.model_copy(update={"findings": [*shown.findings, *shown.hidden]})
-        for name, meaning, value, cluster_labels in _samples(report, cluster):
+        for name, meaning, value, cluster_labels in _samples(report, cluster, writer):
             if value is not None:
                 labels = {"cluster": cluster.name, **cluster_labels}
                 if name not in gauges:
@@ -49,7 +69,31 @@ def to_prometheus(report: Report) -> str:
     return f"{generate_latest(registry).decode()}# {' '.join(summary_line(report).split())}\n"
 
 
-def _samples(report: Report, cluster: ClusterReport) -> Iterator[Sample]:
+def _is_owner(report: Report, owners: Collection[Owner]) -> bool:
+    """Whether a run writes its series without its name.
+
+    `verify` and `nightly` both do, so that the series continue if they take turns in one file. If each has a file of
+    its own, the one that came first keeps them.
+    """
+    rivals = [runbook for runbook in VERIFICATIONS if runbook != report.runbook]
+    is_taken = any(Owner(cluster.name, rival) in owners for cluster in report.clusters for rival in rivals)
+    return report.runbook in VERIFICATIONS and not is_taken
+
+
+def _samples(report: Report, cluster: ClusterReport, writer: dict[str, str]) -> Iterator[Sample]:
+    if report.runbook != "usage":
+        yield from _labelled(_state(report, cluster), writer)
+    if cluster.usage:
+        counter = {} if report.runbook == "usage" else {WRITER: report.runbook}
+        source = {} if cluster.usage.live else {"source": "backup"}
+        yield from _labelled(_usage(cluster.usage), counter | source)
+
+
+def _labelled(samples: Iterable[Sample], more: dict[str, str]) -> Iterator[Sample]:
+    return ((name, meaning, value, labels | more) for name, meaning, value, labels in samples)
+
+
+def _state(report: Report, cluster: ClusterReport) -> Iterator[Sample]:
     yield from _run_samples(report, cluster)
     for severity in Severity:
         count = cluster.count(severity)
@@ -66,8 +110,6 @@ def _samples(report: Report, cluster: ClusterReport) -> Iterator[Sample]:
         yield from _certificates(member.name, member.certificates)
     yield from _certificates("controller", cluster.certificates)
     yield from _backup(cluster)
-    if cluster.usage:
-        yield from _usage(cluster.usage)
     meaning = "Whether the target's peer port can be reached from the source: 1 or 0."
     for link in cluster.mesh:
         reached = None if link.state == "unknown" else link.state == "open"
@@ -78,9 +120,9 @@ def _run_samples(report: Report, cluster: ClusterReport) -> Iterator[Sample]:
     """Return the run's metrics for one cluster, as if it were the only one."""
     seconds = (report.finished_at - report.started_at).total_seconds()
     exit_code = report.model_copy(update={"clusters": [cluster]}).exit_code
-    labels = {"runbook": report.runbook, "tool": report.tool}
-    yield "nornir_etcd_run_info", "The runbook and the version of nornir-etcd.", 1, labels
-    yield "nornir_etcd_run_timestamp_seconds", "Time at which the run ended.", epoch(report.finished_at), {}
+    labels = {WRITER: report.runbook, "tool": report.tool}
+    yield RUN_INFO, "The runbook and the version of nornir-etcd.", 1, labels
+    yield RUN_TIME, "Time at which the run ended.", epoch(report.finished_at), {}
     yield "nornir_etcd_run_duration_seconds", "Duration of the run, for all clusters together.", seconds, {}
     meaning = "Whether the run finished in this cluster, whatever it found: 1 or 0."
     yield "nornir_etcd_run_success", meaning, not cluster.stopped and not cluster.error, {}

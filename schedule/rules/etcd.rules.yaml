@@ -231,9 +231,20 @@ groups:
 
   - name: nornir-etcd
     rules:
+      # The file of a command stays until it runs again. What it has found no longer counts after a later verification.
+      # The series of a verification have no label runbook, unless verify and nightly write to different files.
+      - record: nornir_etcd:outdated_run
+        expr: |
+          nornir_etcd_run_timestamp_seconds
+            < on (instance, cluster) group_left
+          max by (instance, cluster) (nornir_etcd_run_timestamp_seconds{runbook=~"|verify|nightly"})
+
       - alert: nornirEtcdCertificateExpiring
         expr: |
-          min by (cluster, member) (x509_cert_not_after{member!="", is_ca="false"}) - time() < 30 * 86400
+          min by (cluster, member) (
+            x509_cert_not_after{member!="", is_ca="false"}
+            unless on (instance, cluster, runbook) nornir_etcd:outdated_run
+          ) - time() < 30 * 86400
         labels:
           severity: warning
         annotations:
@@ -246,7 +257,10 @@ groups:
 
       - alert: nornirEtcdCertificateExpiring
         expr: |
-          min by (cluster, member) (x509_cert_not_after{member!="", is_ca="false"}) - time() < 7 * 86400
+          min by (cluster, member) (
+            x509_cert_not_after{member!="", is_ca="false"}
+            unless on (instance, cluster, runbook) nornir_etcd:outdated_run
+          ) - time() < 7 * 86400
         labels:
           severity: critical
         annotations:
@@ -258,7 +272,10 @@ groups:
 
       - alert: nornirEtcdCaExpiring
         expr: |
-          min by (cluster) (x509_cert_not_after{member!="", is_ca="true"}) - time() < 365 * 86400
+          min by (cluster) (
+            x509_cert_not_after{member!="", is_ca="true"}
+            unless on (instance, cluster, runbook) nornir_etcd:outdated_run
+          ) - time() < 365 * 86400
         labels:
           severity: warning
         annotations: &ca
@@ -272,13 +289,20 @@ groups:
 
       - alert: nornirEtcdCaExpiring
         expr: |
-          min by (cluster) (x509_cert_not_after{member!="", is_ca="true"}) - time() < 30 * 86400
+          min by (cluster) (
+            x509_cert_not_after{member!="", is_ca="true"}
+            unless on (instance, cluster, runbook) nornir_etcd:outdated_run
+          ) - time() < 30 * 86400
         labels:
           severity: critical
         annotations: *ca
 
       - alert: nornirEtcdAlarmNoSpace
-        expr: nornir_etcd_member_alarm{alarm="NOSPACE"} == 1
+        expr: |
+          max without (runbook) (
+            nornir_etcd_member_alarm{alarm="NOSPACE"} == 1
+            unless on (instance, cluster, runbook) nornir_etcd:outdated_run
+          )
         labels:
           severity: critical
         annotations:
@@ -289,7 +313,11 @@ groups:
             https://etcd.io/docs/v3.5/op-guide/maintenance/#space-quota.
 
       - alert: nornirEtcdAlarmCorrupt
-        expr: nornir_etcd_member_alarm{alarm="CORRUPT"} == 1
+        expr: |
+          max without (runbook) (
+            nornir_etcd_member_alarm{alarm="CORRUPT"} == 1
+            unless on (instance, cluster, runbook) nornir_etcd:outdated_run
+          )
         labels:
           severity: critical
         annotations:
@@ -300,7 +328,11 @@ groups:
             https://etcd.io/docs/v3.5/op-guide/data_corruption/.
 
       - alert: nornirEtcdHashMismatch
-        expr: nornir_etcd_finding{code="cluster.hash"} == 2
+        expr: |
+          max without (runbook) (
+            nornir_etcd_finding{code="cluster.hash"} == 2
+            unless on (instance, cluster, runbook) nornir_etcd:outdated_run
+          )
         labels:
           severity: critical
         annotations:
@@ -314,7 +346,10 @@ groups:
       - alert: nornirEtcdCriticalFinding
         # The excluded codes have their own alerts above.
         expr: |
-          nornir_etcd_finding{code!~"cluster[.]hash|cluster[.]alarm|cert[.]expiring|ca[.]expiring"} == 2
+          max without (runbook) (
+            nornir_etcd_finding{code!~"cluster[.]hash|cluster[.]alarm|cert[.]expiring|ca[.]expiring"} == 2
+            unless on (instance, cluster, runbook) nornir_etcd:outdated_run
+          )
         labels:
           severity: critical
         annotations:
@@ -325,7 +360,12 @@ groups:
       - alert: nornirEtcdVersionSkew
         # An upgrade that takes longer than two hours was probably interrupted.
         expr: |
-          count by (cluster) (count by (cluster, version) (nornir_etcd_member_info{version!=""})) > 1
+          count by (cluster) (
+            count by (cluster, version) (
+              nornir_etcd_member_info{version!=""}
+              unless on (instance, cluster, runbook) nornir_etcd:outdated_run
+            )
+          ) > 1
         for: 2h
         labels:
           severity: warning
@@ -337,7 +377,7 @@ groups:
 
       - alert: nornirEtcdBackupOld
         # Only backups write this metric. Without it there is no alert.
-        expr: time() - nornir_etcd_backup_timestamp_seconds > 26 * 3600
+        expr: time() - max without (runbook) (nornir_etcd_backup_timestamp_seconds) > 26 * 3600
         labels:
           severity: warning
         annotations:
@@ -348,7 +388,7 @@ groups:
 
       - alert: nornirEtcdBackupNotProven
         # Only a successful rehearsal writes this metric. Without it there is no alert.
-        expr: time() - nornir_etcd_backup_proven_timestamp_seconds > 35 * 86400
+        expr: time() - max without (runbook) (nornir_etcd_backup_proven_timestamp_seconds) > 35 * 86400
         labels:
           severity: warning
         annotations:
@@ -359,7 +399,8 @@ groups:
 
       - alert: nornirEtcdNotVerified
         # Three hourly runs are missing. The file and its metrics stay as they were after the last run.
-        expr: time() - nornir_etcd_run_timestamp_seconds > 3 * 3600
+        expr: |
+          time() - max without (runbook) (nornir_etcd_run_timestamp_seconds{runbook=~"|verify|nightly"}) > 3 * 3600
         labels:
           severity: warning
         annotations:
@@ -370,7 +411,7 @@ groups:
           runbook: Check journalctl -u nornir-etcd-verify and systemctl list-timers.
 
       - alert: nornirEtcdNeverVerified
-        expr: absent(nornir_etcd_run_timestamp_seconds)
+        expr: absent(nornir_etcd_run_timestamp_seconds{runbook=~"|verify|nightly"})
         for: 3h
         labels:
           severity: warning
@@ -381,7 +422,11 @@ groups:
 
       - alert: nornirEtcdVerificationFailed
         # Two hourly runs.
-        expr: nornir_etcd_run_success == 0
+        expr: |
+          max without (runbook) (
+            nornir_etcd_run_success{runbook=~"|verify|nightly"} == 0
+            unless on (instance, cluster, runbook) nornir_etcd:outdated_run
+          )
         for: 75m
         labels:
           severity: critical
@@ -391,7 +436,11 @@ groups:
           runbook: Run nornir-etcd verify. Its report shows why the cluster could not be checked.
 
       - alert: nornirEtcdChecksUnknown
-        expr: nornir_etcd_findings{severity="unknown"} > 0
+        expr: |
+          max without (runbook) (
+            nornir_etcd_findings{severity="unknown"} > 0
+            unless on (instance, cluster, runbook) nornir_etcd:outdated_run
+          )
         for: 75m
         labels:
           severity: warning

@@ -261,8 +261,8 @@ def test_the_runbooks_name_checks_and_commands_that_there_are(tmp_path: Path) ->
 
 
 def rules() -> list[dict[str, Any]]:
-    """Every rule."""
-    return [rule for group in loaded(RULES)["groups"] for rule in group["rules"]]
+    """Every rule of an alert."""
+    return [rule for group in loaded(RULES)["groups"] for rule in group["rules"] if "record" not in rule]
 
 
 def names_in(expression: str) -> set[str]:
@@ -273,7 +273,8 @@ def names_in(expression: str) -> set[str]:
 def test_promtool_has_nothing_to_say_of_the_rules() -> None:
     promtool = need("promtool", "prometheus")
     code, said = tool(promtool, "check", "rules", RULES.name, cwd=RULES.parent)
-    assert (code, f"SUCCESS: {len(rules())} rules found" in said) == (0, True), said
+    count = sum(len(group["rules"]) for group in loaded(RULES)["groups"])
+    assert (code, f"SUCCESS: {count} rules found" in said) == (0, True), said
 
 
 @pytest.mark.costly
@@ -345,10 +346,10 @@ def broken() -> Report:
     return samples.report("verify", cluster).model_copy(update={"started_at": began, "finished_at": began})
 
 
-def fired(report: Report, alerts: set[str], folder: Path) -> tuple[int, str]:
-    """What promtool says where these alerts, and no others, are to fire of a report that is 200 minutes old."""
+def fired(metrics: str, alerts: set[str], folder: Path) -> tuple[int, str]:
+    """What promtool says where these alerts, and no others, are to fire of metrics 200 minutes after 1970 began."""
     promtool = need("promtool", "prometheus")
-    lines = [line.rsplit(" ", 1) for line in to_prometheus(report).splitlines() if not line.startswith("#")]
+    lines = [line.rsplit(" ", 1) for line in metrics.splitlines() if not line.startswith("#")]
     test = {
         "interval": "1m",
         "input_series": [{"series": series, "values": f"{float(value):f}x240"} for series, value in lines],
@@ -365,17 +366,18 @@ def fired(report: Report, alerts: set[str], folder: Path) -> tuple[int, str]:
     return tool(promtool, "test", "rules", "test.yaml", cwd=folder)
 
 
-def test_a_report_makes_every_alert_of_ours_fire(tmp_path: Path) -> None:
+@pytest.mark.parametrize("runbook", ["verify", "nightly"])
+def test_a_report_makes_every_alert_of_ours_fire(runbook: str, tmp_path: Path) -> None:
     (group,) = (group for group in loaded(RULES)["groups"] if group["name"] == "nornir-etcd")
-    alerts = {rule["alert"] for rule in group["rules"]} - {"nornirEtcdNeverVerified"}
-    code, said = fired(broken(), alerts, tmp_path)
+    alerts = {rule["alert"] for rule in group["rules"] if "record" not in rule} - {"nornirEtcdNeverVerified"}
+    code, said = fired(to_prometheus(broken().model_copy(update={"runbook": runbook})), alerts, tmp_path)
     assert code == 0, said
 
 
 def test_a_report_of_a_healthy_cluster_makes_none_fire_but_for_its_age(tmp_path: Path) -> None:
     began = datetime(1970, 1, 1, tzinfo=timezone.utc)
-    report = samples.second_deploy().model_copy(update={"started_at": began, "finished_at": began})
-    code, said = fired(report, {"nornirEtcdNotVerified"}, tmp_path)
+    report = samples.second_deploy().model_copy(update={"runbook": "verify", "started_at": began, "finished_at": began})
+    code, said = fired(to_prometheus(report), {"nornirEtcdNotVerified"}, tmp_path)
     assert code == 0, said
 
 

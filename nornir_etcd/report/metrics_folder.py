@@ -1,0 +1,28 @@
+"""Reads which commands have written the other files in a folder of the node exporter."""
+
+from contextlib import suppress
+from pathlib import Path
+
+from prometheus_client.parser import text_string_to_metric_families
+
+from nornir_etcd import textfile
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.report.prometheus import RUN_INFO, RUN_TIME, WRITER, Owner
+
+
+def owners_beside(path: Path) -> set[Owner]:
+    """Return who has written series without the label `runbook` to the other .prom files in the folder of a path."""
+    owners: set[Owner] = set()
+    for other in path.parent.glob("*.prom"):
+        with suppress(OSError, InventoryError, ValueError):  # the exporter cannot read such a file either
+            if other.is_file() and not (path.exists() and other.samefile(path)):
+                owners |= _owners_in(textfile.read(other))
+    return owners
+
+
+def _owners_in(text: str) -> set[Owner]:
+    lines = "\n".join(line for line in text.split("\n") if line.startswith((f"{RUN_INFO}{{", f"{RUN_TIME}{{")))
+    samples = [sample for family in text_string_to_metric_families(lines) for sample in family.samples]
+    plain = {sample.labels.get("cluster") for sample in samples if WRITER not in sample.labels}
+    runs = (sample.labels for sample in samples if sample.name == RUN_INFO)
+    return {Owner(run.get("cluster", ""), run.get(WRITER, "")) for run in runs if run.get("cluster") in plain}
