@@ -14,7 +14,8 @@ metadata:
     app.kubernetes.io/name: nornir-etcd
     app.kubernetes.io/component: backup
 spec:
-  schedule: "41 2 * * *"
+  # Not between 21:00 and 04:00: when summer time begins or ends, some zones leave out or repeat each of these hours.
+  schedule: "41 4 * * *"
   concurrencyPolicy: Forbid
   startingDeadlineSeconds: 600
   successfulJobsHistoryLimit: 3
