@@ -97,9 +97,10 @@ def offer(directory: Path) -> Offer:
     present = {name: _saved(directory / name) for name in files if (directory / name).is_file()}
     released = [line.split() for line in _RELEASED.read_text(encoding="utf-8").splitlines() if line[0] != "#"]
     digests = {name: sha256(content).hexdigest() for name, content in present.items()}
-    matches = [(release, name) for release, digest, name in released if digests.get(name) == digest]
-    unchanged = {name for _, name in matches}
-    removed = {name for release, _, name in released if matches and release == matches[-1][0]} - present.keys()
+    # Several releases may have the same file. It only proves that the workspace has seen the first of them.
+    unchanged = {name: release for release, digest, name in reversed(released) if digests.get(name) == digest}
+    newest = next((release for release, _, _ in reversed(released) if release in unchanged.values()), None)
+    removed = {name for release, _, name in released if release == newest} - present.keys()
     return Offer(
         new={
             name: content
