@@ -1,4 +1,4 @@
-"""Carries out a plan's waves in order. Before each disruptive wave, a new observation must allow it.
+"""Carries out a plan's waves in order. Before a wave disturbs a member, the gate must allow it on a new observation.
 
 If a step fails, it is undone if that is safe; otherwise the step's error explains why not.
 """
@@ -10,11 +10,13 @@ from itertools import takewhile
 from nornir_etcd.apply.apiserver.turns import await_turn
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, on_controller, on_hosts, step_report
+from nornir_etcd.exceptions import argument
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.state import ClusterState, cluster_state
-from nornir_etcd.observe.cluster import observe
+from nornir_etcd.model.state import ClusterState, cluster_state, live_list
+from nornir_etcd.observe.apiserver import with_readiness
+from nornir_etcd.observe.gate import observe_for_gate
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.reliance import sole_members
+from nornir_etcd.plan.apiserver.reliance import failing_without, unproven_api
 from nornir_etcd.plan.data.maintenance import step_refusal
 from nornir_etcd.plan.data.restore import EXCHANGE
 from nornir_etcd.plan.data.restore import undo_restore as former_state
@@ -22,8 +24,10 @@ from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.deployment.images import REMEDY, image_difference, image_digests
 from nornir_etcd.plan.deployment.restart_method import restart_method
 from nornir_etcd.plan.deployment.rolling_restart import manifest_diffs, move_leader_first, restart_refusals
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.gate.steps import wave_refusal
+from nornir_etcd.plan.members.corruption import corrupt_alarms
 from nornir_etcd.plan.members.planner import withdrawal
-from nornir_etcd.plan.quorum import stop_refusal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.rollback import undo_manifest
 from nornir_etcd.report.model import StepStatus
@@ -101,14 +105,11 @@ def _run_wave(
     if error := _apiserver_away(context, wave[0]) or _blocked(context, wave, applied):
         _not_started(context, wave, applied, StepStatus.FAILED, error)
         return observation
-    # Membership plans are based on a new observation.
-    if any((step.disruptive and not step.member_id) or step.action in MAINTENANCE for step in wave):
-        observation, state = _observe_before(context, wave[0])
-        if error := _blocked(context, wave, applied) or _refused(context, wave, state):
-            _not_started(context, wave, applied, StepStatus.FAILED, error)
-            return observation
-        if wave[0].disruptive and (move_leader := _move_new_leader(wave[0], state, applied)):
-            on_hosts(context, [move_leader], observation, applied)
+    if _needs_new_observation(wave, observation):
+        observation = _observe_before(context, wave[0], observation)
+    if error := _pass_gate(context, wave, observation, applied):
+        _not_started(context, wave, applied, StepStatus.FAILED, error)
+        return observation
     if applied.failed:  # leadership could not be transferred, so the leader is not stopped
         _not_started(context, wave, applied, StepStatus.SKIPPED)
     elif wave[0].host:
@@ -124,40 +125,62 @@ def _run_wave(
     return observation
 
 
-def _observe_again(
-    context: Context, *, deep: bool = False, host_details: bool = False
-) -> tuple[ClusterObservation, ClusterState]:
-    observation = observe(context.nr, context.cluster, deep=deep, host_details=host_details)
+def _pass_gate(context: Context, wave: Sequence[Step], observation: ClusterObservation, applied: Applied) -> str:
+    """Ask the gate, and take the leadership from a member that is about to stop. Return why the wave must not begin."""
+    if not any(step.action.disturbance or step.action in MAINTENANCE for step in wave):
+        return ""
+    state = cluster_state(context.cluster, observation)
+    hand_over = _move_new_leader(wave[0], state, applied)
+    error = _blocked(context, wave, applied) or _refused(context, wave, hand_over, state)
+    if hand_over and not error:
+        on_hosts(context, hand_over, observation, applied)
+    return error
+
+
+def _needs_new_observation(wave: Sequence[Step], observation: ClusterObservation) -> bool:
+    """Whether a wave may disturb a member that serves. Without a quorum, a plan only starts members that do not."""
+    if any(step.disruptive or step.action in MAINTENANCE for step in wave):
+        return True
+    return any(step.action.disturbance for step in wave) and live_list(observation) is not None
+
+
+def _observe_again(context: Context, *, deep: bool = False) -> tuple[ClusterObservation, ClusterState]:
+    observation = observe_for_gate(context.nr, context.cluster, deep=deep)
     context.announce("observed")
     return observation, cluster_state(context.cluster, observation)
 
 
-def _observe_before(context: Context, step: Step) -> tuple[ClusterObservation, ClusterState]:
-    """Observe before a member stops or pauses. If its API server does so too, wait for the others first.
+def _observe_before(context: Context, step: Step, earlier: ClusterObservation) -> ClusterObservation:
+    """Observe before a member is disturbed. If its API server stops with it, wait for the others first.
 
     One that stays away does not keep etcd from being changed.
     """
-    if step.action in MAINTENANCE:
-        observation, state = _observe_again(context, deep=True, host_details=True)
-        if step.disruptive and sole_members(state).get(step.host) == step.host:
-            latest, _ = await_turn(context.nr, context.cluster, step.host, observation)
-            if latest.taken_at != observation.taken_at:
-                return _observe_again(context, deep=True, host_details=True)
-        return observation, state
-    observation, state = _observe_again(context)
-    if step.action in RESTARTS and restart_method(state.member(step.host), state) == "end-apiserver":
-        observation, _ = await_turn(context.nr, context.cluster, step.host, observation)
-    return observation, cluster_state(context.cluster, observation)
+    # Only the hashes may show whose data a CORRUPT alarm is about.
+    deep = step.action in MAINTENANCE or bool(corrupt_alarms(earlier.endpoints.values()))
+    observation, state = _observe_again(context, deep=deep)
+    if step.action in RESTARTS:
+        stops_apiserver = restart_method(state.member(step.host), state) == "end-apiserver"
+    else:
+        stops_apiserver = step.action.disturbance == "pause" and step.host in failing_without(state, {step.host})
+    if not stops_apiserver:
+        return observation
+    latest, _ = await_turn(context.nr, context.cluster, step.host, observation)
+    if latest.taken_at == observation.taken_at:
+        return latest
+    return with_readiness(context.nr, _observe_again(context, deep=deep)[0])
 
 
 def _apiserver_away(context: Context, step: Step) -> str:
     """Before an API server gets other endpoints, wait for the others. Return why it must not restart, or nothing."""
     if step.action is not Action.REPLACE_ETCD_SERVERS:
         return ""
-    host = step.host
-    _, away = await_turn(context.nr, context.cluster, host, _observe_again(context)[0])
-    fault = f"expected the other API servers to be ready, found the one on {', '.join(away)} not"
-    return f"{host}: the API server was not changed: {fault}; read its log there, and {_AGAIN}" if away else ""
+    subject = f"{step.host}: the API server was not changed"
+    observation, away = await_turn(context.nr, context.cluster, step.host, _observe_again(context)[0])
+    if away:
+        fault = f"expected the other API servers to be ready, found the one on {', '.join(away)} not"
+        return f"{subject}: {fault}; read its log there, and {_AGAIN}"
+    doubt = "" if context.desired.accept_downtime else unproven_api(observation, step.host)
+    return f"{subject}: {doubt}; pass {argument('accept_downtime', '=True')} to accept that" if doubt else ""
 
 
 def _blocked(context: Context, wave: Sequence[Step], applied: Applied) -> str:
@@ -169,28 +192,37 @@ def _blocked(context: Context, wave: Sequence[Step], applied: Applied) -> str:
     return f"{name}: the image is not the same on all hosts: {differing}; {REMEDY}" if differing else ""
 
 
-def _refused(context: Context, wave: Sequence[Step], state: ClusterState) -> str:
+def _refused(context: Context, wave: Sequence[Step], hand_over: Sequence[Step], state: ClusterState) -> str:
     """Return why the new observation does not allow the wave; empty if it does."""
-    if wave[0].action in MAINTENANCE:
-        return step_refusal(wave[0], state, context.desired)
-    for step in wave:
-        reason = stop_refusal(state.member(step.host), state, accept_downtime=context.desired.accept_downtime)
-        if reason or state.life != "live":
-            return reason or f"{step.host}: not stopped: the cluster has no quorum; check the other members"
-    hosts = frozenset(step.host for step in wave)
-    diffs = manifest_diffs(state, context.desired.manifests, hosts)
-    if edited := [step.host for step in wave if step.diff and diffs.get(step.host, step.diff) != step.diff]:
+    desired = context.desired
+    if wave[0].action in MAINTENANCE and (refusal := step_refusal(wave[0], state, desired)):
+        return refusal
+    for steps in (wave, hand_over):
+        if refusal := wave_refusal(steps, state, accept_downtime=desired.accept_downtime):
+            return refusal
+    restarts = [step for step in wave if step.disruptive and step.action.disturbance == "restart"]
+    return _outdated(restarts, state, desired) if restarts else ""
+
+
+def _outdated(restarts: Sequence[Step], state: ClusterState, desired: Desired) -> str:
+    """Return why a planned manifest must no longer be rolled out; empty if it may."""
+    if state.live is None:
+        return f"{restarts[0].host}: not changed: the cluster has no quorum; check the other members"
+    hosts = frozenset(step.host for step in restarts)
+    diffs = manifest_diffs(state, desired.manifests, hosts)
+    if edited := [step.host for step in restarts if step.diff and diffs.get(step.host, step.diff) != step.diff]:
         return f"{edited[0]}: not changed: its manifest was edited after it was planned; {_AGAIN}"
     # A member that was changed earlier may have crashed since. The next one could crash too.
     return next(iter(restart_refusals(state, hosts) if hosts & state.healthy else ()), "")
 
 
-def _move_new_leader(step: Step, state: ClusterState, applied: Applied) -> Step | None:
+def _move_new_leader(step: Step, state: ClusterState, applied: Applied) -> list[Step]:
     """Return the step that transfers leadership, if the member to stop has become the leader since planning."""
     candidates = state.healthy - {step.host}
     moved = any(report.id == f"{step.host}/move-leader" for report in applied.steps)
-    leads = state.leader == step.host and candidates and not moved
-    return move_leader_first(step.host, candidates, step.action) if leads else None
+    is_interrupted = step.disruptive and step.action.disturbance in {"restart", "pause"}
+    leads = is_interrupted and state.leader == step.host and candidates and not moved
+    return [move_leader_first(step.host, candidates, step.action)] if leads else []
 
 
 def _changes_member(step: Step) -> bool:

@@ -8,7 +8,7 @@ from nornir_etcd.checks import plugins, preflight, waivers
 from nornir_etcd.checks.certificates import authorities, served
 from nornir_etcd.checks.data import backups, database
 from nornir_etcd.checks.deployment import apiserver, drift, process, versions
-from nornir_etcd.checks.hosts import clock_and_space
+from nornir_etcd.checks.hosts import boot, clock_and_space
 from nornir_etcd.checks.members import consensus, data, membership, reachability
 
 if TYPE_CHECKING:
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 SUBJECTS = (
     reachability.check,
     clock_and_space.check,
+    boot.check,
     process.check,
     drift.check,
     apiserver.check,

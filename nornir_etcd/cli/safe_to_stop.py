@@ -31,7 +31,11 @@ def safe_to_stop(
     ] = None,
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
-    no_ssh: Annotated[bool, typer.Option("--no-ssh", help="Check the quorum only, without the API servers.")] = False,
+    no_ssh: Annotated[bool, typer.Option("--no-ssh", help="Ask only the members, and read no host.")] = False,
+    accept_unknown: Annotated[
+        bool,
+        typer.Option("--accept-unknown", help="Accept that an API server, another etcd or a link cannot be checked."),
+    ] = False,
     endpoints: Annotated[
         str, typer.Option(metavar="ADDRESS,...", help="Ask all members at these addresses, without inventory or SSH.")
     ] = "",
@@ -44,13 +48,15 @@ def safe_to_stop(
 ) -> None:
     """Check whether quorum and API stay if a host stops.
 
+    This covers every etcd on its machine, and whether its member starts again at boot.
+
     Prints one line. Exit code 0: yes. 1: no. 2: wrong usage. 4: not known. With --hold, nobody else gets a yes for
     another host, and deploy, upgrade and members stop no member, until the hold expires or is released.
     """
     from nornir_etcd.run import safe_to_stop as question
     from nornir_etcd.workspace import working_in
 
-    OPTIONS.update(hold="--hold", owner="--owner")
+    OPTIONS.update(hold="--hold", owner="--owner", accept_unknown="--accept-unknown")
     logging.lastResort = logging.NullHandler()  # messages from Nornir and paramiko belong only in the log
     session = CommonOptions(config, None, endpoints, cacert, cert, key, ask_sudo_password=ask_sudo_password, quiet=True)
     with errors_reported():
@@ -62,6 +68,8 @@ def safe_to_stop(
             if release:
                 answer = question.release_hold(nr, host, owner=owner, ssh=not no_ssh, overrides=overrides)
             else:
-                answer = question.safe_to_stop(nr, host, hold=hold, owner=owner, ssh=not no_ssh, overrides=overrides)
+                answer = question.safe_to_stop(
+                    nr, host, hold=hold, owner=owner, ssh=not no_ssh, overrides=overrides, accept_unknown=accept_unknown
+                )
     say(answer.line)
     raise SystemExit(answer.exit_code)

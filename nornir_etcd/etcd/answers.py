@@ -92,6 +92,7 @@ class Scrape(NamedTuple):
     histograms: dict[tuple[str, str], Buckets]  # by name and by the label To, if there is one
     singles: dict[str, float]  # by name
     at: float = 0.0  # seconds since the epoch, by the controller's clock
+    connected: Maybe[frozenset[int]] = NOT_READ  # see `Metrics`
 
 
 class Metrics(NamedTuple):
@@ -104,6 +105,7 @@ class Metrics(NamedTuple):
     started_at: Maybe[float] = NOT_READ  # process_start_time_seconds, since the epoch
     quota: Maybe[int] = NOT_READ  # etcd_server_quota_backend_bytes; negative: no quota
     scrape: Scrape | None = None  # the newest one, with which a later run compares its own
+    connected: Maybe[frozenset[int]] = NOT_READ  # etcd_network_active_peers: IDs of the peers that it is connected to
 
 
 class Probes(NamedTuple):

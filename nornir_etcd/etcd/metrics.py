@@ -20,6 +20,7 @@ LEADER_CHANGES = "etcd_server_leader_changes_seen_total"
 ROUND_TRIP = "etcd_network_peer_round_trip_time_seconds"
 STARTED_AT = "process_start_time_seconds"
 QUOTA = "etcd_server_quota_backend_bytes"
+ACTIVE_PEERS = "etcd_network_active_peers"
 
 QUANTILE = 0.99
 ENOUGH = 10
@@ -56,9 +57,24 @@ def parse_metrics(body: bytes, at: float = 0.0) -> Maybe[Scrape]:
         at: when it arrived, in seconds since the epoch.
     """
     try:
-        return _build_scrape(body)._replace(at=at)
+        return _build_scrape(body)._replace(at=at, connected=connected_peers(body))
     except ValueError as error:
         return Unknown(f"/metrics is not in the format of etcd: {error}")
+
+
+def connected_peers(body: bytes) -> Maybe[frozenset[int]]:
+    """Return the IDs of the peers that a member is connected to. It lists none to which it never was."""
+    pattern = rf'\n{ACTIVE_PEERS}\{{Local="\w{{1,16}}",Remote="([0-9a-f]{{1,16}})"\}} (\d)'.encode()
+    samples = re.findall(pattern, b"\n" + body)
+    if not samples:
+        return Unknown(f"/metrics has no {ACTIVE_PEERS}")
+    return frozenset(int(peer, 16) for peer, count in samples if count != b"0")
+
+
+def server_id(body: bytes) -> int | None:
+    """Return the ID of the member whose metrics these are; None if they do not show it."""
+    sample = re.search(rb'\netcd_server_id\{server_id="([0-9a-f]{1,16})"\} 1', b"\n" + body)
+    return int(sample[1], 16) if sample else None
 
 
 def _build_scrape(body: bytes) -> Scrape:
@@ -97,6 +113,7 @@ def read_metrics(last: Scrape, first: Scrape | None = None, *, window: float = 0
         started_at=last.singles.get(STARTED_AT, Unknown(f"/metrics has no {STARTED_AT}")),
         quota=_read_count(last, QUOTA),
         scrape=last,
+        connected=last.connected,
     )
 
 

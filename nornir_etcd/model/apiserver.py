@@ -12,8 +12,9 @@ SECURE_PORT = 6443
 """Default of --secure-port."""
 
 _FILES = ("etcd-cafile", "etcd-certfile", "etcd-keyfile")
+_KUBELET_CLIENT = ("kubelet-client-certificate", "kubelet-client-key")
 _OTHERS = ("etcd-servers", "etcd-servers-overrides", "bind-address", "secure-port", "encryption-provider-config")
-_EVERYWHERE = {"", "0.0.0.0", "::"}  # noqa: S104 - what a manifest may say; nothing is bound here
+EVERYWHERE = {"", "0.0.0.0", "::"}  # noqa: S104 - what a manifest may say; nothing is bound here
 
 
 class ApiServer(NamedTuple):
@@ -28,6 +29,12 @@ class ApiServer(NamedTuple):
     port: int = SECURE_PORT
     etcd_servers_overrides: tuple[tuple[str, tuple[str, ...]], ...] = ()  # a resource and its own servers
     encryption_config: str = ""  # the container's file with the keys that encrypt resources in etcd; empty if none
+    kubelet_client: tuple[str, str] = ("", "")  # the host's certificate and key with which it asks kubelets
+
+    @property
+    def etcd_lists(self) -> tuple[tuple[str, ...], ...]:
+        """Its lists of endpoints: --etcd-servers first, then that of each overridden resource."""
+        return (self.etcd_servers, *(servers for _, servers in self.etcd_servers_overrides))
 
 
 def parse_apiserver(text: str) -> ApiServer:
@@ -42,7 +49,7 @@ def parse_apiserver(text: str) -> ApiServer:
     """
     manifest = pod(text)
     apiserver = container(manifest, CONTAINER)
-    flags = flags_of(words_of(apiserver), (*_FILES, *_OTHERS), CONTAINER)
+    flags = flags_of(words_of(apiserver), (*_FILES, *_KUBELET_CLIENT, *_OTHERS), CONTAINER)
     last = {name: occurrences[-1].value if occurrences else "" for name, occurrences in flags.items()}
     # The flag may occur several times: pflag's StringSlice combines the lists.
     servers = ",".join(flag.value for flag in flags["etcd-servers"])
@@ -50,7 +57,8 @@ def parse_apiserver(text: str) -> ApiServer:
     mounts = container_mounts(manifest["spec"], apiserver)
     port = last["secure-port"] or str(SECURE_PORT)
     is_reachable = bool(manifest["spec"].get("hostNetwork")) and port.isdecimal() and port != "0"
-    address = "127.0.0.1" if last["bind-address"] in _EVERYWHERE else last["bind-address"]
+    address = "127.0.0.1" if last["bind-address"] in EVERYWHERE else last["bind-address"]
+    certificate, key = (on_host(mounts, last[name]) for name in _KUBELET_CLIENT)
     return ApiServer(
         files={name: on_host(mounts, last[name]) or last[name] for name in _FILES},
         etcd_servers=tuple(filter(None, servers.split(","))),
@@ -61,6 +69,7 @@ def parse_apiserver(text: str) -> ApiServer:
         port=int(port) if is_reachable else 0,
         etcd_servers_overrides=tuple(map(_override, filter(None, overrides.split(",")))),
         encryption_config=last["encryption-provider-config"],
+        kubelet_client=(certificate, key),
     )
 
 

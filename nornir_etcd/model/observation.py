@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from nornir_etcd.etcd.log_entries import LogEntry
     from nornir_etcd.etcd.raft_log import RaftLog
     from nornir_etcd.model.apiserver import ApiServer
+    from nornir_etcd.model.machine import Boot, OtherEtcd
     from nornir_etcd.runtimes.container import Container
 
 
@@ -210,6 +211,8 @@ class HostObservation:
     host_details: Maybe[HostDetails] = NOT_READ  # read if something may be changed on the host
     handshakes: dict[str, str] = field(default_factory=dict)  # by peer's address: why it rejects the member; deep only
     refuses_ssh: bool = False  # whether nothing listens on its SSH port
+    boot: Maybe[Boot] = NOT_READ  # read with the host details
+    other_etcds: Maybe[tuple[OtherEtcd, ...]] = NOT_READ  # not in the inventory; only read before the machine stops
 
     @property
     def container(self) -> Container | None:
@@ -260,6 +263,13 @@ class ClusterObservation:
     disks: dict[str, Maybe[Disk]] = field(default_factory=dict)
     # The hosts whose API server is ready; only asked before an API server is stopped.
     ready_apiservers: frozenset[str] = frozenset()
+    # Why it is not known whether a running API server is ready, by host name.
+    unclear_apiservers: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def possible_apiservers(self) -> frozenset[str]:
+        """The hosts whose API server is ready, or may be."""
+        return self.ready_apiservers.union(self.unclear_apiservers)
 
     @property
     def witnesses(self) -> dict[str, str]:

@@ -2,10 +2,12 @@
 
 from contextlib import closing
 from dataclasses import replace
+from http import HTTPStatus
 
 from nornir.core import Nornir
 from nornir.core.task import Task
 
+from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client import https
 from nornir_etcd.exceptions import ConnectionLost, EtcdError, RemoteError
 from nornir_etcd.model import apiserver
@@ -13,38 +15,66 @@ from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.connect import etcd_client
+from nornir_etcd.observe.curl import Request, get_on_host
 from nornir_etcd.ssh.tunnel import Tunnel
+from nornir_etcd.unknown import Unknown
 
 READY_PATH = "/readyz"
 READY_TIMEOUT = 5.0
 """Seconds to wait for one answer: /readyz in turn queries etcd."""
 _NOT_ANONYMOUS = (401, 403)  # --anonymous-auth=false, or a role was removed
+UNKNOWN = "its readiness is not known"
+KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
+"""The kubelet's certificate and key. Every authenticated user may read /readyz (role system:public-info-viewer)."""
 COMPACTED_KEY = b"compact_rev_key"
 """An API server notes its last compaction here (staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go)."""
 
 
 def with_readiness(nr: Nornir, observation: ClusterObservation) -> ClusterObservation:
-    """Return the observation with the API servers that are ready. One that runs and cannot be asked counts as ready."""
+    """Return the observation with the API servers that are ready, and those of which that is not known."""
     running = {
         name: host.apiserver.manifest
         for name, host in observation.hosts.items()
         if isinstance(host.apiserver, ApiServerState) and host.apiserver.container and host.apiserver.container.running
     }
 
-    def is_ready(task: Task) -> bool:
+    def ask(task: Task) -> tuple[bool | None, str]:
         server = running[task.host.name]
+        if not isinstance(server, apiserver.ApiServer):
+            return None, f"{UNKNOWN}: its manifest could not be read"
         with closing(Tunnel(task.host, task.nornir.config)) as tunnel:
-            return not isinstance(server, apiserver.ApiServer) or readiness(tunnel, server)[0] is not False
+            return readiness_on_host(task, tunnel, server)
 
-    answers = run_on_hosts(nr, is_ready, lambda *_: False, running)
-    return replace(observation, ready_apiservers=frozenset(name for name, ready in answers.items() if ready))
+    answers = run_on_hosts(nr, ask, lambda _, error: (None, f"{UNKNOWN}: {error.reason}"), running)
+    return replace(
+        observation,
+        ready_apiservers=frozenset(name for name, (ready, _) in answers.items() if ready),
+        unclear_apiservers={name: answer for name, (ready, answer) in answers.items() if ready is None},
+    )
+
+
+def readiness_on_host(task: Task, tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None, str]:
+    """Return `readiness`. If that is unknown, the host asks again, with its client certificates."""
+    ready, answer = readiness(tunnel, server)
+    if ready is not None or not server.address:
+        return ready, answer
+    # If etcd's CA is that of the whole cluster, the API server also accepts its own certificate for etcd.
+    etcd_client_files = (server.files["etcd-certfile"], server.files["etcd-keyfile"])
+    credentials = [(KUBELET_CLIENT, KUBELET_CLIENT), server.kubelet_client, etcd_client_files]
+    request = Request(f"https://{url_host(server.address)}:{server.port}{READY_PATH}", credentials)
+    (response,) = get_on_host(task, [request], "readiness of the API server")
+    if isinstance(response, Unknown):
+        return None, f"{answer}, and {response.reason}"
+    if response.status in _NOT_ANONYMOUS:
+        return None, f"{UNKNOWN}: {READY_PATH} accepts no client certificate of the host: HTTP {response.status}"
+    return response.status == HTTPStatus.OK, f"{READY_PATH} on port {server.port}: HTTP {response.status}"
 
 
 def readiness(tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None, str]:
     """Return whether the API server is ready (None: unknown), and its answer or why there is none."""
-    address, port, unknown = server.address, server.port, "its readiness is not known"
+    address, port = server.address, server.port
     if not address:
-        return None, f"{unknown}: it serves on no port of the host"
+        return None, f"{UNKNOWN}: it serves on no port of the host"
     try:
         with https.session(address, port, {}, timeout=READY_TIMEOUT, verify=False, dial=tunnel.dial) as session:
             status = session.get(READY_PATH).status
@@ -53,10 +83,10 @@ def readiness(tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None,
     except ConnectionLost:
         raise
     except RemoteError as error:
-        return None, f"{unknown}: {error}"
+        return None, f"{UNKNOWN}: {error}"
     if status in _NOT_ANONYMOUS:
-        return None, f"{unknown}: {READY_PATH} requires authentication: HTTP {status}"
-    return status == 200, f"{READY_PATH} on port {port}: HTTP {status}"  # noqa: PLR2004 - OK
+        return None, f"{UNKNOWN}: {READY_PATH} requires authentication: HTTP {status}"
+    return status == HTTPStatus.OK, f"{READY_PATH} on port {port}: HTTP {status}"
 
 
 def is_compacted_by_clients(nr: Nornir, state: ClusterState) -> bool:

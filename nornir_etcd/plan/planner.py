@@ -22,6 +22,7 @@ from nornir_etcd.plan.data.restore import plan_restore
 from nornir_etcd.plan.deployment import ansible_role, images, moves, origin, other_tools, releases, rolling_restart
 from nornir_etcd.plan.deployment.restart_method import putting_back
 from nornir_etcd.plan.desired import AS_DUE, Desired
+from nornir_etcd.plan.gate.steps import gated
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.members.leaders import plan_leader
 from nornir_etcd.plan.members.planner import joins, plan_members
@@ -69,7 +70,8 @@ def plan(desired: Desired, observation: ClusterObservation, store: StoreContent)
     # A host that cannot be read may be the one to replace.
     if kind not in {"quorum", "members", *BY_RPC} and (unreadable := _unreadable(desired, state)):
         return Plan(refusals=(*unreadable, *_for_the_others(desired, state, store)))
-    return _completed(planners[kind](desired, state, store), desired, state)
+    planned = gated(planners[kind](desired, state, store), state, accept_downtime=desired.accept_downtime)
+    return _completed(planned, desired, state)
 
 
 def _refusals(desired: Desired, state: ClusterState) -> list[str]:

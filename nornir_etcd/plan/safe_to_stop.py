@@ -1,83 +1,60 @@
-"""Decides whether quorum and API stay if a whole host stops. Pure: no I/O."""
+"""Turns the gate's answer about a whole machine into that of `safe-to-stop`. Pure: no I/O."""
 
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.observation import ApiServerState
-from nornir_etcd.model.state import ClusterState, is_blind, list_disagreement, no_quorum
-from nornir_etcd.plan.apiserver.reliance import apiserver_on, serving_without
-from nornir_etcd.plan.quorum import margin_without
-from nornir_etcd.plan.unlisted import is_joining
+from nornir_etcd.exceptions import argument
+from nornir_etcd.plan.deployment.boot import has_systemd
+from nornir_etcd.plan.gate.dangers import API, BOOT, objections
+from nornir_etcd.plan.gate.machine import serving_apiservers
+from nornir_etcd.plan.gate.question import Question
+from nornir_etcd.plan.gate.voters import margin, without_quorum
 from nornir_etcd.unknown import Unknown
-
-SEE = "see `nornir-etcd verify`"
 
 
 class Judgement(NamedTuple):
-    """Whether a host may stop, or None if that is not known, and why."""
+    """Whether a machine may stop, or None if that is not known, and why."""
 
     safe: bool | None
     reason: str
 
 
-def judge_stop(member: MemberState, state: ClusterState, *, ssh: bool) -> Judgement:
-    """Return whether a member's host may stop.
+def judge_stop(question: Question, *, accept_unknown: bool) -> Judgement:
+    """Return whether a machine may stop.
 
     Args:
-        member: the member.
-        state: the cluster's state, with the API servers that are ready.
-        ssh: whether the hosts were read. If not, only the quorum counts.
+        question: about the machine. Its states have the API servers that are ready, and the other etcds.
+        accept_unknown: whether a danger that could not be seen is only named.
     """
-    if doubt := _doubt(member, state):
-        return doubt
-    margin = margin_without(member, state)
-    if margin.spare < 0:
-        return _without_quorum(member, state)
-    safe, reason = _api_without(member, state) if ssh else Judgement(True, "API servers were not checked")
-    return Judgement(safe, f"{margin}; {reason}" if safe else reason)
+    found = objections(question)
+    is_live = any(part.state.live for part in (question, *question.neighbours))
+    if not is_live and (lost := without_quorum(question)):  # no hold is possible, and its disk may be the last one
+        found = [lost]
+    if found and found[0].certainty != "unseen":
+        return Judgement(False if found[0].certainty == "certain" else None, str(found[0]))
+    if found and not accept_unknown:
+        return Judgement(None, f"{found[0]}, or pass {argument('accept_unknown', '=True')} to accept that")
+    return Judgement(True, "; ".join(_assurances(question, [objection.subject for objection in found])))
 
 
-def _api_without(member: MemberState, state: ClusterState) -> Judgement:
-    """Return whether an API server keeps answering. Only those in static Pods on the members' hosts are known."""
-    if serving := serving_without(state, member.name):
-        return Judgement(True, f"the API stays on {', '.join(serving)}")
-    hosts = [other.name for other in state.members if isinstance(other.host.apiserver, ApiServerState)]
-    # A host that answers neither over SSH nor as a member is down, and serves nothing.
-    possible = [other for other in state.members if other.host.error is None or other.name in state.healthy]
-    unknown = [apiserver for other in possible if isinstance(apiserver := apiserver_on(other), Unknown)]
-    if not hosts and not (member in possible and isinstance(apiserver_on(member), Unknown)):
-        return Judgement(True, "no API server is known on the members' hosts")
-    if unknown:
-        return Judgement(None, f"no other API server is known to be ready: {unknown[0].reason}")
-    return Judgement(False, f"no API server on another host is ready without it; {SEE}")
-
-
-def _doubt(member: MemberState, state: ClusterState) -> Judgement | None:
-    """Return what forbids to stop any host, or to count its members."""
-    endpoints = state.observation.endpoints.values()
-    if state.live is None:
-        is_unseen = all(endpoint.blind is not None for endpoint in endpoints)
-        return Judgement(None if is_unseen else False, no_quorum(state, SEE).removeprefix(f"{state.name}: "))
-    if unclear := list_disagreement(state):
-        return Judgement(None, str(unclear))
-    alarms = [endpoint.alarms for endpoint in endpoints if not isinstance(endpoint.alarms, Unknown)]
-    if not alarms:
-        return Judgement(None, f"no member returns its alarms; {SEE}")
-    if any(alarm.kind == "CORRUPT" for raised in alarms for alarm in raised):
-        return Judgement(False, f"etcd has raised a CORRUPT alarm; {SEE}")
-    if pending := [info for info in state.listed if info != member.entry and (not info.started or is_joining(info))]:
-        return Judgement(False, f"{pending[0].label} has not joined as a voter yet; {SEE}")
-    return None
-
-
-def _without_quorum(member: MemberState, state: ClusterState) -> Judgement:
-    """Return which members are missing for a quorum. One that was not asked, or cannot be, may still serve."""
-    if len(state.voters) == 1:
-        return Judgement(False, "it has the only member")
-    staying = state.healthy - state.restarting
-    away = [other for other in state.members if other.name not in staying | {member.name}]
-    unasked = [info.label for info in state.voters if info.id not in state.by_id]
-    causes = [f"{other.name} {'restarts' if other.name in state.healthy else 'does not answer'}" for other in away]
-    causes += [f"{label} was not asked: add it to the inventory or the endpoints" for label in unasked]
-    is_unclear = bool(unasked) or any(is_blind(other.endpoint) for other in away)
-    return Judgement(None if is_unclear else False, "; ".join([*causes, str(margin_without(member, state))]))
+def _assurances(question: Question, unchecked: Sequence[str]) -> Iterator[str]:
+    """Yield what stays, and what was not checked."""
+    if question.state.live is not None:
+        yield str(margin(question))
+    for neighbour in question.neighbours:
+        if neighbour.state.live is not None:
+            yield f"in cluster {neighbour.state.name}, {margin(neighbour)}"
+    member = question.state.member(question.host)
+    for etcd in () if isinstance(member.host.other_etcds, Unknown) else member.host.other_etcds:
+        yield f"it also carries {etcd.label}"
+    subjects = list(unchecked)
+    if member.host.error is None and not has_systemd(member):
+        subjects.insert(0, BOOT)
+    if subjects:
+        *first, last = dict.fromkeys(subjects)
+        listed = f"{', '.join(first)} and {last}" if first else last
+        yield f"{listed} {'was' if listed == BOOT else 'were'} not checked"
+    if serving := serving_apiservers(question):
+        yield f"the API stays on {', '.join(serving)}"
+    elif API not in subjects:
+        yield "no API server is known on the members' hosts"

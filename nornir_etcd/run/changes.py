@@ -1,7 +1,7 @@
 """Plans the changes of a runbook on one cluster, and carries them out. Runbooks that change nothing do not load it."""
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Hashable
 from dataclasses import replace
 
 from nornir.core import Nornir
@@ -17,6 +17,7 @@ from nornir_etcd.backups.store import backup_store
 from nornir_etcd.etcd.versions import known_bad
 from nornir_etcd.exceptions import InventoryError, LocksRefused
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.apiserver import is_compacted_by_clients
 from nornir_etcd.observe.containers import observe_registry
 from nornir_etcd.observe.disks import observe_v2store
@@ -27,6 +28,7 @@ from nornir_etcd.plan.data.maintenance import is_crowded
 from nornir_etcd.plan.data.space import nospace_alarms
 from nornir_etcd.plan.deployment.releases import tag_of
 from nornir_etcd.plan.desired import Restoration
+from nornir_etcd.plan.outcome import harm, situation, standstill
 from nornir_etcd.plan.planner import plan
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.facts import path_text
@@ -41,6 +43,8 @@ from nornir_etcd.run.sources import with_backup, with_disks
 
 LOCK_PAUSE = 3.0
 """Seconds between two attempts of a run that waits for locks."""
+SETTLES = 3.0
+"""Seconds after which the effect of a step shows, or an election is over."""
 
 
 def change(nr: Nornir, cluster: Cluster, run: Run) -> Progress:
@@ -254,13 +258,16 @@ def _rounds(before: Look, locks: ClusterLocks, confirmed: set[tuple[str, str]]) 
     """Plan and apply until there are no differences, a step fails or the operator stops the run."""
     run, deep = before.run, before.run.runbook.deep
     look = look_again(before, deep=_needs_all(run))  # others need less
+    found = look.state
     applied, planned, preflight = Applied(), Plan(), list[Finding]()
     last_steps: tuple[Step, ...] = ()
+    situations: list[Hashable] = []
     for _ in range(run.runbook.rounds):
         last_steps = planned.steps
-        planned, preflight = planned_for(look)
+        look, planned, preflight = _next_plan(look, situations)
         planned = _with_consent(run, planned, confirmed)
         if planned.steps:
+            situations.append(situation(planned, look.content))
             applied.add(apply(_context(look, locks.lost), planned, look.observation))
             # This observation also includes what the final checks need, which saves another round trip to the hosts.
             look = look_again(look, deep=deep, host_details=planned.again or deep)
@@ -274,7 +281,31 @@ def _rounds(before: Look, locks: ClusterLocks, confirmed: set[tuple[str, str]]) 
         look = look_again(look, deep=deep)
     if applied.stopped:
         notes.append("stopped between two steps, as requested; run the same command again to continue")
-    return Progress(look, planned, preflight, applied, tuple(notes))
+    if applied.steps and not applied.failed:
+        look = _settled(found, look)
+    return Progress(
+        look, planned, preflight, applied, tuple(notes), harm=harm(found, look.state) if applied.steps else ""
+    )
+
+
+def _next_plan(look: Look, situations: Collection[Hashable]) -> tuple[Look, Plan, list[Finding]]:
+    """Plan the next round. If the run has been in this situation before, also after a second look, refuse it."""
+    planned, preflight = planned_for(look)
+    if situation(planned, look.content) in situations:
+        time.sleep(SETTLES)
+        look = look_again(look, deep=look.deep)
+        planned, preflight = planned_for(look)
+    if situation(planned, look.content) in situations:
+        planned = Plan(refusals=(standstill(planned, look.cluster.name),), notes=planned.notes)
+    return look, planned, preflight
+
+
+def _settled(found: ClusterState, look: Look) -> Look:
+    """Return the last look of a run. If the cluster seems worse off, look once more: an election may be under way."""
+    if not harm(found, look.state):
+        return look
+    time.sleep(SETTLES)
+    return look_again(look, deep=look.deep, host_details=look.deep)
 
 
 def _context(look: Look, lost: Callable[[], str]) -> Context:

@@ -108,6 +108,7 @@ class Progress:
         applied: the results of all plans so far.
         notes: other information for the operator.
         is_locked_out: whether the plan was refused because the locks could not be taken.
+        harm: in what the cluster is worse off than before the run's steps; empty if it is not.
     """
 
     look: Look
@@ -116,6 +117,7 @@ class Progress:
     applied: Applied = field(default_factory=Applied)
     notes: tuple[str, ...] = ()
     is_locked_out: bool = False
+    harm: str = ""
 
 
 def look_at(nr: Nornir, cluster: Cluster, run: Run, *, deep: bool, host_details: bool = True) -> Look:

@@ -23,12 +23,13 @@ SPREAD = "spreads the leaders of the clusters on these hosts"
 
 def shared_machines(inventory: Inventory, clusters: Sequence[Cluster]) -> dict[str, frozenset[Machine]]:
     """Return the machines of each cluster that also have a member of another one, by the cluster's name."""
-    machines = {cluster.name: {_machine(inventory, host.name) for host in cluster.hosts} for cluster in clusters}
+    machines = {cluster.name: {machine_of(inventory, host.name) for host in cluster.hosts} for cluster in clusters}
     count = Counter(machine for own in machines.values() for machine in own)
     return {name: frozenset(machine for machine in own if count[machine] > 1) for name, own in machines.items()}
 
 
-def _machine(inventory: Inventory, host: str) -> Machine:
+def machine_of(inventory: Inventory, host: str) -> Machine:
+    """Return the machine of an inventory's host."""
     login = merged_options(inventory.hosts[host])
     return (login.hostname or host).lower(), login.port or 22
 
@@ -58,7 +59,7 @@ def spread_leaders(
         states = list(pool.map(observed, (cluster for cluster in clusters if shared[cluster.name] & machines)))
     candidates = {state.leader: _candidates(state, scope) for state in states if state.leader}
     hosts = (member.name for state in states for member in state.members)
-    leaders = spread(candidates, {host: _machine(inventory, host) for host in hosts})
+    leaders = spread(candidates, {host: machine_of(inventory, host) for host in hosts})
     return {host: SPREAD for host, first in zip(leaders, candidates, strict=True) if candidates[first]}
 
 

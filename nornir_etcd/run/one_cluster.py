@@ -95,6 +95,9 @@ def run_cluster(nr: Nornir, cluster: Cluster, run: Run) -> ClusterReport:
     hosts = progress.look.observation.hosts
     run.refused.update({name: host.refusal for name, host in hosts.items() if host.refusal})
     report = cluster_report(progress, [] if run.dry_run and run.runbook.changes else final_findings(progress.look))
+    if progress.harm and not report.exit_code:  # whichever checks the runbook has, and whatever is waived
+        error = f"{cluster.name}: worse off than before this run: {progress.harm}; see `nornir-etcd verify`"
+        report = report.model_copy(update={"outcome": Outcome.FAILED, "error": error})
     return _with_usage(report, progress.look) if run.options.usage and not run.runbook.changes else report
 
 

@@ -32,6 +32,9 @@ def apiservers(
     update_kubeadm_config: Annotated[
         bool, Option("Also write the members into kubeadm's configuration, so that `kubeadm upgrade` keeps them.")
     ] = False,
+    accept_downtime: Annotated[
+        bool, Option("Restart an API server although no other one is known to be ready.")
+    ] = False,
     canary: Canary = 0,
     batch: Batch = 0,
     max_failures: MaxFailures = 0,
@@ -50,7 +53,15 @@ def apiservers(
     from nornir_etcd.run.fleet import Fleet
     from nornir_etcd.run.runbook import Options, Runbook
 
-    options = Options(hosts, overrides, dry_run, events, all_members=True, update_kubeadm_config=update_kubeadm_config)
+    options = Options(
+        hosts,
+        overrides,
+        dry_run,
+        events,
+        accept_downtime=accept_downtime,
+        all_members=True,
+        update_kubeadm_config=update_kubeadm_config,
+    )
     fleet = Fleet(executor, results, canary, batch, max_failures)
     return run_clusters(
         Runbook("apiservers", frozenset({"apiservers"}), (apiserver.check,), deep=False), nr, options, fleet

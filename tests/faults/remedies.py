@@ -24,6 +24,7 @@ TYPED = {
     "container.image": f"{FINDINGS}::test_an_image_that_was_replaced_on_one_host",
     "file.mode": f"{FINDINGS}::test_a_mode_that_was_changed",
     "flags.unequal": f"{FINDINGS}::test_a_manifest_that_was_edited_by_hand",
+    "host.boot": "lab/test_gate.py::test_a_service_that_does_not_start_at_boot",
     "manifest.drift": f"{FINDINGS}::test_a_member_that_is_stopped",
     "manifests.leftover": f"{FINDINGS}::test_a_leftover_in_the_folder_of_static_pods",
     "member.client_urls": f"{FINDINGS}::test_a_client_url_that_nobody_can_use",

@@ -51,6 +51,7 @@ def place(  # noqa: PLR0913 - what its manifest says
     pki: str = PKI,
     servers: str = OWN,
     lingers: int = 2,
+    more_flags: dict[str, str] | None = None,
 ) -> None:
     """Let an API server run on a host, or run with other files: its manifest is replaced by a rename.
 
@@ -63,6 +64,7 @@ def place(  # noqa: PLR0913 - what its manifest says
         pki: the host's folder that its container sees as /etc/kubernetes/pki.
         servers: its endpoints.
         lingers: seconds that it needs to end; a real one takes 60.
+        more_flags: by name without dashes.
     """
     root = lab.root(node)
     folder = root / FOLDER[1:]
@@ -78,6 +80,7 @@ def place(  # noqa: PLR0913 - what its manifest says
         "etcd-servers": servers,
         "request-timeout": f"{lingers}s",
         "secure-port": "6443",
+        **(more_flags or {}),
     }
     staged = folder / "manifest"
     staged.write_text(yaml.safe_dump(_pod(address, flags, pki), sort_keys=False))

@@ -9,7 +9,8 @@ pkg/storage/storagebackend/factory/etcd3.go, and TLSInfo of etcd's client/pkg/tr
 - it uses the endpoints of --etcd-servers in turn, and skips those that are down;
 - a write for a client, such as the kubelet's for a mirror Pod, waits for etcd for 34 s (requestTimeoutUpperBound);
 - on SIGTERM it closes its port, and ends only after --request-timeout, as it does with open watches;
-- /readyz on --secure-port (HTTPS) tells whether etcd answers it.
+- /readyz on --secure-port (HTTPS) tells whether etcd answers it; with --anonymous-auth=false only to a client with a
+  certificate of --client-ca-file, and 401 to others.
 Every 200 ms it writes a counter to /registry/stand-in/ADVERTISE-ADDRESS. What it does stands on its standard error, as
 `apiserver.py` beside this file reads it. Other flags are taken and not looked at; mirror Pods are all its API.
 """
@@ -115,7 +116,7 @@ class Storage:
         return False
 
 
-def listen(port: int, storage: Storage) -> http.server.HTTPServer:
+def listen(options: argparse.Namespace, storage: Storage) -> http.server.HTTPServer:
     """Open its port, with a certificate of its own as the real one makes where it has none."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
@@ -123,7 +124,8 @@ def listen(port: int, storage: Storage) -> http.server.HTTPServer:
 
         def do_GET(self) -> None:
             is_ready = 0 < time.monotonic() - storage.answered < KEPT
-            self.send_response(200 if self.path == "/readyz" and is_ready else 500)
+            status = 200 if self.path == "/readyz" and is_ready else 500
+            self.send_response(status if options.anonymous_auth == "true" or self.connection.getpeercert() else 401)
             self.end_headers()
 
         def do_POST(self) -> None:
@@ -156,7 +158,10 @@ def listen(port: int, storage: Storage) -> http.server.HTTPServer:
     own.write_bytes(pem)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(own)
-    server = http.server.ThreadingHTTPServer(("", port), Handler)
+    if options.client_ca_file:
+        context.load_verify_locations(options.client_ca_file)
+        context.verify_mode = ssl.CERT_OPTIONAL
+    server = http.server.ThreadingHTTPServer(("", options.secure_port), Handler)
     server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
     return server
 
@@ -170,12 +175,14 @@ def main() -> None:
         parser.add_argument(f"--{name}", required=True)
     parser.add_argument("--secure-port", type=int, default=6443)
     parser.add_argument("--request-timeout", default="60s")
+    parser.add_argument("--anonymous-auth", default="true")
+    parser.add_argument("--client-ca-file")
     options, _ = parser.parse_known_args()
     try:
         storage = Storage(options)
     except OSError as error:
         sys.exit(f"cannot start: {error}")
-    server = listen(options.secure_port, storage)
+    server = listen(options, storage)
     serving = threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True)
     began = time.monotonic()
     for number in itertools.takewhile(lambda _: not ending.is_set(), itertools.count(1)):

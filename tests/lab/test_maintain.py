@@ -7,14 +7,14 @@ import re
 from typing import TYPE_CHECKING
 
 import pytest
-import yaml
 
-from nornir_etcd.lab.clusters import KINDS, hand_made, kubeadm
+from nornir_etcd.lab.clusters import KINDS, kubeadm
 from tests.contract.releases import programs
 from tests.faults.boundaries import Watched
 from tests.faults.test_controller_killed import kill_at_every_boundary, place
 from tests.lab import in_place
 from tests.lab.databases import KEPT, LOOPING, MIB, SAFE, SMALL, fill, fragment, is_repaired, sizes, statuses
+from tests.lab.shared_hosts import two_clusters
 from tests.lab.upgrades import leader, paused, writer
 from tests.lab.workspace import ETCDCTL, OF_ANY_LAB, ONE_LEADER, Workspace
 
@@ -209,55 +209,8 @@ def test_it_is_completed_if_it_is_killed_at_every_boundary_in_turn(fresh_lab: La
     assert all(status["dbSize"] - status["dbSizeInUse"] < 4 * MIB for status in statuses(fresh_lab))
 
 
-def second_cluster(lab: Lab) -> dict[str, str]:
-    """Start another cluster on the hosts of a hand-made one, with addresses and files of its own. Return these."""
-    addresses = {
-        node.name: f"{node.address.rpartition('.')[0]}.{200 + number}" for number, node in enumerate(lab.nodes)
-    }
-    ca = kubeadm.certificate_paths(lab.nodes[0], f"{hand_made.PKI}/ca")
-    for node in lab.nodes:
-        leaf = ["extendedKeyUsage=serverAuth,clientAuth", f"subjectAltName=IP:{addresses[node.name]},IP:{node.address}"]
-        kubeadm.certificate_paths(node, f"{hand_made.PKI}/events").issue(node.name, 365, leaf, ca)
-        unit = (node.root() / "etc/systemd/system/etcd.service").read_text()
-        unit = unit.replace("--name=", f"--election-timeout={ONE_LEADER['etcd_election_timeout']} --name=")
-        node.write("/etc/systemd/system/etcd.service", unit)
-        unit = re.sub(r"https?://127.0.0.1:\d+,?|--listen-metrics-urls=\S+", "", unit)
-        unit = re.sub(r"/(server|peer)\.", "/events.", unit).replace("/var/lib/etcd", "/var/lib/etcd/events")
-        for other in lab.nodes:
-            unit = unit.replace(f"{other.address}:", f"{addresses[other.name]}:")
-        node.write("/etc/systemd/system/etcd-events.service", unit)
-        node.run(f"ip address add {addresses[node.name]}/24 dev eth0 && chown -R etcd {hand_made.PKI}")
-        node.run("systemctl daemon-reload && systemctl kill -s KILL etcd")  # it would wait to hand over
-        node.run("systemctl restart --no-block etcd etcd-events")
-    return addresses
-
-
 def test_leaders_of_clusters_on_the_same_hosts_are_spread(systemd_lab: Lab, tmp_path: Path) -> None:
-    workspace = in_place.adopted(systemd_lab, "systemd", tmp_path)
-    addresses = second_cluster(systemd_lab)
-    try:
-        path = workspace.directory / "inventory/hosts.yaml"
-        hosts = yaml.safe_load(path.read_text())
-        pki = hand_made.PKI
-        for name in NODES:
-            own = {
-                "deploy_name": "events",
-                "etcd_name": name,
-                "etcd_address": addresses[name],
-                "etcd_unit_path": "/etc/systemd/system/etcd-events.service",
-                "etcd_data_dir": "/var/lib/etcd/events",
-                **dict.fromkeys(("etcd_server_certificate", "etcd_peer_certificate"), f"{pki}/events.crt"),
-                **dict.fromkeys(("etcd_server_key", "etcd_peer_key"), f"{pki}/events.key"),
-            }
-            hosts[f"events-{name}"] = hosts[name] | {"data": (hosts[name].get("data") or {}) | own}
-        path.write_text(yaml.safe_dump(hosts))
-        certs = workspace.directory / "certs"
-        (certs / "events").mkdir(mode=0o700)
-        for name in ("ca.pem", "client.pem", "client-key.pem"):
-            (certs / "events" / name).touch(mode=0o600)
-            (certs / "events" / name).write_bytes((certs / "etcd" / name).read_bytes())
-        for name in NODES:
-            systemd_lab.run(name, "systemctl start etcd etcd-events", timeout=90)  # waits for the restarts
+    with two_clusters(systemd_lab, tmp_path, ONE_LEADER["etcd_election_timeout"]) as workspace:
         for host in ("node-1", "events-node-1"):
             moved = workspace.run("move-leader", "--to", host)
             assert moved.code == 0, moved.out
@@ -267,10 +220,3 @@ def test_leaders_of_clusters_on_the_same_hosts_are_spread(systemd_lab: Lab, tmp_
         members = [member for cluster in run.report["clusters"] for member in cluster["members"]]
         assert len({member["name"][-6:] for member in members if member["role"] == "leader"}) == 2
         assert workspace.run("move-leader").steps("make-leader") == []
-    finally:
-        for name, address in addresses.items():
-            remove = "rm /etc/systemd/system/etcd-events.service; systemctl daemon-reload"
-            systemd_lab.run(
-                name, f"systemctl kill -s KILL etcd-events; systemctl stop etcd-events; {remove}", check=False
-            )
-            systemd_lab.run(name, f"ip address del {address}/24 dev eth0")

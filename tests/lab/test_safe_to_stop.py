@@ -93,8 +93,26 @@ def test_the_answer_follows_members_and_api_servers(workspace: Workspace) -> Non
     lab.run("node-3", f"mv {MANIFEST} /root/")
     workspace.await_stop("node-3")
     wait_for(lambda: not lab.run("node-1", f"{ETCDCTL} get x", check=False).returncode, "a leader")
-    assert "node-3 does not answer; 1 of 3 voters stay, quorum 2: below quorum" in ask(workspace, "node-2", code=1)
+    assert "(1 of 3 voters stay, quorum 2: below quorum): node-3 does not answer" in ask(workspace, "node-2", code=1)
     ask(workspace, "node-3", code=0)
+
+
+def test_an_api_server_that_refuses_anonymous_requests_is_asked_with_a_certificate(workspace: Workspace) -> None:
+    lab = workspace.lab
+    closed = {"anonymous-auth": "false"}
+    apiserver.place(lab, "node-2", more_flags=closed)
+    apiserver.place(lab, "node-3", more_flags=closed | {"client-ca-file": f"{apiserver.PKI}/ca.pem"})
+    for node in NODES[1:]:
+        wait_for(lambda node=node: apiserver.alive(lab, node), "it writes")  # type: ignore[misc]
+    assert ask(workspace, "node-1", code=0).endswith("the API stays on node-3")
+    unknown = ask(workspace, "node-3", code=4)
+    assert "node-2: its readiness is not known: /readyz accepts no client certificate of the host: HTTP 401" in unknown
+    assert unknown.endswith("pass --accept-unknown to accept that")
+    assert ask(workspace, "node-3", "--accept-unknown", code=0).endswith("API servers were not checked")
+    refused = workspace.run("apiservers", "--hosts", "node-3")
+    assert refused.code == 3
+    assert refused.steps("replace-etcd-servers")[0]["error"].endswith("pass --accept-downtime to accept that")
+    assert apiserver.restarts(lab, "node-3") == 0
 
 
 @pytest.mark.long
@@ -134,18 +152,31 @@ def test_the_play_of_the_page_restarts_one_host_after_the_other(workspace: Works
 
 
 @pytest.mark.long
-def test_the_script_for_kured_holds_until_the_host_has_rebooted(fresh_lab: Lab, tmp_path: Path) -> None:
+def test_the_script_for_kured_holds_only_from_the_reboot_until_the_host_is_back(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = adopted(fresh_lab, "kubeadm", tmp_path)
     addresses = ",".join(node.address for node in fresh_lab.nodes)
-    script = example("kured").replace("10.0.0.1,10.0.0.2,10.0.0.3", addresses)
+    script = example("kured", 1).replace("10.0.0.1,10.0.0.2,10.0.0.3", addresses)
     script = script.replace("/usr/local/bin/nornir-etcd", f"{sys.executable} -m nornir_etcd.cli")
+    script = script.replace("systemctl reboot", "touch /root/rebooted").replace("sleep 10", "sleep 1")
 
-    def may_reboot(node: str, *, required: bool) -> int:
-        (fresh_lab.root(node) / "root/may-reboot").write_text(script)
+    def kured(node: str, command: str, *, required: bool = True) -> int:
+        (fresh_lab.root(node) / "root/etcd-reboot").write_text(script)
         fresh_lab.run(node, f"{'touch' if required else 'rm -f'} /var/run/reboot-required")
-        return fresh_lab.run(node, f"KURED_NODE_ID={node} sh /root/may-reboot", check=False).returncode
+        line = f"KURED_NODE_ID={node} sh /root/etcd-reboot {command}"
+        return fresh_lab.run(node, line, check=False, timeout=120).returncode
 
-    assert [may_reboot(node, required=True) for node in ("node-1", "node-2", "node-1")] == [0, 1, 0]
+    assert [kured(node, "ask") for node in ("node-1", "node-2")] == [0, 0]
+    workspace.deploy(*CHANGE, "--dry-run")  # outside its window, kured asks for days
+    assert kured("node-1", "reboot") == 0
+    assert (fresh_lab.root("node-1") / "root/rebooted").exists()
     assert "held by kured for node-1" in workspace.deploy(*CHANGE, code=3).out
-    assert may_reboot("node-1", required=False) == 1
-    assert (may_reboot("node-2", required=True), may_reboot("node-2", required=False)) == (0, 1)
+    assert kured("node-2", "ask") == 1
+    with ThreadPoolExecutor() as pool:
+        second = pool.submit(kured, "node-2", "reboot")
+        assert kured("node-3", "ask") == 1
+        assert not second.done()
+        assert kured("node-1", "ask", required=False) == 1
+        assert second.result() == 0
+    assert (fresh_lab.root("node-2") / "root/rebooted").exists()
+    assert kured("node-2", "ask", required=False) == 1
+    workspace.deploy(*CHANGE, "--dry-run")

@@ -235,7 +235,7 @@ def test_two_members_are_refused_and_a_single_one_wants_a_word_and_leaves_a_back
     two = upgrade(workspace, later, code=3)
     for node in ("node-2", "node-3"):
         assert any(
-            line.startswith(f"{node}: not stopped, quorum would be lost (1 of 2 voters stay, quorum 2")
+            line.startswith(f"{node}: not stopped: quorum would be lost (1 of 2 voters stay, quorum 2")
             for line in two.cluster["refusals"]
         ), two.out
 
@@ -244,7 +244,7 @@ def test_two_members_are_refused_and_a_single_one_wants_a_word_and_leaves_a_back
     workspace.lab.run("node-1", f"{ETCDCTL} put kept 'by the backup'")
     single = upgrade(workspace, later, code=3)
     (line,) = single.cluster["refusals"]
-    assert line == "node-1: the only member, stopping it stops etcd; pass --accept-downtime to confirm"
+    assert line == "node-1: not stopped: the only member, stopping it stops etcd; pass --accept-downtime to confirm"
     assert not (tmp_path / "backups/single").exists()
     assert versions(upgrade(workspace, later, "--accept-downtime")) == {str(parse_version(later))}
 

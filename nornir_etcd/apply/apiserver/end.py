@@ -46,7 +46,7 @@ def restarting(task: Task, cluster: Cluster, observation: ClusterObservation | N
     name, state = task.host.name, cluster_state(cluster, observation)
     method = restart_method(state.member(name), state)
     pod = None
-    if method == "end-apiserver" and name in observation.ready_apiservers:
+    if method == "end-apiserver" and name in observation.possible_apiservers:
         with suppress(StepFailed):  # its manifest cannot be read: the restart only takes longer
             pod = read_pod(task, cluster)
     if pod is None or not pod.containers or not _end_apiserver(pod):

@@ -18,7 +18,7 @@ from nornir_etcd.model.manifest import manifest_diff
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import MANIFEST_MODE
-from nornir_etcd.observe.apiserver import readiness
+from nornir_etcd.observe.apiserver import readiness_on_host
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.ssh.push import WriteFile
@@ -156,7 +156,7 @@ def await_ready(pod: ApiServerPod, server: apiserver.ApiServer, earlier: Sequenc
     # Use a separate tunnel, so that the connection to etcd is not affected.
     with closing(Tunnel(pod.task.host, pod.task.nornir.config)) as tunnel:
         while True:
-            ready, answer = readiness(tunnel, server)
+            ready, answer = readiness_on_host(pod.task, tunnel, server)
             waited = time.monotonic() - start
             if ready or time.monotonic() >= next_look or waited >= seconds:
                 next_look = time.monotonic() + CONTAINER_PAUSE

@@ -34,7 +34,7 @@ def await_turn(
         observation = with_readiness(nr, observation)
         state = cluster_state(cluster, observation)
         others = [member.name for member in state.members if member.name != host and is_returning(member, state)]
-        away = others if host in observation.ready_apiservers else []
+        away = others if host in observation.possible_apiservers else []
         if not away or time.monotonic() >= end:
             return observation, away
         time.sleep(PAUSE)

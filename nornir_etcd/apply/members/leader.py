@@ -10,9 +10,11 @@ from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.state import ClusterState, is_healthy, live_list
+from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy, live_list
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.observe.member import observe_endpoint
+from nornir_etcd.plan.gate.links import successors
+from nornir_etcd.plan.gate.question import Question
 
 MOVE_TIMEOUT = 10.0
 """Seconds. etcd itself gives up after about five election time-outs (Config.ReqTimeout): 7 s with a time-out of 1 s."""
@@ -86,7 +88,10 @@ def make_leader(task: Task, state: ClusterState, hosts: Mapping[str, Host]) -> R
 
 
 def _candidates(task: Task, cluster: Cluster, observation: ClusterObservation | None, leader: int) -> list[int]:
-    """Return the IDs of the other voters, starting with the one that has applied the most of the log."""
+    """Return the IDs of the voters that may lead, starting with the one that has applied the most of the log.
+
+    In a run, the gate has made sure that one of them reaches all others.
+    """
     name = task.host.name
     observation = observation or ClusterObservation(0.0, {}, {name: observe_endpoint(task, cluster).result})
     status, live = known_status(observation.endpoints[name]), live_list(observation)
@@ -97,4 +102,8 @@ def _candidates(task: Task, cluster: Cluster, observation: ClusterObservation | 
     applied = {status.member_id: status.raft_applied_index for status in map(known_status, endpoints) if status}
     voters = [info.id for info in live.members if info.id != leader and not info.is_learner and info.started]
     healthy = [number for number in voters if number in applied]
-    return sorted(healthy or voters, key=lambda number: -applied.get(number, 0))
+    candidates = healthy or voters
+    if all(member.name in observation.hosts for member in cluster.members):
+        fitness = successors(Question("hand-over", cluster_state(cluster, observation), name, leader))
+        candidates = [number for number, objection in fitness.items() if objection is None] or candidates
+    return sorted(candidates, key=lambda number: -applied.get(number, 0))

@@ -3,7 +3,7 @@
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState
 from nornir_etcd.model.apiserver import ApiServer
-from nornir_etcd.plan.apiserver.reliance import apiserver_on, improvable, pause, stopping
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, improvable, overridden, pause, stopping
 
 MIRROR_POD = "https://github.com/kubernetes/kubernetes/issues/139502"
 
@@ -23,6 +23,9 @@ def _could_use_more(facts: ClusterFacts, name: str) -> bool:
 def _endpoints(check: Check, member: MemberState) -> Finding:
     """Does the API server on the host keep answering while one member restarts?"""
     sole = improvable(check.state)
+    if member.name not in sole and (name := overridden(check.state).get(member.name)):
+        remedy = "list all members in --etcd-servers-overrides of the API servers, separated by semicolons"
+        return check.advice(f"its API server stops when {name} does: an override has only it", remedy, member=name)
     if member.name not in sole:
         return check.ok("its API server does not rely on a single member")
     # Reports show only the remedy of an advice, once for all members.

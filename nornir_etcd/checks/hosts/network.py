@@ -5,6 +5,7 @@ from nornir_etcd.checks.members.reachability import unknown_peers
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.observe.scripts.listeners import PORTS
 from nornir_etcd.plan.deployment.origin import conflicts, foreign_listeners, listening_process
+from nornir_etcd.plan.peer_ports import is_blocked
 from nornir_etcd.unknown import NOT_READ, Unknown
 
 check = Checks()
@@ -36,12 +37,6 @@ def judge_ports(check: Check, member: MemberState) -> Finding:
     return check.critical(f"ports are taken: {', '.join(owners)}", remedy)
 
 
-def _listens(member: MemberState) -> bool:
-    """Whether a member listens at the inventory's address. If it is about to move there, it does not listen yet."""
-    listeners = member.host.listeners
-    return isinstance(listeners, Unknown) or PEER_PORT in {each.port for each in conflicts(listeners, member)}
-
-
 @check.member("preflight.peer", HOST, "critical", only=has_peers)
 def _peers(check: Check, member: MemberState) -> Finding:
     """Does the host reach the peer port of every other member?
@@ -59,11 +54,7 @@ def _peers(check: Check, member: MemberState) -> Finding:
     ]
     unread = {other.name: probe.reason for other, probe in probes if isinstance(probe, Unknown)}
     check = check.showing(**{other.name: probe for other, probe in probes} | unread)
-    blocked = [
-        f"{other.name} ({other.peer_url})"
-        for other, probe in probes
-        if probe == "silent" or (probe == "refused" and other.name in check.state.healthy and _listens(other))
-    ]
+    blocked = [f"{other.name} ({other.peer_url})" for other, _ in probes if is_blocked(member, other, check.state)]
     if blocked:
         remedy = f"allow TCP port {PEER_PORT} between all members, in both directions"
         return check.plural("do").critical(f"does not reach the peer port of {', '.join(blocked)}", remedy)

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Reads the host details that preflight checks: `preflight` prints them after the output of `survey`. The runtime's
-# script provides `ask_name`; listeners.sh provides `kubelets` and `etcds`.
+# script provides `ask_name`; listeners.sh provides `kubelets` and `etcds`; boot.py provides `read_boot`.
 : "${tools?}" "${sockets?}" "${folders?}" "${ancestors?}" "${manifests?}" "${manifest?}" "${runs_etcd?}" "${peers?}"
 : "${peer_port?}" "${probe_seconds?}" "${leftovers?}" "${kubelets?}" "${etcds?}"
 
@@ -137,6 +137,7 @@ preflight() {
         part manifests manifests
         part kubelets kubelets
         part runtime runtime
+        part boot read_boot
         part peers told <&4
         # Read the clock first and last: the less time passes outside, the more precise is the difference from the
         # controller's clock.

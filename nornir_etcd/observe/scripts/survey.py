@@ -16,6 +16,7 @@ from nornir_etcd.model.paths import PURGED, REMOVED, REPLACED, RESTORED, Layout
 from nornir_etcd.model.pod import SIZE_LIMIT
 from nornir_etcd.observe.scripts import listeners
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput, split
+from nornir_etcd.observe.scripts.boot import boot_script, parse_boot
 from nornir_etcd.observe.scripts.preflight import clock_bounds, host_details_script, parse_host_details
 from nornir_etcd.runtimes import Runtime
 from nornir_etcd.settings.addresses import ip
@@ -87,7 +88,9 @@ class Survey(NamedTuple):
         )
         list_containers = f"list_containers() {{\n{runtime.list_containers()}\n}}"
         list_images = f"list_images() {{ {runtime.list_images()}; }}"
-        survey = f"{host_details_script(paths, runtime)}\npreflight" if self.host_details else "survey"
+        survey = "survey"
+        if self.host_details:
+            survey = f"{boot_script(paths, runtime)}\n{host_details_script(paths, runtime)}\npreflight"
         script = f"{listeners.functions()}\n{functions}\n{list_containers}\n{list_images}\n{survey}"
         # Otherwise, each of some hundred lines is a packet, which sshd encrypts and paramiko decrypts.
         return f"{{\n{script}\n}} | {{ dd obs=65536 2>/dev/null || cat; }}"
@@ -127,6 +130,7 @@ class Survey(NamedTuple):
             addresses=output.read("addresses", lambda text: frozenset(re.findall(_ADDRESS, text)), "addresses"),
             apiserver=_apiserver(output, files, texts, paths, runtime),
             host_details=parse_host_details(output, paths, runtime, peers, times) if self.host_details else NOT_READ,
+            boot=output.read("boot", parse_boot, "the start at boot"),
         )
 
 

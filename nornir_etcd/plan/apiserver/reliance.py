@@ -7,11 +7,12 @@ the Pod's mirror through the API server on its host (kubeadm 1.33 and later). Wi
 
 from collections.abc import Collection, Mapping
 
-from nornir_etcd.model.apiserver import ApiServer
+from nornir_etcd.model.apiserver import EVERYWHERE, ApiServer
 from nornir_etcd.model.member_state import KUBELET_DELAY, MemberState
-from nornir_etcd.model.observation import ApiServerState
+from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.plan.apiserver.owners import Sorted, by_owner, endpoint_owners
+from nornir_etcd.plan.apiserver.owners import Sorted, by_owner, endpoint_owners, place_of
+from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
 
 ENDED_FIRST, LEFT_RUNNING = 20, 70
@@ -39,42 +40,93 @@ def endpoints_by_host(state: ClusterState) -> dict[str, Sorted]:
     }
 
 
-def sole_members(state: ClusterState, among: Collection[str] | None = None) -> dict[str, str]:
-    """Return the only member that an API server can use, by its host. One with a load balancer is left out.
+def endpoint_lists(state: ClusterState) -> dict[str, list[Sorted]]:
+    """Return all lists of endpoints of each API server whose manifest is known, by its host.
 
-    Args:
-        state: the cluster's state.
-        among: the members that count; all if None.
+    It needs each of them: with the etcd of --etcd-servers-overrides paused, kube-apiserver 1.34 fails /livez.
     """
-    usable = {
-        host: {name for name in endpoints.named.values() if among is None or name in among}
-        for host, endpoints in endpoints_by_host(state).items()
-        if not endpoints.unknown
+    ownership = endpoint_owners(state.cluster, (state.live,) if state.live else (), state.observation.hosts)
+    return {
+        member.name: [
+            _of_this_cluster(member, by_owner(member, servers, ownership)) for servers in apiserver.etcd_lists
+        ]
+        for member in state.members
+        if isinstance(apiserver := apiserver_on(member), ApiServer)
     }
-    return {host: names.pop() for host, names in usable.items() if len(names) == 1}
+
+
+def _of_this_cluster(member: MemberState, endpoints: Sorted) -> Sorted:
+    """Count a loopback endpoint as unknown if the host's member does not listen there: another cluster may."""
+    listening = [place.host for place in map(place_of, member.flag("listen-client-urls").split(",")) if place]
+    if not listening or any(is_loopback(host) or host in EVERYWHERE for host in listening):
+        return endpoints
+    local = [url for url in endpoints.named if (place := place_of(url)) and is_loopback(place.host)]
+    named = {url: name for url, name in endpoints.named.items() if url not in local}
+    return endpoints._replace(named=named, unknown=(*endpoints.unknown, *local))
+
+
+def is_used(state: ClusterState, host: str) -> bool:
+    """Whether an API server on any member's host has this host's member among its endpoints."""
+    return any(host in endpoints.named.values() for lists in endpoint_lists(state).values() for endpoints in lists)
+
+
+def failing_without(state: ClusterState, hosts: Collection[str]) -> frozenset[str]:
+    """Return the hosts whose API server stops working without the members on some hosts.
+
+    A list with a load balancer is not judged.
+    """
+    stopping = set(hosts)
+    failing = set()
+    for host, lists in endpoint_lists(state).items():
+        for endpoints in lists:
+            usable = set(endpoints.named.values()) & (state.healthy | stopping)
+            if usable and usable <= stopping and not endpoints.unknown:
+                failing.add(host)
+    return frozenset(failing)
+
+
+def _only_member(endpoints: Sorted) -> str:
+    names = set(endpoints.named.values())
+    return names.pop() if len(names) == 1 and not endpoints.unknown else ""
 
 
 def improvable(state: ClusterState) -> dict[str, str]:
-    """Return `sole_members` of the API servers that could have more members, unless the inventory keeps their lists."""
+    """Return the only member in --etcd-servers, by the API server's host, unless the inventory keeps that list."""
+    return {host: name for host, lists in _changeable(state).items() if (name := _only_member(lists[0]))}
+
+
+def overridden(state: ClusterState) -> dict[str, str]:
+    """Return the same for --etcd-servers-overrides, which no command changes."""
+    return {
+        host: name
+        for host, lists in _changeable(state).items()
+        for endpoints in lists[1:]
+        if (name := _only_member(endpoints))
+    }
+
+
+def _changeable(state: ClusterState) -> dict[str, list[Sorted]]:
+    """Return the lists of the API servers that could have more members."""
     keeps = {member.name for member in state.members if member.settings.etcd_apiserver_endpoints == "keep"}
-    sole = sole_members(state) if len(state.members) > 1 else {}
-    return {host: name for host, name in sole.items() if host not in keeps}
-
-
-def serving_without(state: ClusterState, host: str) -> list[str]:
-    """Return the other hosts whose API server is ready, and stays so if the member on a host stops."""
-    sole = sole_members(state, among=state.healthy | {host})
-    ready = state.on(state.observation.ready_apiservers - {host})
-    return [member.name for member in ready if sole.get(member.name) != host]
+    lists = endpoint_lists(state) if len(state.members) > 1 else {}
+    return {host: lists[host] for host in lists if host not in keeps}
 
 
 def is_returning(member: MemberState, state: ClusterState) -> bool:
     """Whether the API server on a member's host is not ready, but may be soon: it runs, or its manifest is new."""
     host, manifest = member.host, member.host.files.get(member.paths.apiserver_manifest)
-    if not isinstance(host.apiserver, ApiServerState) or member.name in state.observation.ready_apiservers:
+    if not isinstance(host.apiserver, ApiServerState) or member.name in state.observation.possible_apiservers:
         return False
     container, is_new = host.apiserver.container, manifest is not None and host.clock - manifest.mtime < KUBELET_DELAY
     return is_new or (container is not None and container.running)
+
+
+def unproven_api(observation: ClusterObservation, host: str) -> str:
+    """Return why it is not known whether the API stays without the API server on a host; empty if that is known."""
+    if host not in observation.possible_apiservers or observation.ready_apiservers - {host}:
+        return ""
+    doubts = (f"{name}: {why}" for name, why in observation.unclear_apiservers.items() if name != host)
+    return next((f"no other API server is known to be ready: {doubt}" for doubt in doubts), "")
 
 
 def stopping(state: ClusterState, sole: Mapping[str, str]) -> str:
@@ -82,7 +134,7 @@ def stopping(state: ClusterState, sole: Mapping[str, str]) -> str:
 
     Args:
         state: the cluster's state.
-        sole: a part of `sole_members`.
+        sole: a part of `improvable`.
     """
     is_own = all(host == name for host, name in sole.items())
     if len(sole) == 1:

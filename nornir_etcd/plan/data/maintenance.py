@@ -7,16 +7,17 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from nornir_etcd.etcd.answers import HashKv, MemberStatus
-from nornir_etcd.exceptions import argument
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.reliance import endpoints_by_host, improvable, sole_members
+from nornir_etcd.plan.apiserver.reliance import failing_without, improvable, is_used
 from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.backup import backed_up, sender
 from nornir_etcd.plan.deployment.origin import data_elsewhere
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
 from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.gate.question import Question
+from nornir_etcd.plan.gate.voters import lost_quorum
 from nornir_etcd.plan.members.leaders import leader_steps
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
 from nornir_etcd.plan.step import Plan, Step
@@ -131,9 +132,9 @@ def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> str
         return "it does not answer"
     if unsafe := space.upgrade_first(member.status):
         return unsafe
-    if space.needs_every_member(state) and not desired.accept_downtime:
-        why = "the quorum needs both members" if state.voters[1:] else "it is the only member, so etcd would pause"
-        return f"{why}; pass {argument('accept_downtime', '=True')} to confirm"
+    is_unconfirmed = space.needs_every_member(state) and not desired.accept_downtime
+    if is_unconfirmed and (downtime := lost_quorum(Question("pause", state, member.name))):
+        return str(downtime)
     return _without_room(member, member.status)
 
 
@@ -188,9 +189,8 @@ def _diverts(member: MemberState, state: ClusterState) -> bool:
     """Whether a member refuses its clients during its pause. By default, only if API servers have others."""
     if (choice := member.settings.etcd_divert_clients) != "auto":
         return choice == "always"
-    is_used = any(member.name in endpoints.named.values() for endpoints in endpoints_by_host(state).values())
     is_long = member.status is not None and member.status.db_size_in_use > BRIEF
-    return is_used and is_long and member.name not in sole_members(state).values()
+    return is_long and is_used(state, member.name) and not failing_without(state, {member.name})
 
 
 def _completed(steps: list[Step], notes: list[str], desired: Desired, state: ClusterState) -> Plan:

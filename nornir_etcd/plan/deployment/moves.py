@@ -12,7 +12,8 @@ from nornir_etcd.model.paths import Layout
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.ansible_role import is_roles
-from nornir_etcd.plan.quorum import margin_without, stop_refusal
+from nornir_etcd.plan.gate.steps import stop_refusal
+from nornir_etcd.plan.quorum import margin_without
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 

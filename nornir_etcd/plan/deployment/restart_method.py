@@ -13,7 +13,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.reliance import apiserver_on, endpoints_by_host, sole_members
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, endpoint_lists, failing_without
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 
@@ -29,14 +29,15 @@ def restart_method(member: MemberState, state: ClusterState) -> RestartMethod:
     is_serving = member.name in state.healthy - state.restarting
     if member.paths.is_service or not member.has_manifest or not is_serving:
         return "replace"
-    sole = sole_members(state, among=state.healthy)
-    if sole.get(member.name) == member.name:
+    failing = failing_without(state, {member.name})
+    if member.name in failing:
         return "replace" if _is_backed_off(member) else "end-apiserver"
     # The kubelet may use an API server on any host.
-    if member.name in sole.values() or len(state.healthy) == 1 or not member.settings.etcd_restart_pause_ms:
+    if failing or len(state.healthy) == 1 or not member.settings.etcd_restart_pause_ms:
         return "replace"
-    endpoints = endpoints_by_host(state).get(member.name)
-    has_others = endpoints is not None and bool(state.healthy & set(endpoints.named.values()) - {member.name})
+    others = state.healthy - {member.name}
+    used = [set(endpoints.named.values()) for endpoints in endpoint_lists(state).get(member.name, ())]
+    has_others = any(used) and all(names & others for names in used if names)
     return "take-out" if has_others or apiserver_on(member) is None else "replace"
 
 

@@ -13,7 +13,9 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.deployment.releases import present_version
-from nornir_etcd.plan.quorum import margin_without, runtime_refusal, stop_refusal
+from nornir_etcd.plan.gate.steps import stop_refusal
+from nornir_etcd.plan.gate.voters import may_serve
+from nornir_etcd.plan.quorum import margin_without, runtime_refusal
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 
@@ -81,25 +83,10 @@ def unprovable(state: ClusterState, hosts: frozenset[str]) -> list[str]:
 
 
 def in_doubt(state: ClusterState, diffs: Mapping[str, str]) -> Iterator[str]:
-    """Yield why members of a cluster without a known quorum must not be restarted: they may be serving others.
-
-    A cluster that did not answer a read may still serve others. The controller may lack a valid certificate or a
-    connection, or a busy machine may answer too late. It is only certain that a member does not serve if it listens
-    nowhere, knows no leader, or does not answer while too few others are left for a quorum.
-    """
-    if state.life == "live":
-        return
-    running = [member for member in state.members if not member.is_surely_down]
-    for member in running:
-        blind, within = member.endpoint.blind, f"within {member.settings.etcd_timeout} s (etcd_timeout)"
-        if member.name not in diffs:
-            continue
-        if blind is not None:
-            yield f"{member.name}: etcd runs and the controller cannot ask it: {blind.reason}"
-        elif member.status is not None and member.status.leader:
-            yield f"{member.name}: etcd knows a leader, and answered no read {within}"
-        elif member.status is None and len(running) >= state.cluster.quorum:
-            yield f"{member.name}: etcd listens, and gave no answer {within}"
+    """Yield why members of a cluster without a known quorum must not be restarted: they may be serving others."""
+    for member in state.on(diffs) if state.live is None else ():
+        if doubt := may_serve(member, state):
+            yield f"{member.name}: {doubt}"
 
 
 def restart_refusals(state: ClusterState, planned: frozenset[str]) -> Iterator[str]:

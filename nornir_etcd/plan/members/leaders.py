@@ -52,12 +52,4 @@ def plan_leader(desired: Desired, state: ClusterState, _store: StoreContent) -> 
     """Plan to transfer the leadership. A quorum is enough: it may be the way to relieve a host that is not well."""
     if state.live is None:
         return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
-    steps = leader_steps(desired, state)
-    for step in steps:
-        if step.host not in state.healthy - state.restarting or state.member(step.host).entry not in state.voters:
-            fault = "expected a healthy voter as the new leader, found that it is none"
-            return Plan(refusals=(f"{step.host}: {fault}; choose another host, see `nornir-etcd verify`",), final=True)
-        if state.leader not in state.healthy:
-            fault = "expected a leader that answers and is in the inventory, found none"
-            return Plan(refusals=(f"{state.name}: {fault}; see `nornir-etcd verify`",), final=True)
-    return Plan(tuple((step,) for step in steps))
+    return Plan(tuple((step,) for step in leader_steps(desired, state)))

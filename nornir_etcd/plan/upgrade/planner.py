@@ -20,8 +20,9 @@ from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data.backup import FRESH, sender
 from nornir_etcd.plan.deployment import ansible_role, images, moves, releases, rolling_restart
 from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.members import data_directory
-from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without, stop_refusal
+from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade import rehearsal
 from nornir_etcd.plan.upgrade.facts import facts

@@ -10,7 +10,8 @@ from nornir_etcd.model.pod import pod
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.unit import is_unit
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.quorum import margin_without, stop_refusal
+from nornir_etcd.plan.gate.steps import stop_refusal
+from nornir_etcd.plan.quorum import margin_without
 from nornir_etcd.plan.step import Step
 from nornir_etcd.plan.upgrade.planner import OF_THIS_UPGRADE, has_arrived
 from nornir_etcd.plan.upgrade.policy import may_go_back
@@ -40,7 +41,7 @@ def undo_manifest(state: ClusterState, manifests: Mapping[str, str], host: str) 
     refused, margin = _outdated(member, state), ""
     if len(state.members) > 1:
         margin = str(margin_without(member, state))
-        refused = refused or stop_refusal(member, state) or ""
+        refused = refused or stop_refusal(member, state)
     if refused:
         return f"not rolled back: {refused}"
     to, from_ = _release_in(former), _release_in(present)

@@ -21,7 +21,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepStatus
-from tests.unit.builders import deployed
+from tests.unit.builders import World, deployed
 from tests.unit.report import samples
 
 
@@ -96,7 +96,7 @@ def test_a_learner_that_is_taken_back_keeps_its_data_whatever_is_purged(monkeypa
         purged.append(chosen.purge)
         applied.steps += [step_report(one, status=StepStatus.DONE) for one in steps]
 
-    monkeypatch.setattr(waves, "observe", lambda *_, **__: world.observe())
+    monkeypatch.setattr(waves, "observe_for_gate", lambda *_, **__: world.observe())
     monkeypatch.setattr(waves, "withdrawal", lambda *_: (step,))
     monkeypatch.setattr(waves, "on_hosts", on_hosts)
     run = context(purge=True)._replace(desired=SimpleNamespace(cluster=world.cluster))  # type: ignore[arg-type]
@@ -118,7 +118,7 @@ def test_after_an_interrupt_no_wave_starts_unless_no_member_would_run(
         applied.steps += [step_report(step, status=StepStatus.DONE) for step in steps]
 
     monkeypatch.setattr(waves, "on_hosts", on_hosts)
-    monkeypatch.setattr(waves, "observe", lambda *_, **__: world.observe())
+    monkeypatch.setattr(waves, "observe_for_gate", lambda *_, **__: world.observe())
     monkeypatch.setattr(waves, "_refused", lambda *_: "")
     run = context(interrupted=lambda: bool(worked_on))._replace(desired=SimpleNamespace(cluster=world.cluster))  # type: ignore[arg-type]
     steps = [Step(f"node-{number}", action, "a reason") for number in (1, 2, 3)]
@@ -132,7 +132,7 @@ def test_after_an_interrupt_no_wave_starts_unless_no_member_would_run(
 def test_a_new_host_gets_image_and_files_side_by_side_and_starts_only_with_both(
     failing: Action | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    world, both = deployed(3), threading.Barrier(2, timeout=20)
+    world, both = World(3), threading.Barrier(2, timeout=20)
 
     def on_hosts(_: Context, steps: list[Step], __: object, applied: Applied) -> None:
         if steps[0].action is not Action.START_MEMBER:
@@ -142,7 +142,7 @@ def test_a_new_host_gets_image_and_files_side_by_side_and_starts_only_with_both(
 
     monkeypatch.setattr(waves, "on_hosts", on_hosts)
     actions = [Action.PULL_IMAGE, Action.PREPARE_MEMBER, Action.START_MEMBER]
-    run = context()._replace(desired=SimpleNamespace(cluster=world.cluster))  # type: ignore[arg-type]
+    run = context()._replace(desired=SimpleNamespace(cluster=world.cluster, accept_downtime=False))  # type: ignore[arg-type]
     applied = waves.apply(run, Plan(tuple((Step("master-1", one, "new"),) for one in actions)), world.observe())
     assert [step.action for step in applied.steps] == actions
     assert applied.steps[-1].status is (StepStatus.SKIPPED if failing else StepStatus.DONE)

@@ -13,7 +13,7 @@ from nornir_etcd.checks import upgrade
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.quorum import stop_refusal
+from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.planner import judge_upgrade, unfinished
 from nornir_etcd.plan.upgrade.rollback import undo_manifest

@@ -81,7 +81,7 @@ def test_an_unseen_member_that_the_quorum_may_hang_on_is_not_restarted() -> None
     world[3].up = False
     differ(world[2])
     world.seen = unseen(world, 2, why=FILTERED)
-    assert "master-2: not stopped, quorum would be lost (1 of 3 voters stay" in world.refusals()
+    assert "master-2: not stopped: quorum would be lost (1 of 3 voters stay" in world.refusals()
 
 
 def test_an_unseen_member_beside_a_seen_quorum_is_restarted_after_a_fresh_look() -> None:

@@ -19,11 +19,13 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.pki.leaf import apiserver_request
 from nornir_etcd.plan.apiserver.planner import stopping_apiservers
 from nornir_etcd.plan.deployment.restart_method import restart_method
+from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, World, deployed, differ, pair
 from tests.unit.model.test_apiserver import KUBEADM
+from tests.unit.plan.gate.situations import ENABLED, with_host
 from tests.unit.plan.test_apiserver_endpoints import BALANCER, M1, M2, M3, OWN, with_manifest
 
 if TYPE_CHECKING:
@@ -196,8 +198,11 @@ def test_a_configuration_that_cannot_take_them_is_refused_in_one_line(text: str)
 
 
 def may_stop(world: World, number: int = 1) -> tuple[bool | None, str]:
-    state = state_of(world)
-    return judge_stop(state.members[number - 1], state, ssh=True)
+    seen = world.seen or world.observe()
+    for name in world.names:
+        with_host(seen, name, boot=ENABLED, other_etcds=())
+    question = Question("machine", cluster_state(world.cluster, seen), f"master-{number}")
+    return judge_stop(question, accept_unknown=False)
 
 
 @pytest.mark.parametrize(
@@ -222,5 +227,7 @@ def test_no_host_may_stop_beside_corrupt_data_or_a_member_that_is_about_to_resta
     corrupt, restarting = deployed(), deployed()
     corrupt.alarms = (Alarm(1, "CORRUPT"),)
     restarting.write(restarting[2])
-    assert may_stop(corrupt) == (False, "etcd has raised a CORRUPT alarm; see `nornir-etcd verify`")
-    assert may_stop(restarting) == (False, "master-2 restarts; 1 of 3 voters stay, quorum 2: below quorum")
+    remedy = "run `nornir-etcd members apply` first, which repairs the corrupt member"
+    assert may_stop(corrupt) == (False, f"etcd has raised a CORRUPT alarm; {remedy}")
+    reason = "quorum would be lost (1 of 3 voters stay, quorum 2: below quorum): master-2 restarts or stops"
+    assert may_stop(restarting) == (False, f"{reason}; make the other members healthy first, see `nornir-etcd verify`")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -125,13 +126,15 @@ def test_a_member_that_is_down_for_long_stops_the_roll() -> None:
 
 def test_a_cluster_of_two_is_not_rolled() -> None:
     said = differing(2).refusals(accept_downtime=True)
-    assert "master-1: not stopped, quorum would be lost (1 of 2 voters stay, quorum 2: below quorum)" in said
+    assert "master-1: not stopped: quorum would be lost (1 of 2 voters stay, quorum 2: below quorum)" in said
 
 
 def test_the_only_member_is_stopped_only_where_downtime_is_accepted() -> None:
     world = differing(1)
     said = world.refusals()
-    assert said == "master-1: the only member, stopping it stops etcd; pass accept_downtime=True to confirm"
+    assert (
+        said == "master-1: not stopped: the only member, stopping it stops etcd; pass accept_downtime=True to confirm"
+    )
     planned = world.plan(accept_downtime=True)
     assert [step.id for step in planned.steps] == ["master-1/replace-manifest"]
     world.carry_out(planned)
@@ -147,7 +150,7 @@ def test_downtime_that_is_accepted_does_not_allow_to_go_below_quorum() -> None:
 def test_nothing_is_stopped_while_a_member_is_corrupt() -> None:
     world = differing()
     world.alarms = (Alarm(1, "CORRUPT"),)
-    assert world.refusals().count("not stopped while etcd has raised a CORRUPT alarm") == 3
+    assert world.refusals().count("not stopped: etcd has raised a CORRUPT alarm") == 3
 
 
 def test_a_full_member_does_not_stop_a_roll() -> None:
@@ -175,7 +178,7 @@ def test_nothing_is_stopped_where_the_runtime_does_not_answer() -> None:
     """Whether a new container runs could not be told from the one before."""
     world = differing(3, 1)
     world[1].images = Unknown("containers of the runtime could not be listed")
-    assert "master-1: the runtime" in world.refusals()
+    assert "master-1: not stopped: the runtime" in world.refusals()
     world = differing(3, 1)
     world[2].images = Unknown("containers of the runtime could not be listed")
     assert world.plan().steps
@@ -202,7 +205,7 @@ def test_nothing_is_stopped_while_another_member_has_not_joined(pending: str) ->
         world.entries["master-3"] = replace(entry, name="", client_urls=())
     else:
         world.entries["master-3"] = replace(entry, client_urls=())
-    assert "master-1: not stopped while " in world.refusals({"master-1"})
+    assert re.match("master-1: not stopped: .* has not joined as a voter; ", world.refusals({"master-1"}))
 
 
 def test_an_endpoint_of_another_cluster_is_no_healthy_voter() -> None:

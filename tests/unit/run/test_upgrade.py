@@ -74,7 +74,7 @@ class Ground:
         self.faults: dict[str, Exception] = {}  # by step, before it changes anything
         self.after: dict[str, Callable[[], None]] = {}  # by step
         self.lost = ""
-        monkeypatch.setattr(waves, "observe", self.observe)
+        monkeypatch.setattr(waves, "observe_for_gate", self.observe)
         monkeypatch.setattr(steps, "FUNCTIONS", dict.fromkeys(Action, self.carry_out))
         monkeypatch.setattr(steps, "container_log", self.container_log)
 

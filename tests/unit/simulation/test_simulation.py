@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from contextlib import ExitStack
 from typing import Literal
 from unittest.mock import patch
 
@@ -78,13 +79,16 @@ REFUSED = Command("set", View(refused=ALL, direct=True))
             3,
             REFUSED,
         ),
-        ("plan.deployment.rolling_restart.in_doubt", lambda *_: [], 3, REFUSED),
-        ("apply.waves.stop_refusal", lambda *_, **__: None, 3, Command("set", dying=3, dies_at=1)),
+        ("plan.deployment.rolling_restart.may_serve plan.gate.voters.may_serve", lambda *_: "", 3, REFUSED),
+        ("apply.waves.wave_refusal", lambda *_, **__: "", 3, Command("set", dying=3, dies_at=1)),
         ("apply.waves.restart_refusals", lambda *_: [], 5, Command("set", dying=3, dies_at=3)),
     ],
 )
 def test_without_one_of_its_rules_it_would_be_harmed(rule: str, otherwise: object, size: int, command: Command) -> None:
     """Else the simulation would pass whatever the program does."""
     Truth("ours", size).run(command)
-    with patch(f"nornir_etcd.{rule}", otherwise), pytest.raises(AssertionError, match="together"):
-        Truth("ours", size).run(command)
+    with ExitStack() as patches:
+        for name in rule.split():
+            patches.enter_context(patch(f"nornir_etcd.{name}", otherwise))
+        with pytest.raises(AssertionError, match="together"):
+            Truth("ours", size).run(command)

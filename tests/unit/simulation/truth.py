@@ -288,7 +288,7 @@ class Truth(World):
             applied.steps.append(step_report(step, status=StepStatus.DONE))
 
         with (
-            patch.object(waves, "observe", lambda *_, **__: self.observe()),
+            patch.object(waves, "observe_for_gate", lambda *_, **__: self.observe()),
             patch.object(waves, "on_hosts", on_hosts),
             patch.object(waves, "on_controller", on_controller),
         ):

@@ -122,13 +122,16 @@ def test_every_step_says_why_and_how_it_is_undone_and_those_that_stop_a_member_w
 
 def test_the_only_member_is_stopped_only_where_downtime_is_accepted() -> None:
     world = upgrading(1)
-    assert refused(world) == "master-1: the only member, stopping it stops etcd; pass accept_downtime=True to confirm"
+    assert (
+        refused(world)
+        == "master-1: not stopped: the only member, stopping it stops etcd; pass accept_downtime=True to confirm"
+    )
     assert ids(planned(world, accept_downtime=True)) == ["1/upgrade-member"]
 
 
 def test_a_cluster_of_two_is_refused_whatever_is_accepted() -> None:
     said = refused(upgrading(2), accept_downtime=True)
-    assert said.count("not stopped, quorum would be lost (1 of 2 voters stay, quorum 2: below quorum)") == 2
+    assert said.count("not stopped: quorum would be lost (1 of 2 voters stay, quorum 2: below quorum)") == 2
 
 
 def test_a_cluster_without_quorum_is_refused() -> None:
@@ -297,7 +300,7 @@ def test_the_margin_counts_a_member_that_its_kubelet_is_about_to_restart() -> No
     world.write(world[3])
     assert "survives 0 more failures" in step(planned(world), "master-3/finish-upgrade").margin
     said = refused(world, {"master-1"})
-    assert "master-1: not stopped, quorum would be lost (1 of 3 voters stay" in said, "nobody waits for master-3"
+    assert "master-1: not stopped: quorum would be lost (1 of 3 voters stay" in said, "nobody waits for master-3"
 
 
 @pytest.mark.parametrize("seconds", [0.0, 3 * 86400.0])
@@ -386,7 +389,7 @@ def test_a_member_that_may_serve_is_not_stopped_for_another_manifest_below_quoru
     assert world[1].manifest is not None
     world[1].manifest = world[1].manifest.replace("--snapshot-count=10000", "--snapshot-count=5000")
     world[3].up = False
-    assert "master-1: not stopped, quorum would be lost (1 of 3 voters stay" in refused(world, {"master-1"})
+    assert "master-1: not stopped: quorum would be lost (1 of 3 voters stay" in refused(world, {"master-1"})
 
 
 def test_a_hand_edited_manifest_with_the_former_image_is_replaced_and_shown() -> None:
@@ -711,7 +714,7 @@ def test_a_member_that_may_serve_the_others_is_not_stopped_below_quorum() -> Non
     world.seen.endpoints["master-1"] = world.seen.endpoints["master-1"]._replace(
         read_seconds=Unknown("deadline exceeded")
     )
-    assert "not rolled back: master-1: not stopped, quorum would be lost (1 of 3 voters stay" in str(back(world))
+    assert "not rolled back: master-1: not stopped: quorum would be lost (1 of 3 voters stay" in str(back(world))
     world[3].up = True
     world.seen = replace(
         world.seen, endpoints=world.seen.endpoints | {"master-3": world.observe().endpoints["master-3"]}

@@ -1,0 +1,51 @@
+"""Sends HTTP requests from a host, with client certificates that are on that host."""
+
+import re
+import secrets
+from collections.abc import Sequence
+from itertools import chain
+from typing import NamedTuple
+
+from nornir.core.task import Task
+
+from nornir_etcd.etcd_client.https import HttpAnswer
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.unknown import Maybe, Unknown
+
+SECONDS = 5
+"""Time limit for one request."""
+LIMIT = 2**20
+"""Maximum bytes of one response. /metrics of a busy etcd has a few hundred kilobytes."""
+NO_CURL = Unknown("the host has no curl")
+
+
+class Request(NamedTuple):
+    """A GET request, with the paths of the certificates and keys to try, in order."""
+
+    url: str
+    credentials: Sequence[tuple[str, str]]
+
+
+def get_on_host(task: Task, requests: Sequence[Request], purpose: str) -> list[Maybe[HttpAnswer]]:
+    """Send requests in one round trip, and return their responses in the same order.
+
+    Raises:
+        RemoteError: the script could not be run.
+    """
+    token = secrets.token_hex(8)
+    functions = load_scripts("observe/curl.sh", token=token, seconds=SECONDS, limit=LIMIT)
+    calls = [shell_call("get", request.url, *chain.from_iterable(request.credentials)) for request in requests]
+    attempts = sum(len(request.credentials) + 1 for request in requests)
+    script = "\n".join([functions, *calls])
+    done = run_script(task.host, task.nornir.config, script, deadline=SECONDS * (attempts + 1), purpose=purpose)
+    outputs = done.stdout.split(f"\n{token}\n".encode())[:-1]
+    return [_answer(output) for output in outputs] if outputs else [NO_CURL] * len(requests)
+
+
+def _answer(output: bytes) -> Maybe[HttpAnswer]:
+    body, _, last_line = output.rpartition(b"\n")
+    if status := re.fullmatch(rb"(\d{3}) 0", last_line):
+        return HttpAnswer(int(status[1]), body)
+    error = re.search(rb"curl: .{0,200}", output)
+    return Unknown(error[0].decode(errors="replace") if error else "curl has failed without a message")

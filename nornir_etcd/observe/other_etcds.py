@@ -1,0 +1,114 @@
+"""Finds the etcds on a host that are not in the inventory, and asks their clusters from that host.
+
+The controller has no certificate for them, so the host uses those of the etcd itself. Nothing is written there.
+"""
+
+import json
+import secrets
+from collections.abc import Sequence
+from http import HTTPStatus
+from urllib.parse import urlsplit
+
+from nornir.core.task import Task
+
+from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.etcd.metrics import connected_peers, server_id
+from nornir_etcd.etcd.urls import PEER_PORT
+from nornir_etcd.etcd_client.https import HttpAnswer
+from nornir_etcd.model.machine import OtherEtcd, OtherMember
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.observe.curl import Request, get_on_host
+from nornir_etcd.observe.host import SURVEY_DEADLINE
+from nornir_etcd.observe.scripts.processes import EtcdProcess, parse_processes, processes_script
+from nornir_etcd.plan.deployment.origin import conflicts
+from nornir_etcd.settings.addresses import is_loopback
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.unknown import Maybe, Unknown
+
+PURPOSE = "look at the other etcds"
+HEALTH_PATH = "/health?exclude=NOSPACE"
+"""A member with a full database still votes."""
+MOST = 15
+"""More members than any cluster has."""
+
+
+def observe_other_etcds(task: Task, members: Sequence[MemberState]) -> tuple[OtherEtcd, ...]:
+    """Return the etcds on the task's host that are none of these members of the inventory.
+
+    Raises:
+        RemoteError: the host could not be read.
+    """
+    token = secrets.token_hex(8)
+    done = run_script(task.host, task.nornir.config, processes_script(token), deadline=SURVEY_DEADLINE, purpose=PURPOSE)
+    processes = parse_processes(done.stdout.decode(errors="replace"), token)
+    addresses = members[0].host.addresses
+    remote = set() if isinstance(addresses, Unknown) else {each for each in addresses if not is_loopback(each)}
+    return tuple(
+        OtherEtcd(process.label, _members(task, process, remote), process.starter)
+        for process in processes
+        if not any(_is_of(member, process) for member in members)
+    )
+
+
+def _is_of(member: MemberState, process: EtcdProcess) -> bool:
+    """Whether a process is a member's: it has its peer URL or, if its settings are in a file, its peer port."""
+    listeners = () if isinstance(member.host.listeners, Unknown) else conflicts(member.host.listeners, member)
+    holds_port = any((listener.port, listener.pid) == (PEER_PORT, process.pid) for listener in listeners)
+    return holds_port or member.peer_url in process.peer_urls
+
+
+def _members(task: Task, process: EtcdProcess, addresses: set[str]) -> Maybe[tuple[OtherMember, ...]]:
+    """Return the members of a process's cluster. Its peer port lists them (server/etcdserver/api/etcdhttp/peer.go)."""
+    if path := process.flags.get("config-file"):
+        return Unknown(f"its settings are in {path}")
+    (answer,) = get_on_host(task, [Request(f"{process.peer_urls[0]}/members", process.credentials("peer-"))], PURPOSE)
+    listed = _listed(answer)
+    if isinstance(listed, Unknown):
+        return listed
+    started = [info for info in listed if info.client_urls and info.client_urls[0].startswith(("http://", "https://"))]
+    credentials = process.credentials("", "peer-")
+    urls = [f"{info.client_urls[0]}{path}" for info in started for path in (HEALTH_PATH, "/metrics")]
+    answers = get_on_host(task, [Request(url, credentials) for url in urls], PURPOSE)
+    probes = dict(zip(started, answers[::2], strict=True))
+    metrics = {info: _metrics_of(info, answer) for info, answer in zip(started, answers[1::2], strict=True)}
+    here = [info for info in listed if _is_here(info, process, addresses)]
+    if not here:
+        return Unknown(f"none of them has its peer URL {process.peer_urls[0]}")
+    connected_here = connected_peers(metrics.get(here[0], b""))
+    members = []
+    for info in listed:
+        probe = probes.get(info)
+        healthy = None
+        if isinstance(probe, HttpAnswer) and metrics[info]:
+            healthy = probe.status == HTTPStatus.OK
+        elif not isinstance(connected_here, Unknown) and info.id not in connected_here:
+            healthy = False
+        members.append(OtherMember(info, info in here, healthy, connected_peers(metrics.get(info, b""))))
+    return tuple(members)
+
+
+def _is_here(info: MemberInfo, process: EtcdProcess, addresses: set[str]) -> bool:
+    return any(url in process.peer_urls or urlsplit(url).hostname in addresses for url in info.peer_urls)
+
+
+def _metrics_of(info: MemberInfo, answer: Maybe[HttpAnswer]) -> bytes:
+    """Return a member's metrics; nothing if another one has answered, as at a load balancer's URL or at localhost."""
+    return b"" if isinstance(answer, Unknown) or server_id(answer.body) != info.id else answer.body
+
+
+def _listed(answer: Maybe[HttpAnswer]) -> Maybe[list[MemberInfo]]:
+    if isinstance(answer, Unknown):
+        return answer
+    try:
+        return [
+            MemberInfo(
+                int(entry["id"]),
+                str(entry.get("name", "")),
+                tuple(map(str, entry["peerURLs"])),
+                tuple(map(str, entry.get("clientURLs", ()))),
+                bool(entry.get("isLearner")),
+            )
+            for entry in json.loads(answer.body)[:MOST]
+        ]
+    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+        return Unknown(f"/members: expected a member list, found HTTP {answer.status}")

@@ -1,0 +1,34 @@
+"""The part of the script that reads what starts at boot, and the parser for its output. Pure: no I/O."""
+
+import posixpath
+import re
+
+from nornir_etcd.model.machine import Boot, Starter
+from nornir_etcd.model.paths import Layout
+from nornir_etcd.runtimes import Runtime
+from nornir_etcd.ssh.script import load_scripts, shell_call
+
+FUNCTIONS = "observe/scripts/boot.sh"
+_DAEMONS = {"docker": ("dockerd", "docker.service"), "crictl": ("containerd", "containerd.service")}
+"""The process and the usual unit of a container runtime, by its client."""
+
+
+def boot_script(paths: Layout, runtime: Runtime) -> str:
+    """Return the shell function `read_boot`."""
+    starters: tuple[str, ...] = (posixpath.basename(paths.unit),)
+    if not paths.is_service:
+        starters = ("kubelet.service", *_DAEMONS[runtime.client])
+    return f"{load_scripts(FUNCTIONS)}\nread_boot() {{ {shell_call('boot', paths.data, *starters)}; }}"
+
+
+def parse_boot(text: str) -> Boot:
+    """Return the output of `read_boot`."""
+    file_system = re.search(r"(?m)^data (\S+)", text)
+    has_systemd = "systemd" in text.splitlines()
+    return Boot(parse_starters(text) if has_systemd else None, file_system[1] if file_system else "")
+
+
+def parse_starters(text: str) -> tuple[Starter, ...]:
+    """Return the lines of the shell function `starter`."""
+    rows = re.findall(r"(?m)^starter (\S+)\|([a-z-]*)\|(yes|no)$", text)
+    return tuple(Starter(unit, state, starts == "yes") for unit, state, starts in rows)

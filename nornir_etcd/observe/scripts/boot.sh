@@ -1,0 +1,46 @@
+# shellcheck shell=sh
+# Shows which services start at boot.
+
+# unit_of PROCESS: prints the service that a process below /proc belongs to. A container has a cgroup below it.
+unit_of() { sed -n 's|.*/\([^/]*\.service\)$|\1|p' "$1/cgroup" 2>/dev/null | head -n 1; }
+
+# starts UNIT STATE DEPTH: whether a unit is enabled, or a unit that starts wants it. What a boot target wants only
+# counts for units that cannot be enabled: systemd also lists links that were removed, or that last until the next boot.
+starts() (
+    case $2 in enabled) exit 0 ;; masked*) exit 1 ;; esac
+    for wanting in $(systemctl show --property=WantedBy,RequiredBy,TriggeredBy --value "$1"); do
+        case $wanting in
+            basic.target | multi-user.target | graphical.target | default.target)
+                case $2 in static | generated | indirect) exit 0 ;; esac ;;
+            *) [ "$3" -ge 3 ] || ! starts "$wanting" "$(systemctl is-enabled "$wanting" 2>/dev/null)" $(($3 + 1)) || exit 0 ;;
+        esac
+    done
+    exit 1
+)
+
+# starter UNIT: prints its state, and whether it starts at boot.
+starter() {
+    enabled=$(systemctl is-enabled "$1" 2>/dev/null)
+    if starts "$1" "$enabled" 0; then at_boot=yes; else at_boot=no; fi
+    printf 'starter %s|%s|%s\n' "$1" "$enabled" "$at_boot"
+}
+
+# starter_of PROGRAM UNIT: the same for the service that runs a program, or for UNIT if none does.
+starter_of() {
+    running=
+    # shellcheck disable=SC2013 # the lines have no spaces
+    for comm in $(grep -lx "$1" /proc/[0-9]*/comm 2>/dev/null); do
+        [ -n "$running" ] || running=$(unit_of "${comm%/comm}")
+    done
+    starter "${running:-$2}"
+}
+
+# boot DATA UNIT [DAEMON DAEMON_UNIT]: for a member in a service, or with the daemon of a runtime, in a static Pod.
+boot() {
+    [ ! -d "$1" ] || stat -f -c 'data %T' "$1"
+    [ -d /run/systemd/system ] || return 0
+    echo systemd
+    if [ $# -eq 2 ]; then starter "$2"; return; fi
+    starter_of kubelet "$2"
+    starter_of "$3" "$4"
+}

@@ -1,0 +1,94 @@
+"""All dangers of disturbing a member, and the one function that checks them. Pure: no I/O.
+
+The gate refuses only what makes things worse. `restore` and `recover` replace the whole cluster: they do not ask it,
+and need a confirmation instead.
+"""
+
+from collections.abc import Callable, Iterator
+from typing import NamedTuple, get_args
+
+from nornir_etcd.plan.actions import Disturbance
+from nornir_etcd.plan.gate import links, machine, voters
+from nornir_etcd.plan.gate.question import Objection, Question
+
+
+class Danger(NamedTuple):
+    """One way in which a disturbance can do harm.
+
+    Attributes:
+        find: returns its objection, or None.
+        concerns: the disturbances for which it counts.
+        subject: what it checks, for a line that names what was not checked.
+    """
+
+    find: Callable[[Question], Objection | None]
+    concerns: frozenset[Disturbance]
+    subject: str = ""
+
+
+ALL: frozenset[Disturbance] = frozenset(get_args(Disturbance))
+MACHINE: frozenset[Disturbance] = frozenset({"machine"})
+RETURNS: frozenset[Disturbance] = MACHINE | {"restart"}
+"""The member's process ends, and has to start again."""
+INTERRUPTS: frozenset[Disturbance] = RETURNS | {"pause"}
+ABSENCE: frozenset[Disturbance] = INTERRUPTS | {"readdress", "wipe", "remove"}
+"""The others have to do without the member."""
+LEADERSHIP: frozenset[Disturbance] = frozenset({"hand-over", "take-over"})
+LINKS = "the links between the members"
+BOOT = "the start at boot"
+API = "API servers"
+
+NO_QUORUM = Danger(voters.without_quorum, ALL)
+OF_A_CLUSTER = (
+    Danger(voters.differing_lists, ALL),
+    Danger(voters.corruption, ALL - {"hand-over"}),  # a corrupt leader hands over before its repair
+    Danger(voters.silent_runtime, frozenset({"restart"})),
+    Danger(voters.unfinished_join, INTERRUPTS),
+    Danger(voters.lost_quorum, ABSENCE),
+    Danger(links.unfit_leader, frozenset({"take-over"})),
+    Danger(links.parted_voters, ABSENCE, LINKS),
+    Danger(links.cut_off_by_leader, LEADERSHIP, LINKS),
+    Danger(links.shut_out, RETURNS),
+    Danger(machine.expired_peer, MACHINE),
+    Danger(machine.no_return, MACHINE, BOOT),
+)
+"""These are checked while a quorum answers, in each cluster on a machine that stops."""
+OF_A_MACHINE = (
+    Danger(machine.other_etcds, MACHINE, "other etcds"),
+    Danger(machine.lost_api, MACHINE, API),
+)
+"""These also count if the member itself is down."""
+DANGERS = (NO_QUORUM, *OF_A_CLUSTER, *OF_A_MACHINE)
+
+
+def objections(question: Question) -> list[Objection]:
+    """Return why a member must not be disturbed now; nothing if it may.
+
+    The result is the first objection that nobody can accept. Without one, it is all dangers that could not be seen.
+    """
+    unseen = []
+    for objection in _all_objections(question):
+        if objection.certainty != "unseen":
+            return [objection]
+        unseen.append(objection)
+    return unseen
+
+
+def _all_objections(question: Question) -> Iterator[Objection]:
+    yield from _of_its_cluster(question)
+    for neighbour in question.neighbours:
+        for objection in _of_its_cluster(neighbour):
+            reason = f"it also carries {neighbour.host} of cluster {neighbour.state.name}: {objection.reason}"
+            yield objection._replace(reason=reason)
+    yield from _found(question, OF_A_MACHINE)
+
+
+def _of_its_cluster(question: Question) -> Iterator[Objection]:
+    if not question.is_harmless:
+        yield from _found(question, OF_A_CLUSTER if question.state.live else (NO_QUORUM,))
+
+
+def _found(question: Question, dangers: tuple[Danger, ...]) -> Iterator[Objection]:
+    for danger in dangers:
+        if question.disturbance in danger.concerns and (objection := danger.find(question)):
+            yield objection._replace(subject=danger.subject)

@@ -1,0 +1,154 @@
+"""The dangers of members that do not reach each other. Pure: no I/O.
+
+A cluster looks healthy as long as every member reaches the leader. A broken link between two followers only shows when
+the leader goes, or when one of the two leads (etcd#8129, etcd#9563).
+
+There are two witnesses. A host's probe shows whether it can open a new connection. etcd's metrics show whether it has
+one, which also covers TLS, and needs no SSH.
+"""
+
+from collections.abc import Collection
+from itertools import combinations
+from typing import NamedTuple
+
+from nornir_etcd.etcd.urls import PEER_PORT
+from nornir_etcd.model.member_state import MemberState, known_status
+from nornir_etcd.model.observation import EndpointObservation
+from nornir_etcd.model.state import ClusterState, is_healthy
+from nornir_etcd.plan.gate.question import SEE, Objection, Question, gravest
+from nornir_etcd.plan.gate.voters import staying
+from nornir_etcd.plan.members import live
+from nornir_etcd.plan.peer_ports import is_blocked
+from nornir_etcd.unknown import Unknown
+
+OPEN_THE_PORT = f"allow TCP port {PEER_PORT} between all members, in both directions; {SEE}"
+SEE_THE_LOGS = "the logs of both members show why"
+
+
+class _Voter(NamedTuple):
+    """A member of the live list, and what was read of it."""
+
+    id: int
+    name: str
+    member: MemberState | None  # None if the inventory does not have it at this peer URL
+    endpoint: EndpointObservation
+
+    @property
+    def connected(self) -> frozenset[int] | None:
+        """The IDs of the peers that it is connected to; None if that was not read."""
+        metrics = self.endpoint.metrics
+        return None if isinstance(metrics, Unknown) or isinstance(metrics.connected, Unknown) else metrics.connected
+
+
+def _voters(state: ClusterState) -> dict[int, _Voter]:
+    """Return the voters by their IDs."""
+    endpoints = {
+        status.member_id: endpoint
+        for endpoint in live.endpoints_of(state).values()
+        if (status := known_status(endpoint)) and status.cluster_id == state.cluster_id
+    }
+    voters = {}
+    for info in state.voters:
+        member = next((host for host in state.hosts if host.entry == info), None)
+        name = member.name if member and state.cluster.declared else info.label
+        voters[info.id] = _Voter(info.id, name, member, endpoints.get(info.id, EndpointObservation()))
+    return voters
+
+
+def _blocked(first: _Voter, second: _Voter, state: ClusterState) -> Objection | None:
+    """Return that one of two voters cannot connect to the other."""
+    for source, target in ((first, second), (second, first)):
+        if source.member and target.member and is_blocked(source.member, target.member, state):
+            return Objection(f"{source.name} does not reach the peer port of {target.name}", OPEN_THE_PORT)
+    return None
+
+
+def _broken(first: _Voter, second: _Voter, question: Question) -> Objection | None:
+    """Return why two running voters may not reach each other; None if they do."""
+    if blocked := _blocked(first, second, question.state):
+        return blocked
+    directions = ((first, second), (second, first))
+    # A follower's linearizable read has gone through the leader.
+    is_proven = any(source.id == question.leader_id and is_healthy(target.endpoint) for source, target in directions)
+    reports = [target.id in source.connected for source, target in directions if source.connected is not None]
+    if is_proven or any(reports):  # after one failed request, a member may call a working peer inactive
+        return None
+    if len(reports) == len(directions):
+        return Objection(f"{first.name} and {second.name} are not connected", SEE_THE_LOGS)
+    if first.member is None or second.member is None:
+        return None  # nothing can be read on a host outside the inventory
+    probes = [
+        first.member.host_details.peers.get(second.member.address),
+        second.member.host_details.peers.get(first.member.address),
+    ]
+    if "open" in probes and not reports:
+        return None
+    remedy = "see that their hosts answer over SSH and have bash or nc, or that their client ports serve /metrics"
+    return Objection(f"it is not known whether {first.name} and {second.name} reach each other", remedy, "unseen")
+
+
+def _running(question: Question, member_ids: Collection[int]) -> list[_Voter]:
+    """Return those of these voters that are healthy now. A plan also counts members that it starts first."""
+    voters = _voters(question.state).values()
+    return [voter for voter in voters if voter.id in member_ids and is_healthy(voter.endpoint)]
+
+
+def parted_voters(question: Question) -> Objection | None:
+    """Two of the voters that stay do not reach each other."""
+    pairs = combinations(_running(question, staying(question)), 2)
+    objection = gravest([_broken(first, second, question) for first, second in pairs])
+    if objection is None or objection.certainty != "certain":
+        return objection
+    return objection._replace(reason=f"the voters that stay must reach each other, and {objection.reason}")
+
+
+def shut_out(question: Question) -> Objection | None:
+    """The member only works through connections that it already has, and could not open them again."""
+    voter = _voters(question.state).get(question.entry.id) if question.entry else None
+    if voter is None or not is_healthy(voter.endpoint):
+        return None
+    needed = staying(question) if question.leads else {question.leader_id}  # any of them may lead afterwards
+    blocked = gravest([_blocked(voter, other, question.state) for other in _running(question, needed)])
+    return blocked._replace(reason=f"it would not come back: {blocked.reason}") if blocked else None
+
+
+def _unfit_to_lead(candidate: _Voter, question: Question) -> Objection | None:
+    """Return which voter would lose its leader if this one led."""
+    voters = _voters(question.state)
+    leader = voters.get(question.leader_id)
+    reached = (leader.connected or frozenset()) if leader else frozenset()
+    others = [
+        voter
+        for voter in voters.values()
+        if voter.id != candidate.id and (is_healthy(voter.endpoint) or voter.id in reached)
+    ]
+    return gravest([_broken(candidate, other, question) for other in others])
+
+
+def successors(question: Question) -> dict[int, Objection | None]:
+    """Return the other healthy voters by ID, each with the objection to it as the leader."""
+    return {voter.id: _unfit_to_lead(voter, question) for voter in _running(question, staying(question))}
+
+
+def cut_off_by_leader(question: Question) -> Objection | None:
+    """The new leader does not reach every voter that the present one reaches."""
+    rule = "a new leader must reach every voter that the present one reaches"
+    if question.disturbance == "take-over":
+        voter = _voters(question.state).get(question.entry.id) if question.entry else None
+        objections = [_unfit_to_lead(voter, question)] if voter and not question.leads else []
+    else:
+        objections = list(successors(question).values())
+    if not objections or None in objections:
+        return None
+    mildest = max(filter(None, objections), key=lambda objection: objection.certainty != "certain")
+    return mildest._replace(reason=f"{rule}, and {mildest.reason}")
+
+
+def unfit_leader(question: Question) -> Objection | None:
+    """The member that is to lead is no healthy voter, or the present leader cannot be asked to hand over."""
+    state = question.state
+    if question.host not in state.healthy - state.restarting or question.entry is None or question.entry.is_learner:
+        return Objection("expected a healthy voter as the new leader, found that it is none", f"choose another, {SEE}")
+    if state.leader not in state.healthy:
+        return Objection("expected a leader that answers and is in the inventory, found none")
+    return None

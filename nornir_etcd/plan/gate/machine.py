@@ -1,0 +1,193 @@
+"""The dangers that only count if a whole machine stops. Pure: no I/O."""
+
+from collections.abc import Sequence
+from datetime import datetime, timezone
+from itertools import combinations
+
+from nornir_etcd.exceptions import PkiError
+from nornir_etcd.model.apiserver import ApiServer
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.machine import OtherEtcd, OtherMember
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ApiServerState
+from nornir_etcd.pki.certificate import describe
+from nornir_etcd.plan.apiserver.owners import place_of
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, failing_without
+from nornir_etcd.plan.deployment.boot import boot_fault, starter_fault
+from nornir_etcd.plan.gate.links import SEE_THE_LOGS
+from nornir_etcd.plan.gate.question import Objection, Question, gravest
+from nornir_etcd.plan.quorum import Margin
+from nornir_etcd.settings.addresses import is_loopback
+from nornir_etcd.unknown import Maybe, Unknown
+
+BY_HAND = "check that cluster yourself"
+READABLE = "make the host reachable over SSH"
+
+
+def _is_switched_off(member: MemberState) -> bool:
+    """Whether a host answers neither over SSH nor as a member, as if it was down."""
+    is_silent = member.host.refuses_ssh or isinstance(member.endpoint.client_port, Unknown)
+    return member.host.error is not None and member.status is None and is_silent
+
+
+def no_return(question: Question) -> Objection | None:
+    """The member would not run again after the machine has started."""
+    return gravest(map(_no_return, question.state.on(question.hosts)))
+
+
+def _no_return(member: MemberState) -> Objection | None:
+    host = member.host
+    if member.is_surely_down or _is_switched_off(member):
+        return None
+    if host.error is not None:
+        return Objection(f"it is not known whether it starts at boot: {host.error.reason}", READABLE, "unseen")
+    return _missing_file(member) or _not_started(boot_fault(member))
+
+
+def _missing_file(member: MemberState) -> Objection | None:
+    """Return that a member only runs because it was started before its manifest or its data went away."""
+    if member.lacks_manifest and member.present is None:
+        missing = f"there is no {member.paths.manifest}"
+        if member.host.is_idle:  # something else has started this etcd
+            return Objection(f"it is not known what starts it at boot: {missing}", certainty="unseen")
+        return Objection(f"it would not come back: {missing}", "put that file back")
+    has_lost_data = not isinstance(member.host.data, Unknown) and not member.has_data
+    if has_lost_data and member.flag("data-dir") == member.paths.data and not member.flag("wal-dir"):
+        return Objection(f"it would not come back: its data is no longer in {member.paths.data}")
+    return None
+
+
+def _not_started(fault: Maybe[Fault | None]) -> Objection | None:
+    if isinstance(fault, Unknown):
+        return Objection(f"it is not known whether it starts at boot: {fault.reason}", certainty="unseen")
+    return Objection(f"it would not come back: {fault.reason}", fault.remedy) if fault else None
+
+
+def expired_peer(question: Question) -> Objection | None:
+    """A peer certificate has expired. The members keep the connections that they have, and open no new ones."""
+    state = question.state
+    now = datetime.fromtimestamp(state.observation.taken_at, tz=timezone.utc)
+    for member in state.on(state.healthy):
+        pem = member.endpoint.served_peer
+        if isinstance(pem, Unknown):
+            pem = member.host.texts.get(member.paths.peer_certificate, "").encode()
+        try:
+            has_expired = describe(pem).not_after < now
+        except (PkiError, ValueError):  # verify reports a certificate that cannot be read
+            continue
+        if has_expired:
+            reason = f"it would not come back: the peer certificate of {member.name} has expired"
+            return Objection(reason, "run `nornir-etcd certs renew` first")
+    return None
+
+
+def other_etcds(question: Question) -> Objection | None:
+    """The machine carries a member of a cluster that is not in the inventory, and that cluster needs it."""
+    member = question.member
+    if member is None or _is_switched_off(member):
+        return None
+    etcds = member.host.error or member.host.other_etcds
+    if isinstance(etcds, Unknown):
+        return Objection(f"it is not known which other etcds it carries: {etcds.reason}", READABLE, "unseen")
+    objections = []
+    for etcd in etcds:
+        if objection := _needed(etcd):
+            reason = f"it also carries {etcd.label}, which is not in the inventory: {objection.reason}"
+            objections.append(objection._replace(reason=reason))
+    return gravest(objections)
+
+
+def _needed(etcd: OtherEtcd) -> Objection | None:
+    """Return why a cluster outside the inventory cannot do without its members on this machine."""
+    if isinstance(etcd.members, Unknown):
+        return Objection(f"its members are not known: {etcd.members.reason}", BY_HAND, "unseen")
+    voters = [member for member in etcd.members if not member.info.is_learner]
+    elsewhere = [member for member in voters if not member.is_here]
+    if len(elsewhere) == len(voters):
+        return None
+    staying = [member for member in elsewhere if member.healthy]
+    margin = Margin(len(staying), len(voters))
+    if margin.spare < 0:
+        return _below_quorum(elsewhere, margin)
+    for first, second in combinations(staying, 2):
+        if _is_apart(first, second) and _is_apart(second, first):
+            return Objection(f"{first.info.label} and {second.info.label} are not connected", SEE_THE_LOGS)
+    return _not_started(starter_fault(etcd.starter)) if etcd.starter else None
+
+
+def _below_quorum(elsewhere: Sequence[OtherMember], margin: Margin) -> Objection:
+    unasked = [member.info.label for member in elsewhere if member.healthy is None]
+    if margin.spare + len(unasked) >= 0:
+        return Objection(f"the health of {', '.join(unasked)} is not known", BY_HAND, "unseen")
+    reason = f"its quorum would be lost ({margin})"
+    if down := [member.info.label for member in elsewhere if member.healthy is False]:
+        return Objection(f"{reason}: {', '.join(down)} is not healthy", "make its members healthy first")
+    return Objection(reason, "stop that etcd first, if nothing needs it")
+
+
+def _is_apart(source: OtherMember, target: OtherMember) -> bool:
+    return not isinstance(source.connected, Unknown) and target.info.id not in source.connected
+
+
+def serving_apiservers(question: Question) -> list[str]:
+    """Return the other hosts whose API server is ready, and stays so without the machine."""
+    parts = (question, *question.neighbours)
+    ready = frozenset[str]().union(*(part.state.observation.ready_apiservers for part in parts))
+    return [member.name for member in _independent(question) if member.name in ready]
+
+
+def _independent(question: Question) -> list[MemberState]:
+    """Return the other machines whose API server, if they have one, needs no etcd on this machine; each one once."""
+    parts = (question, *question.neighbours)
+    failing = []
+    for part in parts:
+        failing += part.state.on(part.hosts | failing_without(part.state, part.hosts))
+    addresses = question.member.host.addresses if question.member else Unknown("no host")
+    independent: list[MemberState] = []
+    for member in (member for part in parts for member in part.state.members):
+        if any(_is_same_machine(member, other) for other in (*failing, *independent)):
+            continue
+        if isinstance(addresses, Unknown) or not _only_uses(member, addresses):
+            independent.append(member)
+    return independent
+
+
+def _is_same_machine(first: MemberState, second: MemberState) -> bool:
+    addresses = first.host.addresses
+    return first.name == second.name or (not isinstance(addresses, Unknown) and second.address in addresses)
+
+
+def _only_uses(member: MemberState, addresses: frozenset[str]) -> bool:
+    """Whether the API server on a member's host has a list of endpoints that are all at another machine's addresses."""
+    apiserver = apiserver_on(member)
+    if not isinstance(apiserver, ApiServer):
+        return False
+    remote = {address for address in addresses if not is_loopback(address)}
+    for servers in filter(None, apiserver.etcd_lists):
+        places = map(place_of, servers)
+        if all(place is not None and place.host in remote for place in places):
+            return True
+    return False
+
+
+def lost_api(question: Question) -> Objection | None:
+    """No API server keeps answering. Only those in static Pods on the members' hosts are known."""
+    if serving_apiservers(question):
+        return None
+    parts = (question, *question.neighbours)
+    members = [member for part in parts for member in part.state.members]
+    is_known = any(isinstance(member.host.apiserver, ApiServerState) for member in members)
+    own = apiserver_on(question.member) if question.member and not _is_switched_off(question.member) else None
+    if not is_known and not isinstance(own, Unknown):
+        return None
+    unclear = {name: why for part in parts for name, why in part.state.observation.unclear_apiservers.items()}
+    doubts = [own.reason] if isinstance(own, Unknown) and not is_known else []
+    for member in _independent(question):
+        apiserver = apiserver_on(member)
+        if member.name in unclear:
+            doubts.append(f"{member.name}: {unclear[member.name]}")
+        elif isinstance(apiserver, Unknown) and not _is_switched_off(member):
+            doubts.append(f"{member.name}: {apiserver.reason}")
+    if doubts:
+        return Objection(f"no other API server is known to be ready: {doubts[0]}", "check the API yourself", "unseen")
+    return Objection("no API server on another host is ready without it")

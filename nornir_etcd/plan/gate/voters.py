@@ -1,0 +1,179 @@
+"""The dangers to a cluster's quorum and data. Each function returns its objection, or None. Pure: no I/O.
+
+The rule for the quorum is etcd's own: https://etcd.io/docs/v3.5/faq/.
+"""
+
+from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.exceptions import argument
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState, is_blind, list_disagreement, no_quorum
+from nornir_etcd.plan.gate.question import SEE, Objection, Question
+from nornir_etcd.plan.members.corruption import corrupt_alarms, damages
+from nornir_etcd.plan.quorum import Margin, runtime_fault
+from nornir_etcd.plan.unlisted import is_joining, unlisted
+from nornir_etcd.unknown import Unknown
+
+
+def without_quorum(question: Question) -> Objection | None:
+    """No quorum answers. Then a member is only restarted if it certainly serves nobody."""
+    state, member = question.state, question.member
+    if state.live is not None:
+        return None
+    if question.revives and member is not None:
+        doubt = "" if question.accept_downtime else may_serve(member, state)
+        return Objection(doubt, certainty="unclear") if doubt else None
+    if state.healthy:
+        return Objection("no member returns the member list", certainty="unclear")
+    is_unseen = all(endpoint.blind is not None for endpoint in state.observation.endpoints.values())
+    line = no_quorum(state, SEE).removeprefix(f"{state.name}: ")
+    return Objection(line, "", "unclear" if is_unseen else "certain")
+
+
+def may_serve(member: MemberState, state: ClusterState) -> str:
+    """Return why a member of a cluster without a known quorum may be serving others; empty if it certainly is not.
+
+    A cluster that did not answer a read may still serve others. The controller may lack a valid certificate or a
+    connection, or a busy machine may answer too late. It is only certain that a member does not serve if it listens
+    nowhere, knows no leader, or does not answer while too few others are left for a quorum.
+    """
+    running = [other for other in state.members if not other.is_surely_down]
+    within = f"within {member.settings.etcd_timeout} s (etcd_timeout)"
+    if member.is_surely_down:
+        return ""
+    if member.endpoint.blind is not None:
+        return f"etcd runs and the controller cannot ask it: {member.endpoint.blind.reason}"
+    if member.status is not None and member.status.leader:
+        return f"etcd knows a leader, and answered no read {within}"
+    if member.status is None and len(running) >= state.cluster.quorum:
+        return f"etcd listens, and gave no answer {within}"
+    return ""
+
+
+def differing_lists(question: Question) -> Objection | None:
+    """Healthy members have different member lists, so the voters cannot be counted."""
+    fault = list_disagreement(question.state)
+    return Objection(fault.reason, fault.remedy, "unclear") if fault else None
+
+
+def corruption(question: Question) -> Objection | None:
+    """A CORRUPT alarm is raised, or the alarms are unknown. The corrupt member itself may leave: that is its repair."""
+    state = question.state
+    endpoints = state.observation.endpoints.values()
+    if all(isinstance(endpoint.alarms, Unknown) for endpoint in endpoints):
+        return Objection("no member returns its alarms", certainty="unclear")
+    raised = corrupt_alarms(endpoints)
+    if not raised:
+        return None
+    if question.disturbance in {"wipe", "remove"}:
+        is_named = question.entry is not None and question.entry.id in raised
+        if is_named or question.host in damages(state):
+            return None
+    remedy = "run `nornir-etcd members apply` first, which repairs the corrupt member"
+    return Objection("etcd has raised a CORRUPT alarm", remedy)
+
+
+def unfinished_join(question: Question) -> Objection | None:
+    """Another member is joining, and may become a voter or need the others at any moment."""
+    own_id = question.entry.id if question.entry else 0
+    others = [info for info in question.state.listed if info.id != own_id]
+    joining = [info for info in others if not info.started or is_joining(info)]
+    if not joining:
+        return None
+    names = ", ".join(info.label for info in joining)
+    return Objection(f"{names} has not joined as a voter", _finishing(joining[0], question.state))
+
+
+def _finishing(info: MemberInfo, state: ClusterState) -> str:
+    """Return what to do with a member that does not vote yet, or has never started."""
+    member = state.by_id.get(info.id)
+    if not state.cluster.declared:
+        return SEE
+    if member is None:
+        return unlisted(info, state.cluster).remedy
+    command = f"deploy --hosts {member.name}" if member.is_prepared and not info.is_learner else "members apply"
+    return f"run `nornir-etcd {command}` first"
+
+
+def silent_runtime(question: Question) -> Objection | None:
+    """The runtime does not answer, so nothing would prove the restart."""
+    fault = runtime_fault(question.member) if question.member else None
+    return Objection(fault.reason, fault.remedy) if fault else None
+
+
+def staying(question: Question) -> set[int]:
+    """Return the IDs of the voters that certainly serve while the member does not."""
+    state = question.state
+    stopping = state.restarting | question.hosts
+    member_ids = set()
+    for entry in question.entries:
+        member = state.by_id.get(entry.id)
+        if entry.is_learner or entry == question.entry:
+            continue
+        if member is None:
+            stays = entry.healthy is True
+        else:
+            stays = member.name in state.healthy - stopping and not _is_being_stopped(member)
+        if stays:
+            member_ids.add(entry.id)
+    return member_ids
+
+
+def _is_being_stopped(member: MemberState) -> bool:
+    """Whether somebody has taken the manifest of a running Pod away, and its kubelet has yet to act."""
+    container = member.host.container
+    is_running = container is not None and container.running
+    return is_running and not member.paths.is_service and member.lacks_manifest and member.present is None
+
+
+def margin(question: Question) -> Margin:
+    """Return the voters that stay, of all that the cluster has then."""
+    leaves = question.disturbance == "remove" and question.entry is not None and not question.entry.is_learner
+    return Margin(staying=len(staying(question)), voters=len(question.state.voters) - leaves)
+
+
+def lost_quorum(question: Question) -> Objection | None:
+    """Too few voters stay for a quorum."""
+    remaining = margin(question)
+    if remaining.spare >= 0:
+        return None
+    voters = len(question.state.voters)
+    confirm = f"pass {argument('accept_downtime', '=True')} to confirm"
+    if question.disturbance == "pause" and remaining.staying == voters - 1:
+        why = "the quorum needs both members" if voters > 1 else "it is the only member, so etcd would pause"
+        return None if question.accept_downtime else Objection(why, confirm)
+    if question.disturbance == "restart" and voters == 1:
+        return None if question.accept_downtime else Objection("the only member, stopping it stops etcd", confirm)
+    if voters == 1:
+        return Objection("it has the only member", "add two more members first")
+    return _missing_voters(question, remaining)
+
+
+def _missing_voters(question: Question, remaining: Margin) -> Objection:
+    """Return which members are missing for a quorum. One that was not asked, or cannot be, may still serve."""
+    state = question.state
+    absent = {info.id for info in state.voters} - staying(question) - {question.entry.id if question.entry else 0}
+    causes = []
+    is_unclear = False
+    for entry in question.entries:
+        member = state.by_id.get(entry.id)
+        if entry.id not in absent:
+            continue
+        if member is not None:
+            causes.append(f"{member.name} {_absence(member, question)}")
+            is_unclear |= is_blind(member.endpoint)
+        elif entry.healthy is None:
+            causes.append(f"{entry.label} was not asked: add it to the inventory or the endpoints")
+            is_unclear = True
+        else:
+            causes.append(f"{entry.label} does not answer")
+    reason = f"quorum would be lost ({remaining})"
+    if not causes:
+        return Objection(reason, "add another member first")
+    remedy = f"make the other members healthy first, {SEE}"
+    return Objection(f"{reason}: {', '.join(causes)}", remedy, "unclear" if is_unclear else "certain")
+
+
+def _absence(member: MemberState, question: Question) -> str:
+    if member.name in question.together:
+        return "stops with it"
+    return "restarts or stops" if member.name in question.state.healthy else "does not answer"

@@ -1,0 +1,40 @@
+"""Compares a run with its beginning: has it made progress, and has it done harm? Pure: no I/O."""
+
+from collections.abc import Hashable
+
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.step import Plan
+from nornir_etcd.signers.content import StoreContent
+from nornir_etcd.unknown import Unknown
+
+
+def situation(planned: Plan, store: StoreContent) -> Hashable:
+    """Return what is the same for two plans of a run only if nothing was gained in between.
+
+    The phases of a CA rotation may have equal steps, but they trust other CAs.
+    """
+    return planned.waves, store.trust
+
+
+def standstill(planned: Plan, cluster: str) -> str:
+    """Return why a run ends whose steps were carried out, and are needed again."""
+    step = planned.steps[0]
+    fault = f"{step.action} was carried out, and is still needed ({step.reason})"
+    return f"{step.host or cluster}: no progress: {fault}; `nornir-etcd verify` shows what differs"
+
+
+def harm(before: ClusterState, after: ClusterState) -> str:
+    """Return in what a cluster is worse off than before; empty if it is not."""
+    if before.live is not None and after.live is None:
+        return "no quorum answers"
+    expected = {member.name for member in after.members}
+    if lost := sorted(before.healthy & expected - after.healthy):
+        return f"{', '.join(lost)} {'are' if lost[1:] else 'is'} no longer healthy"
+    if before.live is not None and (raised := sorted(_alarms(after) - _alarms(before))):
+        return f"etcd has raised the alarm {' and '.join(raised)}"
+    return ""
+
+
+def _alarms(state: ClusterState) -> set[str]:
+    answers = (endpoint.alarms for endpoint in state.observation.endpoints.values())
+    return {alarm.kind for alarms in answers if not isinstance(alarms, Unknown) for alarm in alarms}

@@ -1,0 +1,125 @@
+"""The gate on lab hosts: broken links, machines with several etcds, and members that would not come back."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+import pytest
+
+from nornir_etcd.lab.clusters import DEFAULT_VERSION, kubespray
+from nornir_etcd.lab.clusters.site import Site
+from tests.faults.faults import NODES, wait_for
+from tests.lab.shared_hosts import two_clusters
+from tests.lab.test_adopt import adopt
+from tests.lab.test_safe_to_stop import ask
+from tests.lab.upgrades import hand_leadership, leader
+from tests.lab.workspace import Workspace
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+    from nornir_etcd.lab import Lab
+
+pytestmark = pytest.mark.lab
+
+
+@contextmanager
+def cut(lab: Lab, packets: str) -> Iterator[None]:
+    """Let node-1 drop packets from node-2."""
+    chain = "nft add table inet cut; nft add chain inet cut in '{ type filter hook input priority 0; }'"
+    lab.run("node-1", f"{chain}; nft add rule inet cut in ip saddr {lab.nodes[1].address} {packets} drop")
+    try:
+        yield
+    finally:
+        lab.run("node-1", "nft delete table inet cut")
+
+
+def deployed(lab: Lab, directory: Path) -> Workspace:
+    workspace = Workspace(lab, directory)
+    workspace.inventory()
+    workspace.deployed()
+    return workspace
+
+
+def code_of(workspace: Workspace, *words: str) -> int:
+    return workspace.finish(workspace.start("safe-to-stop", *words)).code
+
+
+@pytest.mark.parametrize(
+    ("packets", "reason"),
+    [
+        ("", "node-1 does not reach the peer port of node-2"),
+        # Connections open, and TLS fails, as with a wrong MTU: no probe sees that.
+        pytest.param("meta length 100-65535", "node-1 and node-2 are not connected", marks=pytest.mark.long),
+    ],
+)
+def test_the_leader_stays_while_its_followers_do_not_reach_each_other(
+    packets: str, reason: str, fresh_lab: Lab, tmp_path: Path
+) -> None:
+    workspace = deployed(fresh_lab, tmp_path)
+    hand_leadership(workspace, "node-3")
+    with cut(fresh_lab, packets):
+        wait_for(lambda: code_of(workspace, "node-3", "--no-ssh") == 1, "etcd has noticed it", seconds=60)
+        assert f"the voters that stay must reach each other, and {reason}; " in ask(workspace, "node-3", code=1)
+        moved = workspace.run("move-leader", "--to", "node-1")
+        assert (moved.code, leader(workspace)) == (3, "node-3"), moved.out
+        assert "node-1: not made the leader: a new leader must reach every voter" in moved.out
+        ask(workspace, "node-1", code=0)
+    wait_for(lambda: code_of(workspace, "node-3") == 0, "they are connected again", seconds=60)
+
+
+def test_a_service_that_does_not_start_at_boot(systemd_lab: Lab, tmp_path: Path) -> None:
+    """The same hosts also carry kubespray's etcd for events, which is not in the inventory."""
+    lab = systemd_lab
+    kubespray.run_playbook(Site(lab, DEFAULT_VERSION, tmp_path / "site", NODES), kubespray.Inventory(events=True))
+    assert adopt(lab, tmp_path).code == 0
+    workspace = Workspace(lab, tmp_path / "etcd")
+    assert "it also carries etcd-events.service (pid " in ask(workspace, "node-1", code=0)
+
+    lab.run("node-2", "systemctl disable etcd")
+    (finding,) = workspace.verify().findings("host.boot", "warning")
+    assert (finding["subject"], finding["message"]) == ("node-2", "etcd.service does not start at boot (disabled)")
+    assert "it would not come back: etcd.service does not start at boot" in ask(workspace, "node-2", code=1)
+    lab.run("node-2", finding["remedy"].split("`")[1])
+    ask(workspace, "node-2", code=0)
+
+    lab.run("node-2", "systemctl kill -s KILL etcd-events; systemctl stop etcd-events")
+    refused = ask(workspace, "node-1", code=1)
+    assert "which is not in the inventory: its quorum would be lost (1 of 3 voters stay" in refused
+    ask(workspace, "node-2", code=0)
+    assert "other etcds and API servers were not checked" in ask(workspace, "node-1", "--no-ssh", code=0)
+
+
+@pytest.mark.long
+def test_a_static_pod_needs_its_kubelet_and_its_runtime_at_boot(systemd_lab: Lab, tmp_path: Path) -> None:
+    workspace = deployed(systemd_lab, tmp_path)
+    assert len(workspace.verify().findings("host.boot", "ok")) == 3
+    for unit in ("kubelet.service", "containerd.service"):
+        systemd_lab.run("node-1", f"systemctl disable {unit}")
+        try:
+            assert f"{unit} does not start at boot (disabled)" in ask(workspace, "node-1", code=1)
+            systemd_lab.run("node-1", f"systemctl enable --runtime {unit}")
+            assert f"{unit} does not start at boot (enabled-runtime)" in ask(workspace, "node-1", code=1)
+        finally:
+            systemd_lab.run("node-1", f"systemctl disable --runtime {unit}; systemctl enable {unit}")
+    assert "not checked" not in ask(workspace, "node-1", code=0)
+
+
+def test_answer_and_hold_are_about_the_machine(systemd_lab: Lab, tmp_path: Path) -> None:
+    with two_clusters(systemd_lab, tmp_path) as workspace:
+        wait_for(lambda: code_of(workspace, "node-1") == 0, "both clusters are healthy", seconds=60)
+        held = ask(workspace, "node-1", "--hold", "30m", code=0)
+        assert "; in cluster events, 2 of 3 voters stay" in held
+        assert "it also carries" not in held
+        assert "is held by " in ask(workspace, "events-node-2", "--hold", "30m", code=1)
+        assert "; held by " in ask(workspace, "events-node-1", code=0)
+        assert ask(workspace, "events-node-1", "--release", code=0).endswith(" is released")
+        ask(workspace, "node-2", code=0)
+
+        systemd_lab.run("node-2", "systemctl kill -s KILL etcd-events; systemctl stop etcd-events")
+        wait_for(lambda: code_of(workspace, "node-2") == 0, "the others have a leader")
+        refused = ask(workspace, "node-1", "--hold", "30m", code=1)
+        assert "it also carries events-node-1 of cluster events: quorum would be lost" in refused
+        assert "held by" not in ask(workspace, "node-2", code=0)
