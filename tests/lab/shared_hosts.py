@@ -39,7 +39,7 @@ def _second_cluster(lab: Lab, election_timeout: int) -> dict[str, str]:
         node.write("/etc/systemd/system/etcd-events.service", unit)
         node.run(f"ip address add {addresses[node.name]}/24 dev eth0 && chown -R etcd {hand_made.PKI}")
         node.run("systemctl daemon-reload && systemctl kill -s KILL etcd")  # it would wait to hand over
-        node.run("systemctl restart --no-block etcd etcd-events")
+        node.run("systemctl enable etcd-events && systemctl restart --no-block etcd etcd-events")
     return addresses
 
 
@@ -74,6 +74,8 @@ def two_clusters(lab: Lab, directory: Path, election_timeout: int = 1000) -> Ite
         yield workspace
     finally:
         for name, address in addresses.items():
-            remove = "rm /etc/systemd/system/etcd-events.service; systemctl daemon-reload"
+            remove = (
+                "systemctl disable etcd-events; rm /etc/systemd/system/etcd-events.service; systemctl daemon-reload"
+            )
             lab.run(name, f"systemctl kill -s KILL etcd-events; systemctl stop etcd-events; {remove}", check=False)
             lab.run(name, f"ip address del {address}/24 dev eth0")

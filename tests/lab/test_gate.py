@@ -61,7 +61,9 @@ def test_the_leader_stays_while_its_followers_do_not_reach_each_other(
     workspace = deployed(fresh_lab, tmp_path)
     hand_leadership(workspace, "node-3")
     with cut(fresh_lab, packets):
-        wait_for(lambda: code_of(workspace, "node-3", "--no-ssh") == 1, "etcd has noticed it", seconds=60)
+        if packets:
+            fresh_lab.run("node-1", f"ss -K dst {fresh_lab.nodes[1].address}")
+            wait_for(lambda: code_of(workspace, "node-3", "--no-ssh") == 1, "etcd has noticed it", seconds=60)
         assert f"the voters that stay must reach each other, and {reason}; " in ask(workspace, "node-3", code=1)
         moved = workspace.run("move-leader", "--to", "node-1")
         assert (moved.code, leader(workspace)) == (3, "node-3"), moved.out

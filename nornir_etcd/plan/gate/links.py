@@ -4,7 +4,7 @@ A cluster looks healthy as long as every member reaches the leader. A broken lin
 the leader goes, or when one of the two leads (etcd#8129, etcd#9563).
 
 There are two witnesses. A host's probe shows whether it can open a new connection. etcd's metrics show whether it has
-one, which also covers TLS, and needs no SSH.
+one, which also covers TLS, and needs no SSH. But if packets are dropped, they show that only minutes later.
 """
 
 from collections.abc import Collection
@@ -71,19 +71,19 @@ def _broken(first: _Voter, second: _Voter, question: Question) -> Objection | No
     # A follower's linearizable read has gone through the leader.
     is_proven = any(source.id == question.leader_id and is_healthy(target.endpoint) for source, target in directions)
     reports = [target.id in source.connected for source, target in directions if source.connected is not None]
-    if is_proven or any(reports):  # after one failed request, a member may call a working peer inactive
-        return None
-    if len(reports) == len(directions):
+    if len(reports) == len(directions) and not any(reports) and not is_proven:
+        # Both must report it: after one failed request, a member may call a working peer inactive.
         return Objection(f"{first.name} and {second.name} are not connected", SEE_THE_LOGS)
-    if first.member is None or second.member is None:
-        return None  # nothing can be read on a host outside the inventory
+    if is_proven or first.member is None or second.member is None:  # no host outside the inventory is read
+        return None
     probes = [
         first.member.host_details.peers.get(second.member.address),
         second.member.host_details.peers.get(first.member.address),
     ]
-    if "open" in probes and not reports:
+    # The metrics alone are enough for a step, which is proven afterwards. Nobody watches a machine that stops.
+    if "open" in probes or (any(reports) and question.disturbance != "machine"):
         return None
-    remedy = "see that their hosts answer over SSH and have bash or nc, or that their client ports serve /metrics"
+    remedy = "see that their hosts answer over SSH, and have bash or nc"
     return Objection(f"it is not known whether {first.name} and {second.name} reach each other", remedy, "unseen")
 
 
