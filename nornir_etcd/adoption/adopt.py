@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from nornir_etcd.adoption.members import ClusterMember, adoption_notes, inventory_of
 from nornir_etcd.adoption.origin import Origin
-from nornir_etcd.adoption.reading import Credentials, with_ca_key
+from nornir_etcd.adoption.reading import Credentials, read_refusal, with_ca_key
 from nornir_etcd.adoption.search import AnsibleHost, read_ansible_hosts, search
 from nornir_etcd.adoption.session import Sessions, SshLogin, Trust, connection_of
 from nornir_etcd.ansible.connection import Connection
@@ -82,6 +82,7 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
             origin, members, credentials, doubts = search(sessions, logins, ansible_hosts, stage)
             if ca_key or credentials.client is None:
                 credentials = with_ca_key(credentials, sessions, members)
+            doubts += _refusal_notes(sessions, members, credentials, stage)
         name = _name(directory, origin, members)
         inventory = inventory_of(name, members, origin)
         _check(inventory)
@@ -94,6 +95,15 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
         _publish(workspace, directory)
     differences = adoption_notes(name, members, origin, inventory, ca_key=bool(credentials.ca_key))
     return Adopted(directory, name, origin, members, credentials, (*doubts, *differences, *left_out(inventory)))
+
+
+def _refusal_notes(
+    sessions: Sessions, members: Mapping[str, ClusterMember], credentials: Credentials, folder: Path
+) -> list[str]:
+    """Return what to do if etcd's authentication refuses the workspace's certificate. All members answer the same."""
+    member = next(member for member in members.values() if member.host.flags)
+    refusal = read_refusal(sessions, member.session, member.host, credentials, folder)
+    return [str(refusal.fault)] if refusal else []
 
 
 def _name(directory: Path, origin: Origin, members: Mapping[str, ClusterMember]) -> str:

@@ -1,11 +1,14 @@
 """Reads from hosts how etcd runs on them, its CA with a client certificate, and the list of its members."""
 
+from __future__ import annotations
+
 import posixpath
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
 from datetime import datetime, timezone
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.adoption import host_facts as hosts
 from nornir_etcd.adoption.host_facts import UNIT, EtcdProcess, HostFacts
@@ -16,12 +19,14 @@ from nornir_etcd.adoption.variables import apiserver_files, own_client_address
 from nornir_etcd.etcd import database
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.urls import CLIENT_PORT
+from nornir_etcd.etcd_client.access import root_refusal
 from nornir_etcd.etcd_client.connection import Etcd
 from nornir_etcd.etcd_client.membership_rpc import live_members
-from nornir_etcd.exceptions import CommandFailed, PkiError
+from nornir_etcd.exceptions import CommandFailed, NornirEtcdError, PkiError
 from nornir_etcd.model import unit
 from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.paths import key_beside
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys, pem
 from nornir_etcd.pki.authority import load_authority
@@ -29,6 +34,9 @@ from nornir_etcd.pki.leaf import Leaf, client_request, issue
 from nornir_etcd.signers import private_files
 from nornir_etcd.ssh.transfer import read_part
 from nornir_etcd.ssh.tunnel import open_tunnel
+
+if TYPE_CHECKING:
+    from etcd3 import MultiEndpointEtcd3Client
 
 TIMEOUT = 5.0
 """Seconds for an answer of etcd."""
@@ -228,6 +236,27 @@ def read_members(
         EtcdError: etcd does not answer, or has no quorum.
         RemoteError: there is no tunnel to it.
     """
+    with _connected(sessions, name, host, credentials, folder) as client:
+        return live_members(client, timeout=TIMEOUT).members
+
+
+def read_refusal(
+    sessions: Sessions, name: str, host: HostFacts, credentials: Credentials, folder: Path
+) -> Refusal | None:
+    """Return why etcd's authentication refuses a client certificate; None if it does not, or etcd does not answer.
+
+    The arguments are those of `read_members`.
+    """
+    with suppress(NornirEtcdError), _connected(sessions, name, host, credentials, folder) as client:
+        return root_refusal(client, str(folder / "cert.pem"), timeout=TIMEOUT)
+    return None
+
+
+@contextmanager
+def _connected(
+    sessions: Sessions, name: str, host: HostFacts, credentials: Credentials, folder: Path
+) -> Iterator[MultiEndpointEtcd3Client]:
+    """Yield a connection to a host's etcd through its SSH session."""
     client = credentials.client
     if client is None:
         expected = f"a valid client certificate of the CA {host.flags['trusted-ca-file']} with its key"
@@ -240,6 +269,6 @@ def read_members(
     plugin = Etcd()
     plugin.open(address, extras=files | {"target": target, "server_name": address, "timeout": TIMEOUT})
     try:
-        return live_members(plugin.connection, timeout=TIMEOUT).members
+        yield plugin.connection
     finally:
         plugin.close()

@@ -17,6 +17,7 @@ from nornir_etcd.ansible.ask import Ansible
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import GROUP, load_members
 from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.etcd_client.errors import refusal_cause
 from nornir_etcd.exceptions import EtcdError, HostRefused, InventoryError, NornirEtcdError, PkiError, RemoteError
 
 TALOS = 50000
@@ -151,7 +152,10 @@ def _member_list(
             infos = reading.members_on_disk(sessions, name, host)
         except (RemoteError, ValueError):
             raise error from None
-        note = f"the members are those in the database of {name}, since etcd does not answer: {error}"
+        source = f"the members are those in the database of {name}"
+        if refusal_cause(error):
+            return infos, [f"{source}, since etcd refuses to list them: {error.found}"]
+        note = f"{source}, since etcd does not answer: {error}"
         return infos, [f"{note}; if its certificates have expired, run `nornir-etcd certs`"]
 
 

@@ -65,8 +65,8 @@ FOLLOWS: dict[str, tuple[str, ...]] = {
     "cluster.leader": ("cluster.split", "member.unhealthy", "cluster.quorum"),
     "cluster.term": ("cluster.split", "member.unhealthy"),
     "cluster.quorum": ("host.unreachable", "container.down", "client.unreachable", "member.unhealthy"),
-    "flags.unequal": ("manifest.drift",),
-    "image.digest": ("container.image",),
+    "flags.unequal": ("manifest.drift", "container.down"),
+    "image.digest": ("container.image", "container.down"),
     "version.skew": ("member.version",),
 }
 """The codes that may explain a finding, the most likely first."""

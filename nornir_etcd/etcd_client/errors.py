@@ -7,6 +7,7 @@ import re
 from typing import NamedTuple
 
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdTlsError, EtcdUnreachable
+from nornir_etcd.model.refusal import Cause
 
 LEARNER_NOT_READY = "etcdserver: can only promote a learner member which is in sync with leader"
 NOT_A_LEARNER = "etcdserver: can only promote a learner member"
@@ -21,9 +22,23 @@ NO_LEADER = "etcdserver: no leader"
 STOPPED = "etcdserver: server stopped"
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 
+_REFUSALS: dict[str, Cause] = {
+    "etcdserver: user name not found": "no user",
+    "etcdserver: permission denied": "no role",
+    "etcdserver: user name is empty": "no name",
+    # From server/auth/store.go: the calls for a hash and a snapshot do not translate them.
+    "auth: user not found": "no user",
+    "auth: permission denied": "no role",
+    "auth: user name is empty": "no name",
+    "etcdserver: too many requests": "busy",
+}
+"""The errors that are about the client or the load, and not about the member's health."""
+
 QUORUM = "check that a majority of members runs, and its load and disks"
 ADDRESS = "check that address and port are those of etcd's client URL"
 RUNNING = "check that etcd runs and listens there"
+_CREATE_USER = "create a user of etcd with the client certificate's common name and the role root"
+_NAME_USER = "give a client certificate whose common name is a user of etcd"
 
 REMEDIES = {
     LEARNER_NOT_READY: "see the learner's log: it must run, and leader and learner must reach each other's peer port",
@@ -42,9 +57,12 @@ REMEDIES = {
     "etcdserver: given member URLs are invalid": "give a peer URL such as https://192.0.2.1:2380",
     "etcdserver: rpc not supported for learner": "ask a member that votes",
     "etcdserver: permission denied": "give the client certificate's user the role that it needs; for members, root",
-    # ErrUserNotFound in server/auth/store.go: the snapshot's stream does not translate it.
-    "auth: user not found": "create a user of etcd with the client certificate's common name and the role root",
-    "etcdserver: user name is empty": "give a client certificate whose common name is a user of etcd",
+    "auth: permission denied": "give the client certificate's user the role root",
+    "auth: user not found": _CREATE_USER,
+    "etcdserver: user name not found": _CREATE_USER,
+    "auth: user name is empty": _NAME_USER,
+    "etcdserver: user name is empty": _NAME_USER,
+    "etcdserver: too many requests": "etcd is overloaded; run the same command again later",
 }
 """The remedy, by etcd's error text. The callers explain other errors."""
 
@@ -60,6 +78,15 @@ def is_refusal(error: Exception, *texts: str) -> bool:
         texts: constants in this module.
     """
     return isinstance(error, EtcdRefused) and error.found.partition(" ")[2] in texts
+
+
+def refusal_cause(error: Exception) -> Cause | None:
+    """Return why etcd does not serve a client; None if the error is about something else.
+
+    Args:
+        error: any.
+    """
+    return next((cause for text, cause in _REFUSALS.items() if is_refusal(error, text)), None)
 
 
 def is_temporary(error: Exception) -> bool:

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import time
 from collections.abc import Generator
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo, MemberList, MemberStatus
 from nornir_etcd.etcd_client import messages
-from nornir_etcd.etcd_client.errors import LEADER_CHANGED, NOT_LEADER, explain_rpc_error, is_refusal
+from nornir_etcd.etcd_client.errors import LEADER_CHANGED, NOT_LEADER, explain_rpc_error, is_refusal, refusal_cause
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout
 
 if TYPE_CHECKING:
@@ -258,6 +258,26 @@ def linearizable_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> fl
     Raises:
         EtcdError: one of its subclasses; EtcdTimeout if there is no quorum.
     """
+    return timed_read(client, timeout=timeout).seconds
+
+
+class Read(NamedTuple):
+    """A read that a quorum has answered."""
+
+    seconds: float
+    is_denied: bool  # by etcd's authentication
+
+
+def timed_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> Read:
+    """Do `linearizable_read`, and also return whether the client was denied the key.
+
+    Args:
+        client: `connection` of the plugin `etcd`.
+        timeout: seconds.
+
+    Raises:
+        EtcdError: one of its subclasses; EtcdTimeout if there is no quorum.
+    """
     start = time.monotonic()
     remaining = timeout
     while True:
@@ -268,9 +288,10 @@ def linearizable_read(client: MultiEndpointEtcd3Client, *, timeout: float) -> fl
             if is_refusal(error, LEADER_CHANGED) and remaining > 0:
                 time.sleep(ELECTION_PAUSE)
                 continue
-            if not error.found.startswith("PERMISSION_DENIED"):
+            if refusal_cause(error) in {None, "busy"}:
                 raise
-        return time.monotonic() - start
+            return Read(time.monotonic() - start, is_denied=True)
+        return Read(time.monotonic() - start, is_denied=False)
 
 
 def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float) -> Generator[Any, None, None]:

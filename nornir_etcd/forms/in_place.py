@@ -64,7 +64,7 @@ def reasons(members: Iterable[MemberState]) -> tuple[str, ...]:
     """Return why flags of these members change that the inventory does not set, one line each."""
     hosts = defaultdict[str, list[str]](list)
     for member in members:
-        for reason in _changes(member).reasons:
+        for reason in _changes(member).reasons if member.manifest else ():
             hosts[reason].append(member.name)
     return tuple(f"{', '.join(names)}: {reason}" for reason, names in hosts.items())
 

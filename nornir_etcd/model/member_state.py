@@ -189,14 +189,16 @@ class MemberState(Member):
     @property
     def has_just_crashed(self) -> bool:
         """Whether the kubelet has only just restarted the newest container, so it may crash again."""
-        container = self.host.container
-        return container is not None and container.attempt > 0 and self.host.clock - container.created_ns / 1e9 < STAYS
+        container, clock = self.host.container, self.host.clock
+        if container is None or not container.attempt or not clock:  # 0: the host's clock could not be read
+            return False
+        return clock - container.created_ns / 1e9 < STAYS
 
     @property
     def is_older_than_manifest(self) -> bool:
         """Whether the running container is older than the manifest. It may have the same content: see `is_overdue`."""
         container = self.host.container
-        return container is not None and container.running and container.created_ns / 1e9 < self.written
+        return container is not None and container.running and 0 < container.created_ns / 1e9 < self.written
 
     @property
     def is_restarting(self) -> bool:
@@ -231,7 +233,7 @@ class MemberState(Member):
             return False
         replaced = self.written if self.was_replaced else former.mtime
         is_other = not starts_alike(self.former_manifest or "", self.manifest or "")
-        return is_other and container.created_ns / 1e9 < replaced
+        return is_other and 0 < container.created_ns / 1e9 < replaced
 
     @property
     def other_release(self) -> str:

@@ -154,6 +154,14 @@ class Layout(NamedTuple):
         return f"{self.unit}.d/moving.conf"
 
     @property
+    def masks(self) -> tuple[str, ...]:
+        """The paths at which a link to /dev/null masks the unit: its own, and those that systemd reads before it."""
+        if not self.is_service:
+            return ()
+        permanent, temporary = (f"{root}/systemd/system/{self._file}" for root in ("/etc", "/run"))
+        return (permanent,) if self.unit == permanent else (permanent, temporary, self.unit)
+
+    @property
     def _file(self) -> str:
         return posixpath.basename(self.unit) if self.is_service else "etcd.yaml"
 
@@ -191,7 +199,7 @@ class Layout(NamedTuple):
         if self.foreign:
             etcd = (self.etcd, *self._etcd_certificates, *self.ca_keys.values(), *self.pairs, *self.pairs.values())
         # In this order, a manifest that is put back meanwhile is seen in one of its places.
-        starts = (self.taken_out, self.pod, self.unit)
+        starts = (self.taken_out, self.pod, self.unit, *self.masks)
         paths = (self.ca, *etcd, self.manifests, *starts, self.data, self.guard, *apiserver, *replaced)
         return tuple(dict.fromkeys(paths))
 

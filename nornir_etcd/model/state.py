@@ -1,6 +1,6 @@
 """Derives the state of a cluster and its members from an observation. Pure: no I/O."""
 
-from collections.abc import Container, Mapping
+from collections.abc import Collection, Container, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Literal
@@ -12,6 +12,7 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import UNASKED, MemberState, known_status
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.unknown import Unknown
 
 Life = Literal["new", "starting", "live", "down"]
@@ -80,12 +81,16 @@ class ClusterState:
 
     @cached_property
     def leader(self) -> str:
-        """The leader's host, from the endpoint with the newest term; empty if unknown."""
-        statuses = list(filter(None, map(known_status, self.observation.endpoints.values())))
-        newest = max((status.raft_term for status in statuses), default=0)
-        leaders = {status.leader for status in statuses if status.raft_term == newest}
+        """The leader's host; empty if unknown."""
+        leaders = named_leaders(self.observation.endpoints.values())
         names = [member.name for member in self.members if member.status and member.status.member_id in leaders]
         return names[0] if len(names) == 1 else ""
+
+    @property
+    def user_refusal(self) -> Refusal | None:
+        """Why etcd's authentication refuses the controller some calls, or all; None if no member has done that."""
+        refusals = filter(None, (member.endpoint.refusal for member in self.members))
+        return next((refusal for refusal in refusals if refusal.is_about_user), None)
 
     @property
     def hosts(self) -> tuple[MemberState, ...]:
@@ -191,6 +196,16 @@ def is_healthy(endpoint: EndpointObservation) -> bool:
     return not isinstance(endpoint.read_seconds, Unknown) and status is not None and status.leader != 0
 
 
+def named_leaders(endpoints: Collection[EndpointObservation]) -> set[int]:
+    """Return the IDs of the leaders that members name in the newest term; none if they know no leader.
+
+    If some are healthy, only they count: a member that is cut off knows no leader, and may raise its term for ever.
+    """
+    statuses = list(filter(None, map(known_status, list(filter(is_healthy, endpoints)) or endpoints)))
+    newest = max((status.raft_term for status in statuses), default=0)
+    return {status.leader for status in statuses if status.raft_term == newest} - {0}
+
+
 def is_itself(member: MemberState, live: MemberList | None) -> bool:
     """Whether its endpoint belongs to the same member as in the live list. Another member's etcd may answer there."""
     if live is None or member.status is None or member.entry is None:
@@ -244,6 +259,23 @@ def live_list(observation: ClusterObservation) -> MemberList | None:
     return None
 
 
+def hiding_refusal(state: ClusterState) -> Refusal | None:
+    """Return the refusal because of which no quorum is seen, if there may be one; otherwise None.
+
+    There is one if a read was answered, even with a denial. There may be one if enough members listen, and they
+    refuse before they ask the quorum: a user is only checked after it has answered.
+    """
+    endpoints = [member.endpoint for member in state.members]
+    refusals = [endpoint.refusal for endpoint in endpoints if endpoint.refusal and endpoint.blind]
+    if state.live is not None or not refusals:
+        return None
+    if any(not isinstance(endpoint.read_seconds, Unknown) for endpoint in endpoints):
+        return min(refusals, key=lambda refusal: refusal.cause == "tls")
+    listening = sum(endpoint.client_port is True for endpoint in endpoints)
+    early = (refusal for refusal in refusals if not refusal.is_about_user)
+    return next(early, None) if listening >= state.cluster.quorum or not state.cluster.declared else None
+
+
 def no_quorum(state: ClusterState, remedy: str) -> str:
     """Return why no quorum answers. The cluster may be healthy if the controller just cannot connect.
 
@@ -251,9 +283,13 @@ def no_quorum(state: ClusterState, remedy: str) -> str:
         state: the state of a cluster in which no member answers a linearizable read.
         remedy: what to do if a member could be reached.
     """
-    endpoints = state.observation.endpoints.values()
+    endpoints, refusal = state.observation.endpoints.values(), hiding_refusal(state)
+    if refusal is not None and refusal.cause != "tls":
+        return f"{state.name}: {refusal.fault}"
     blind = [endpoint.blind for endpoint in endpoints if endpoint.blind is not None]
-    if not blind or len(blind) < len(endpoints):
+    if refusal is not None:
+        blind = [Unknown(refusal.error)]
+    elif not blind or len(blind) < len(endpoints) or state.user_refusal:
         return f"{state.name}: expected a cluster that answers with a quorum, found none; {remedy}"
     return f"{state.name}: expected members that answer, found that the controller cannot ask them: {blind[0].reason}"
 

@@ -77,7 +77,7 @@ def with_program(host: HostObservation, member: Member) -> HostObservation:
     state = MemberState.of(member, host)
     settings = as_found(member, state.present, newest_tag([state]))
     images = dict(host.images)
-    if container and not state.other_release:
+    if container and container.image_id and not state.other_release:  # only a program that runs has a digest
         images[image_of(host.texts.get(paths.unit, ""))] = container.image_id
     release = versions.version_or_none(settings.etcd_version)
     programs = [image for name, image in images.items() if versions.version_or_none(name.rpartition(":")[2]) == release]

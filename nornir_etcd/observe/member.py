@@ -17,12 +17,14 @@ from nornir.core.task import Result, Task
 from nornir_etcd.etcd.answers import HashKv, Probes, Scrape
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
 from nornir_etcd.etcd_client import tls
+from nornir_etcd.etcd_client.access import refusal_in, root_refusal
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.etcd_client.https import HttpAnswer
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdTlsError, NornirEtcdError, RemoteError
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import EndpointObservation
-from nornir_etcd.observe.connect import LOOK_SHARE, Route, disconnect, maybe, reroute
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.observe.connect import LOOK_SHARE, Route, connection_extras, disconnect, maybe, reroute
 from nornir_etcd.observe.metrics import METRICS_PATH, measured, scrape
 from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown
@@ -167,24 +169,48 @@ def _query(route: Route) -> EndpointObservation:
         endpoint = EndpointObservation(status=rpc.member_status(client, timeout=timeout))
     except EtcdError as error:
         endpoint = EndpointObservation(status=Unknown(str(error)), is_other_server=error.is_other_server)
+        refusal = refusal_in(error, _certificate(route))
+        if refusal is not None and refusal.cause != "tls":  # the read shows whether that lasts
+            endpoint = _refused(endpoint, refusal)
     member_list = partial(rpc.member_list, client, timeout=timeout)
     try:
-        seconds = rpc.linearizable_read(client, timeout=timeout)
+        seconds, is_denied = rpc.timed_read(client, timeout=timeout)
         for _ in range(READS - 1):
             if seconds * 1000 > route.member.settings.etcd_read_warning_ms:
                 seconds = min(seconds, rpc.linearizable_read(client, timeout=timeout))
     except NornirEtcdError as error:
-        cause = (route.tunnel.trouble() if route.tunnel else None) or error
-        reason, status = Unknown(str(cause)), endpoint.status
+        endpoint = _without_read(endpoint, route, (route.tunnel.trouble() if route.tunnel else None) or error)
         # Its own list shows whether it belongs to a cluster that was replaced.
+        status = endpoint.status
         members = status if isinstance(status, Unknown) else maybe(lambda: member_list(linearizable=False))
-        blind = reason if isinstance(cause, (EtcdTlsError, RemoteError)) else None
-        return endpoint._replace(read_seconds=reason, members=members, alarms=reason, blind=blind)
+        return endpoint._replace(members=members)
+    if is_denied and endpoint.refusal is None:
+        endpoint = endpoint._replace(refusal=root_refusal(client, _certificate(route), timeout=timeout))
     return endpoint._replace(
         read_seconds=seconds,
         members=maybe(lambda: member_list(linearizable=True)),
         alarms=maybe(lambda: rpc.alarms(client, timeout=timeout)),
     )
+
+
+def _without_read(endpoint: EndpointObservation, route: Route, error: NornirEtcdError) -> EndpointObservation:
+    """Return the observation of a member whose read has failed."""
+    reason, refusal = Unknown(str(error)), refusal_in(error, _certificate(route))
+    endpoint = endpoint._replace(read_seconds=reason, alarms=reason)
+    if isinstance(error, (EtcdTlsError, RemoteError)):
+        return endpoint._replace(blind=reason, refusal=refusal)
+    return endpoint if refusal is None else _refused(endpoint, refusal)
+
+
+def _refused(endpoint: EndpointObservation, refusal: Refusal) -> EndpointObservation:
+    """Return the observation of a member that refuses to show whether it is healthy."""
+    return endpoint._replace(refusal=refusal, blind=Unknown(str(refusal.fault)))
+
+
+def _certificate(route: Route) -> str | None:
+    """Return the path of the client certificate with which a member is asked; None if there is none."""
+    path = connection_extras(route.host, route.member).get("cert")
+    return str(path) if path else None
 
 
 def silent(cause: object) -> EndpointObservation:
@@ -232,6 +258,10 @@ def examine(
         timeout = route.timeout + size / HASHED_BYTES
         is_full = not isinstance(endpoint.alarms, Unknown) and any(alarm.kind == "NOSPACE" for alarm in endpoint.alarms)
         hash_kv = maybe(lambda: _hash(route, revision, timeout, is_full=is_full))
+        if isinstance(hash_kv, Unknown) and endpoint.refusal is None and not isinstance(read_seconds, Unknown):
+            # Its user may be allowed to read all keys, and still not be root.
+            refusal = root_refusal(route.client(), _certificate(route), timeout=route.timeout)
+            endpoint = endpoint._replace(refusal=refusal)
     # If no quorum answered the read, do not wait for it again.
     if isinstance(read_seconds, Unknown):
         endpoint = endpoint._replace(auth=read_seconds)

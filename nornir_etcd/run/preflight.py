@@ -9,7 +9,9 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.exceptions import NornirEtcdError, PkiError
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state
+from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.deployment.stopped import start_refusals
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.quorum import runtime_refusal
 from nornir_etcd.plan.step import Plan
@@ -22,9 +24,15 @@ def preflighted(desired: Desired, observation: ClusterObservation, plan: Plan) -
 
     A run that changes nothing needs no preflight.
     """
-    if not desired.allowed or plan.final:
+    if not desired.allowed:
         return plan, []
     state = cluster_state(desired.cluster, observation)
+    if refusal := access_refusal(state, desired.allowed, plan):
+        return Plan(refusals=(refusal,), final=True), []
+    if stopped := tuple(start_refusals(state, plan)):
+        return Plan(refusals=stopped, final=True), []
+    if plan.final:
+        return plan, []
     evidence = ClusterFacts(state, {}, desired.now)
     if "backup" in desired.allowed:  # it changes nothing on the hosts
         full_stores = tuple(_full_stores(state, plan))

@@ -6,9 +6,9 @@ from datetime import datetime, timezone
 
 from nornir_etcd.etcd_client.rpc import member_status
 from nornir_etcd.etcd_client.scan import Scan
-from nornir_etcd.exceptions import EtcdUnreachable, StepFailed
+from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable, StepFailed
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.state import ClusterState
+from nornir_etcd.model.state import ClusterState, hiding_refusal
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.data.backup import sender
 from nornir_etcd.report.events import Announcer
@@ -69,6 +69,9 @@ def teller(announce: Announcer, host: str, total: int, interrupted: Callable[[],
 def _reader(state: ClusterState, scope: frozenset[str]) -> MemberState:
     """Return the member to read. Without a quorum, any that answers still has its keys."""
     selected = state.on(scope)
+    # The observation is not deep, so it only has a refusal of the user if a key or the status was denied.
+    if refusal := state.user_refusal or hiding_refusal(state):
+        raise EtcdRefused(refusal.fault.reason, host=state.name, remedy=refusal.fault.remedy)
     if name := sender(state, scope) or next((member.name for member in selected if member.status), ""):
         return state.member(name)
     reasons = (member.endpoint.status.reason for member in selected if isinstance(member.endpoint.status, Unknown))

@@ -16,7 +16,8 @@ from nornir_etcd.plan.data.progress import interruption
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.rolling_restart import manifest_diffs
-from nornir_etcd.plan.members.data_directory import FIRST, data_refusals
+from nornir_etcd.plan.deployment.stopped import DEPLOY
+from nornir_etcd.plan.members.data_directory import data_faults
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
@@ -60,8 +61,6 @@ BACKUP = (
 EVERY_FILE = "the kubelet runs every file there, whatever its name (k8s#129364, kubeadm#2823)"
 SHOWN = 100
 """Maximum characters of a line in a message. The diff in the evidence is complete."""
-
-DEPLOY = "run `nornir-etcd deploy`"
 
 ROOT = "0:0"
 """Owner and group of all etcd files on a host."""
@@ -109,8 +108,8 @@ def _without_manifest(member: MemberState, state: ClusterState) -> tuple[str, st
     remedy = DEPLOY
     if state.live is not None and member.entry is None:
         remedy = MEMBERS
-    elif state.live is None and any(data_refusals(member, state)):
-        remedy = FIRST
+    elif state.live is None and (fault := next(data_faults(member, state), None)):
+        remedy = fault.remedy
     return "there is no manifest on the host", remedy
 
 

@@ -10,16 +10,17 @@ from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState
 from nornir_etcd.etcd.log import damage, exit_reason
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path, version_or_none
-from nornir_etcd.plan.deployment.images import REMEDY, image_difference, image_digests, short_digest
+from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy, short_digest
 from nornir_etcd.plan.deployment.releases import remedy_for
-from nornir_etcd.plan.members.data_directory import FIRST, returning
+from nornir_etcd.plan.deployment.stopped import DEPLOY, masking, missing_manifest_remedy
+from nornir_etcd.plan.members.data_directory import returning
+from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.report.figures import DAY, moment
 from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 
 HEALTH_CHECK = "https://etcd.io/docs/v3.5/op-guide/monitoring/: Health Check"
-DEPLOY = "run `nornir-etcd deploy`"
 DISK_REMEDIES = {
     "no space left on device": "free up space on the disk",
     "read-only file system": "see in the kernel's log (`dmesg`) why the disk is read-only, and mount it again",
@@ -47,8 +48,12 @@ def _running(check: Check, member: MemberState) -> Finding:
     if member.is_moving and member.host.listens_on(CLIENT_PORT):
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
         return check.warning(f"{member.starting_file} starts etcd, expected {member.paths.manifest}", remedy)
-    if not member.has_manifest and not (container and container.running):
-        return check.critical(f"there is no {member.paths.manifest}, so nothing starts etcd", DEPLOY)
+    runs = container is not None and container.running
+    if not runs and (masked := masking(member)):
+        return check.critical(*masked)
+    if not runs and not member.has_manifest:
+        remedy = missing_manifest_remedy(member, check.state)
+        return check.critical(f"there is no {member.paths.manifest}, so nothing starts etcd", remedy)
     if container is None:
         log = runtime.log_command("") if member.paths.is_service else "journalctl --unit=kubelet"
         return check.critical("nothing has started etcd yet", f"{DEPLOY}; if it does not start, read `{log}` there")
@@ -68,7 +73,7 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
     from nornir_etcd.plan.members.corruption import damages  # noqa: PLC0415 - only if a member has crashed
 
     if damaged := damage(lines) or damages(state).get(member.name):
-        return f"its data is damaged: {damaged}", returning(member.name) if state.live else FIRST
+        return f"its data is damaged: {damaged}", returning(member.name) if state.live else quorum_remedy(state)
     if not (reason := exit_reason(lines)):
         return "", ""
     for error, remedy in DISK_REMEDIES.items():
@@ -102,6 +107,8 @@ def _image(check: Check, member: MemberState) -> Finding:
     if host.container is None:
         return check.unknown("there is no container to look at", expected=expected)
     running = host.container.image_id
+    if not running:
+        return check.unknown("no program runs that could be compared", expected=expected)
     if images.get(expected) == running:
         return check.ok("the container runs the expected image", image=expected, digest=running)
     image = next((tag for tag, image_id in images.items() if image_id == running), running)
@@ -126,6 +133,8 @@ def _restarts(check: Check, member: MemberState) -> Finding:
     check = check.showing(restarts=container.attempt, accepted=limit)
     if not container.attempt:
         return check.ok("it has never restarted")
+    if not container.created_ns or not member.host.clock:
+        return check.unknown(f"it restarted {container.attempt} times, and the time of the last restart is not known")
     message = f"it restarted {container.attempt} times, the last time {_since(container, member.host.clock)}"
     is_too_often = container.attempt > limit and is_recent
     return check.at_most(str(limit), message, f"read on the host why it ended: {log}", exceeded=is_too_often)
@@ -176,10 +185,10 @@ def _digest(check: Check) -> Finding:
     tagged, running = image_digests(check.state), _running_images(check.state)
     check = check.showing(**{name: short_digest(digests) for name, digests in tagged.items()})
     if differing := image_difference(tagged):
-        return check.warning(f"the expected tag is not the same image on all hosts: {differing}", REMEDY)
+        return check.warning(f"the expected tag is not the same image on all hosts: {differing}", image_remedy(tagged))
     for version, images in running.items():
         if version and (differing := image_difference(images)):
-            remedy = f"{REMEDY}; the manifests may name different registries"
+            remedy = f"{image_remedy(images)}; the manifests may name different registries"
             return check.warning(f"members run {version} from different images: {differing}", remedy)
     listings = {member.name: (member.host_details.digests, member.host.containers) for member in check.state.members}
     if unread := [name for name, listing in listings.items() if any(isinstance(part, Unknown) for part in listing)]:
@@ -198,7 +207,7 @@ def _running_images(state: ClusterState) -> dict[str, dict[str, frozenset[str]]]
     images: dict[str, dict[str, frozenset[str]]] = defaultdict(dict)
     for member in state.members:
         container, listed = member.host.container, member.host_details.digests
-        if container is not None and container.running:
+        if container is not None and container.running and container.image_id:
             tags = () if isinstance(listed, Unknown) else listed.values()
             digests = frozenset[str]().union(*(tag for tag in tags if container.image_id in tag))
             images[member.status.version if member.status else ""][member.name] = digests | {container.image_id}

@@ -29,6 +29,8 @@ https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/rafthttp/prob
 def _health(check: Check, member: MemberState) -> Finding:
     """Does the member answer a linearizable read?"""
     endpoint = member.endpoint
+    if endpoint.blind is not None and endpoint.refusal is not None and endpoint.refusal.cause != "tls":
+        return check.unknown(*endpoint.refusal.fault)
     if endpoint.blind is not None and is_blind(endpoint):
         certs = "if the member refuses the controller's certificate, run `nornir-etcd certs`"
         fault = f"the controller cannot connect to it: {endpoint.blind.reason}"

@@ -4,6 +4,7 @@ from nornir_etcd.checks.data.maintenance import CORRUPTION
 from nornir_etcd.checks.kinds import BOTH, ENDPOINT, Check, Checks, Finding, MemberState
 from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
+from nornir_etcd.model.state import is_itself
 from nornir_etcd.plan.data.progress import interruption
 from nornir_etcd.plan.members.data_directory import data_faults, returning
 from nornir_etcd.plan.members.hashes import Disagreement, comparable, hash_disagreement
@@ -26,7 +27,7 @@ def _data(check: Check, member: MemberState) -> Finding:
     check = check.showing(member=hexadecimal(data.node_id), cluster=hexadecimal(data.cluster_id))
     cluster_id, members = bootstrap_ids(check.state.cluster)
     if check.state.live is None and (data.cluster_id, data.node_id) != (cluster_id, members[member.name]):
-        return check.unknown("its IDs are not those of the bootstrap, and no quorum answers to confirm them")
+        return check.unknown("it has the data of a member, and no quorum answers to confirm its IDs")
     return check.ok("the data directory is this member's")
 
 
@@ -46,6 +47,8 @@ def _hash(check: Check) -> Finding:
     )
     if (differing := hash_disagreement(check.state)) is not None:
         return _unequal(check, differing)
+    if refusal := check.state.user_refusal:
+        return check.unknown(*refusal.fault)
     if unread := {name: one.reason for name, one in hashes.items() if isinstance(one, Unknown)}:
         return check.unknown(f"no hash of {', '.join(unread)}: {next(iter(unread.values()))}")
     if len(comparable(check.state)) > 1:
@@ -57,8 +60,11 @@ def _hash(check: Check) -> Finding:
 
 def _unequal(check: Check, differing: Disagreement) -> Finding:
     """Report which members differ from the majority."""
+    state = check.state
     if differing.majority:
         remedy = returning(*differing.few)
+        if others := [host.name for host in state.on(differing.few) if state.live and not is_itself(host, state.live)]:
+            remedy = f"what answers at {', '.join(others)} is not a member of this cluster: check its address"
         return check.critical(f"{', '.join(differing.few)} has other data than the majority", remedy)
     return check.critical(
         f"{', '.join(differing.hashes)} have different data, and no majority shows which is right",

@@ -7,7 +7,8 @@ from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.sibling import lost_addresses
-from nornir_etcd.model.state import is_blind
+from nornir_etcd.model.state import hiding_refusal, is_blind
+from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.plan.unlisted import never_started, unlisted
 from nornir_etcd.settings.addresses import ip, is_loopback
 from nornir_etcd.unknown import Unknown
@@ -19,6 +20,10 @@ ADVERTISED = "https://etcd.io/docs/v3.5/op-guide/configuration/ (advertise-clien
 SIZE = "https://etcd.io/docs/v3.5/faq/"
 
 check = Checks()
+
+
+def _no_list(check: Check) -> str:
+    return "the member list is not known while etcd refuses the controller" if hiding_refusal(check.state) else NO_LIST
 
 
 @check.member("member.missing", ENDPOINT, "critical")
@@ -34,7 +39,7 @@ def _missing(check: Check, member: MemberState) -> Finding:
     if entry is None and (addresses := lost_addresses(member)):
         return check.critical(f"etcd is to listen at {', '.join(addresses)}, which its host no longer has", MOVED)
     if check.state.live is None:
-        return check.unknown(NO_LIST)
+        return check.unknown(_no_list(check))
     if entry is None and (owner := check.state.owner_of_data(member)):
         fault = f"is a member at {', '.join(owner.peer_urls)}, not at its address in the inventory"
         return check.plural("are").critical(fault, MOVED)
@@ -53,7 +58,7 @@ def _not_found(check: Check, member: MemberState) -> Finding:
             return check.critical(f"what answers there is not an etcd with TLS: {why}", remedy)
         return check.unknown(why)
     if live is None:
-        return check.unknown(NO_LIST)
+        return check.unknown(_no_list(check))
     member_id, cluster_id = hexadecimal(endpoint.status.member_id), hexadecimal(endpoint.status.cluster_id)
     expected = f"which is not in the member list of cluster {hexadecimal(live.cluster_id)}"
     message = f"answers as member {member_id} of cluster {cluster_id}, {expected}"
@@ -62,7 +67,7 @@ def _not_found(check: Check, member: MemberState) -> Finding:
 
 def _entry(check: Check, member: MemberState) -> MemberInfo:
     """Return the member's entry in the live list, or in its own if it has only started after that one was read."""
-    reason = NO_LIST if check.state.live is None else "it is not in the live member list"
+    reason = _no_list(check) if check.state.live is None else "it is not in the live member list"
     entry, member_list = check.require(member.entry or Unknown(reason)), member.endpoint.members
     if never_started(entry) and member.name in check.state.healthy and not isinstance(member_list, Unknown):
         return next((info for info in member_list.members if info.id == entry.id), entry)
@@ -153,7 +158,7 @@ def _even(check: Check) -> Finding:
     """Is the number of members odd?"""
     count = len(check.state.members)
     if not check.state.cluster.declared:
-        count = len(check.require(check.state.live or Unknown(NO_LIST)).members)
+        count = len(check.require(check.state.live or Unknown(_no_list(check))).members)
     check = check.showing(quorum=quorum(count))
     if count % 2:
         return check.ok(f"{count} members, an odd number")
@@ -195,12 +200,11 @@ def _without_list(check: Check) -> Finding:
     unread = [member.name for member in members if member.host.error]
     if check.state.life == "new" and not unchecked and not unread:
         return check.critical("no member has data or a manifest: nothing is deployed", "run `nornir-etcd deploy`")
+    if hiding_refusal(check.state) and not is_leaderless:
+        if all(isinstance(member.endpoint.read_seconds, Unknown) for member in members):
+            return check.unknown("the members refuse the controller, so it is not known whether they have a quorum")
+        return check.unknown("a quorum answers, but it is not known how many members may fail")
     if check.state.healthy or not check.state.cluster.declared or (unchecked >= needed and not is_leaderless):
-        return check.unknown(NO_LIST)
-    remedy = "if most members have lost their data for good, run `nornir-etcd recover`"
-    if len(unread) == len(members):
-        remedy = "start the hosts, or repair the network to them"
-    elif unread:
-        command = f"`nornir-etcd recover --lost {','.join(unread)}`"
-        remedy = f"only if the disks of {', '.join(unread)} are gone for good, run {command}"
-    return check.critical(f"no quorum: none of {len(members)} members answers a read, {needed} are needed", remedy)
+        return check.unknown(_no_list(check))
+    fault = f"no quorum: none of {len(members)} members answers a read, {needed} are needed"
+    return check.critical(fault, quorum_remedy(check.state))

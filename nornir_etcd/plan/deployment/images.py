@@ -15,6 +15,7 @@ REMEDY = (
     "pull it again on the host that differs (crictl pull, docker pull), which does not disturb a running member; "
     "a tag must not move in the registry"
 )
+_OF_SERVICES = "install the same build of etcd on the host that differs; a member runs it from its next start"
 _IMAGE = "sha256:"
 """Begins the digests of images, and not those of programs."""
 
@@ -60,9 +61,19 @@ def image_difference(digests_by_host: Mapping[str, frozenset[str]]) -> str:
     """
     kinds: dict[bool, dict[str, frozenset[str]]] = defaultdict(dict)
     for host, digests in digests_by_host.items():
-        kinds[all(digest.startswith(_IMAGE) for digest in digests)][host] = digests
+        kinds[_is_image(digests)][host] = digests
     differing = [kind for kind in kinds.values() if not frozenset.intersection(*kind.values())]
     return ", ".join(f"{host} has {short_digest(digests)}" for kind in differing for host, digests in kind.items())
+
+
+def image_remedy(digests_by_host: Mapping[str, frozenset[str]]) -> str:
+    """Return what to do about an `image_difference`. A service has programs, which no runtime pulls."""
+    images = {host: digests for host, digests in digests_by_host.items() if _is_image(digests)}
+    return REMEDY if image_difference(images) else _OF_SERVICES
+
+
+def _is_image(digests: frozenset[str]) -> bool:
+    return all(digest.startswith(_IMAGE) for digest in digests)
 
 
 def short_digest(digests: frozenset[str]) -> str:

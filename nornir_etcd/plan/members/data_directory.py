@@ -3,6 +3,7 @@
 This module does not change the membership. If something differs, it refuses, and names the runbook to use.
 """
 
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
 from nornir_etcd.etcd.answers import MemberInfo
@@ -15,11 +16,14 @@ from nornir_etcd.model.pod import container, pod, user_of
 from nornir_etcd.model.sibling import lost_addresses as new_addresses
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.origin import data_elsewhere, log_elsewhere, unclaimed
+from nornir_etcd.plan.deployment.stopped import unwritable_manifests
+from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.plan.unlisted import never_started, unlisted
 from nornir_etcd.unknown import Unknown
 
 MOVE_AWAY = "if nobody needs it and no etcd runs on it, move it away"
-FIRST = "start the other members first, or run `nornir-etcd recover` if most members have lost their data for good"
+MIXED_UP = "check whether the hosts' addresses or their disks are mixed up"
+UNPROVEN = "without a quorum, nothing shows which data is right: find that out, and only then move the other aside"
 MEMBERS = "run `nornir-etcd members apply`"
 REMOVED = f"if others have removed it, remove it from the inventory too; otherwise {MEMBERS} to add it"
 
@@ -27,6 +31,7 @@ REMOVED = f"if others have removed it, remove it from the inventory too; otherwi
 def member_refusals(state: ClusterState, new: frozenset[str] = frozenset()) -> Iterator[str]:
     """Yield every reason why this cluster must not be changed, one line each. `new` hosts that join are no reason."""
     yield from _list_refusals(state, new)
+    yield from unwritable_manifests(state)
     for member in state.members:
         if member.host.error is None and member.name not in new:
             yield from _stranded(member, state) or data_refusals(member, state)
@@ -158,30 +163,63 @@ def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState)
             remedy = f"remove this host from the inventory, or {remedy}"
         yield Fault(obsolete, remedy)
         return
-    cluster_id, member_ids = bootstrap_ids(state.cluster)
-    member_id = member_ids.pop(member.name)
-    if state.live is not None:
-        cluster_id, member_id = state.cluster_id, entry.id if entry else 0
-    elif data.node_id not in member_ids.values() and _may_have_grown(member, data, state):
-        return
-    if (data.cluster_id, data.node_id) != (cluster_id, member_id):
-        expected = f"member {hexadecimal(member_id)} of" if member_id else "none, since it is no member of"
-        fault = f"expected {expected} cluster {hexadecimal(cluster_id)}, found {contents(data)}"
-        directory = member.settings.etcd_data_dir
-        yield Fault(f"{directory} holds foreign data: {fault}", f"it is left untouched; {MOVE_AWAY}")
+    if state.live is None:
+        yield from filter(None, [_doubtful_data(member, data, state)])
+    elif (data.cluster_id, data.node_id) != (state.cluster_id, entry.id if entry else None):
+        expected = f"member {hexadecimal(entry.id)} of" if entry else "none, since it is no member of"
+        owner, remedy = state.owner_of_data(member), MOVE_AWAY
+        if owner is not None and not any(other.entry == owner for other in state.on(state.healthy)):
+            remedy = f"member {owner.label} may need it: {MIXED_UP}"
+        yield _foreign(member, data, f"{expected} cluster {hexadecimal(state.cluster_id)}", remedy)
 
 
-def _may_have_grown(member: MemberState, data: DataDirectory, state: ClusterState) -> bool:
-    """Whether data may belong to the member although it has other IDs than after a bootstrap.
+def _foreign(member: MemberState, data: DataDirectory, expected: str, remedy: str) -> Fault:
+    fault = f"{member.settings.etcd_data_dir} holds foreign data: expected {expected}, found {contents(data)}"
+    return Fault(fault, f"it is left untouched; {remedy}")
 
-    The IDs differ if the cluster has grown since its bootstrap, or if the member was replaced. In that case the
-    manifest exists, and all hosts with data have that of the same cluster and of different members. After a disaster,
-    this may be a single host with the only copy.
+
+def _doubtful_data(member: MemberState, data: DataDirectory, state: ClusterState) -> Fault | None:
+    """Return why data may not be the member's, if no quorum can confirm its IDs; None if nothing speaks against it.
+
+    The IDs of a bootstrap only prove something if they match. A cluster has other ones if another tool built it, if it
+    has grown, and after a repair, a restore or a recovery. So the hosts are compared with each other. After a disaster,
+    a single host may have the only copy.
     """
+    cluster_id, member_ids = bootstrap_ids(state.cluster)
+    if (data.cluster_id, data.node_id) == (cluster_id, member_ids[member.name]):
+        return None
+    bootstrapped = f"member {hexadecimal(member_ids[member.name])} of cluster {hexadecimal(cluster_id)}"
+    if owners := [name for name, number in member_ids.items() if number == data.node_id and name != member.name]:
+        return _foreign(member, data, bootstrapped, f"{owners[0]} may need it: {MIXED_UP}")
     hosts = [host for host in state.hosts if host.has_data and not host.replaced_cluster]
-    ids = [(host.data.cluster_id, host.data.node_id) for host in hosts if not isinstance(host.data, Unknown)]
-    is_one_cluster = {cluster_id for cluster_id, _ in ids} == {data.cluster_id}
-    return is_one_cluster and len(set(ids)) == len(ids) and member.has_manifest
+    disks = {host.name: host.data for host in hosts if not isinstance(host.data, Unknown)}
+    if disagreement := _disagreement(member, disks, state):
+        return disagreement
+    if all(map(unclaimed, hosts)):
+        ours = f"if it is this cluster's, hand it over: run `touch {member.paths.former}` on the host"
+        remedy = f"{ours}; for a new cluster, set etcd_data_dir to another directory"
+        return _foreign(member, data, f"{bootstrapped}, or a file of this program on the host", remedy)
+    return None
+
+
+def _disagreement(member: MemberState, disks: Mapping[str, DataDirectory], state: ClusterState) -> Fault | None:
+    """Return how a member's data contradicts that on other hosts; None if it does not, or a quorum agrees with it."""
+    data, directory = disks[member.name], member.settings.etcd_data_dir
+    by_cluster: dict[int, list[str]] = defaultdict(list)
+    for name, disk in disks.items():
+        by_cluster[disk.cluster_id].append(name)
+    alike = by_cluster.pop(data.cluster_id)
+    if twins := [name for name in alike if disks[name].node_id == data.node_id and name != member.name]:
+        fault = f"{directory} holds foreign data here or on {twins[0]}: both have {contents(data)}"
+        return Fault(fault, f"it is left untouched; {UNPROVEN}")
+    if not by_cluster or len(alike) >= state.cluster.quorum:
+        return None
+    other_id, names = max(by_cluster.items(), key=lambda item: len(item[1]))
+    other = f"of cluster {hexadecimal(other_id)}"
+    if len(names) >= state.cluster.quorum:
+        return _foreign(member, data, f"member data {other}, as on {', '.join(names)}", UNPROVEN)
+    fault = f"{directory} holds {contents(data)}, and the data on {', '.join(names)} is {other}"
+    return Fault(fault, f"it is left untouched; {UNPROVEN}")
 
 
 def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Fault]:
@@ -195,14 +233,14 @@ def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Fault]:
     elif member.is_prepared:
         return
     elif member.has_manifest:
-        remedy = FIRST
+        remedy = MEMBERS if state.live else quorum_remedy(state)
         if all(host.host.error is None and not host.has_data for host in state.members):
             new = f"to create a new cluster, move {member.paths.manifest} away on all hosts"
             remedy = f"restore a backup with `nornir-etcd restore`; {new}"
         yield Fault(f"{absent}, but the member has a manifest: {lost}", remedy)
     elif state.life == "starting":
         circumstance = "while other members of the cluster have data or a manifest, and no bootstrap was begun here"
-        yield Fault(f"{absent} {circumstance}", FIRST)
+        yield Fault(f"{absent} {circumstance}", quorum_remedy(state))
 
 
 def ownership_refusals(state: ClusterState, manifests: Mapping[str, str]) -> Iterator[str]:

@@ -191,8 +191,7 @@ def _with_data(host: MemberState, entry: LiveMember, differences: Differences) -
         # become visible only when the member runs again.
         differences.changes.append(_settle(host, entry, "start"))
     elif entry.healthy is False:
-        unusable = "if its data cannot be used, move it away, and run `nornir-etcd members apply`"
-        note = f"{member} is not healthy, and has its data: {LOST}; see its container's log; {unusable}"
+        note = f"{member} is not healthy, and has its data: {LOST}; `nornir-etcd verify` shows why, and what to do"
         differences.notes.append(f"{host.name}: {note}")
 
 
@@ -287,7 +286,8 @@ def _without_data(host: MemberState, entry: LiveMember, differences: Differences
         if entry.is_learner:
             differences.changes.append(_resume(host, entry))
     elif isinstance(data, Unknown) and not entry.is_learner:
-        remedy = "to replace it, set `etcd_member: absent` on this host, and add another one to the inventory"
+        replace = "set `etcd_member: absent` on this host, and add another one to the inventory"
+        remedy = f"make its host readable; only if it is lost for good, {replace}"
         fault = f"is not known to be healthy, and its host could not be read: {data.reason}"
         differences.notes.append(f"{host.name}: {member} {fault}; {LOST}; {remedy}")
     elif not entry.healthy and has_started and not isinstance(data, Unknown) and lacks_log(data):

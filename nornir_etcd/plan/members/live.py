@@ -9,7 +9,7 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.model.sibling import lost_addresses
-from nornir_etcd.model.state import ClusterState, is_blind, is_healthy
+from nornir_etcd.model.state import ClusterState, is_blind, is_healthy, named_leaders
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.unlisted import never_started
 from nornir_etcd.unknown import Unknown
@@ -91,6 +91,4 @@ def unasked(entries: Sequence[LiveMember], state: ClusterState) -> Iterator[str]
 
 def leader_of(state: ClusterState) -> int:
     """Return the leader's member ID, from the newest term; 0 if unknown."""
-    statuses = filter(None, map(known_status, endpoints_of(state).values()))
-    newest = max(statuses, key=lambda status: status.raft_term, default=None)
-    return newest.leader if newest else 0
+    return max(named_leaders(endpoints_of(state).values()), default=0)

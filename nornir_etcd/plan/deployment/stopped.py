@@ -1,0 +1,63 @@
+"""What starts members that people have stopped: by moving a manifest out, or by masking a unit. Pure: no I/O."""
+
+import posixpath
+from collections.abc import Iterator
+
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.step import Plan
+
+DEPLOY = "run `nornir-etcd deploy`"
+
+
+def missing_manifest_remedy(member: MemberState, state: ClusterState) -> str:
+    """Return how a member without a manifest starts again. That of another tool may have more than the others'."""
+    if not member.paths.foreign or not member.has_data or member.is_moving:
+        return DEPLOY
+    back = f"put the file back at {member.paths.manifest}"
+    if member.paths.is_service:
+        back += f", and run `systemctl daemon-reload && systemctl enable --now {_unit(member)}` there"
+    if _has_sibling(state):
+        return f"{back}; if the file is lost, {DEPLOY}, which writes one like the other members'"
+    return f"{back}; if the file is lost, let the tool that built the cluster write it again"
+
+
+def unwritable_manifests(state: ClusterState) -> Iterator[str]:
+    """Yield the members that others built whose manifest cannot be written: no host shows their flags and release."""
+    for member in () if _has_sibling(state) else state.members:
+        if member.paths.foreign and member.has_data and member.lacks_manifest and not member.is_moving:
+            fault = f"{member.paths.manifest} is missing, and no other member shows how etcd is started"
+            yield f"{member.name}: {fault}; {missing_manifest_remedy(member, state)}"
+
+
+def _has_sibling(state: ClusterState) -> bool:
+    return any(member.manifest for member in state.members)
+
+
+def masking(member: MemberState) -> Fault | None:
+    """Return that a member's unit is masked; None if it is not. That is done on purpose, so only people undo it."""
+    masks = [path for path in member.paths.masks if path in member.host.files]
+    mask = next((path for path in masks if member.host.files[path].target == "/dev/null"), None)
+    if mask is None:
+        return None
+    unit, runtime = _unit(member), " --runtime" * mask.startswith("/run/")
+    remedy = f"on {member.name}, run `systemctl unmask{runtime} {unit}`"
+    if mask == member.paths.unit:  # the link has taken the unit's place
+        remedy += f", and put the unit back at {mask} if you have it"
+    return Fault(f"{unit} is masked, so nothing starts etcd", f"{remedy}; then {DEPLOY}")
+
+
+def start_refusals(state: ClusterState, planned: Plan) -> Iterator[str]:
+    """Yield why members that people have stopped are not started by a plan, one line each."""
+    started = state.on({step.host for step in planned.steps if step.action.starts})
+    for member in started:
+        if fault := masking(member):
+            yield f"{member.name}: {fault}"
+    is_restoring = any(member.host.has(member.paths.stopped) for member in state.members)  # it keeps the manifests
+    if started and not is_restoring:
+        yield from unwritable_manifests(state)
+
+
+def _unit(member: MemberState) -> str:
+    return posixpath.basename(member.paths.unit)

@@ -1,0 +1,63 @@
+"""What brings a quorum back. Pure: no I/O.
+
+A recovery may lose writes, so it is only advised if too few members are known to have their data.
+"""
+
+from nornir_etcd.etcd.log import damage
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState, hiding_refusal
+from nornir_etcd.unknown import Unknown
+
+RECOVER = "too few members have their data; if the others have lost theirs for good, run `nornir-etcd recover`"
+
+
+def quorum_remedy(state: ClusterState) -> str:
+    """Return what to do about a cluster that does not answer with a quorum."""
+    if refusal := hiding_refusal(state):
+        return str(refusal.fault)
+    needed = state.cluster.quorum
+    intact = [member for member in state.members if _is_intact(member, state)]
+    unread = [member for member in state.members if isinstance(member.data, Unknown)]
+    if len(intact) >= needed:
+        return _starting(intact, needed)
+    if len(intact) + len(unread) < needed:
+        return RECOVER if unread or any(member.has_data for member in state.members) else _without_data(state)
+    silent = [member.name for member in unread if _is_silent(member)]
+    if len(silent) == len(state.members):
+        return "start the hosts, or repair the network to them"
+    if len(state.members) - len(silent) - _lost(state) >= needed:
+        names = ", ".join(member.name for member in unread)
+        return f"the data of {names} could not be read, and may be intact; read etcd's log there"
+    command = f"`nornir-etcd recover --lost {','.join(silent)}`"
+    return f"start {', '.join(silent)}; only if the disks of {', '.join(silent)} are gone for good, run {command}"
+
+
+def _without_data(state: ClusterState) -> str:
+    if all(member.is_prepared for member in state.members):
+        return "the members are prepared for their first start: run `nornir-etcd deploy`"
+    return "no member has data; if the cluster had some, restore a backup with `nornir-etcd restore`"
+
+
+def _starting(intact: list[MemberState], needed: int) -> str:
+    """Return what to do if enough members for a quorum have their data."""
+    stopped = [member.name for member in intact if member.is_surely_down]
+    if len(intact) - len(stopped) >= needed:
+        return "enough members run with their data; look at their logs, their load, and the network between them"
+    return f"enough members still have their data: start etcd on {', '.join(stopped)}"
+
+
+def _is_intact(member: MemberState, state: ClusterState) -> bool:
+    """Whether a member has its data, and its etcd has not found it damaged."""
+    lines = state.observation.crash_logs.get(member.name, ())
+    return member.has_data and not member.replaced_cluster and (isinstance(lines, Unknown) or not damage(lines))
+
+
+def _lost(state: ClusterState) -> int:
+    """Return how many members certainly cannot start with their data."""
+    return sum(not isinstance(member.data, Unknown) and not _is_intact(member, state) for member in state.members)
+
+
+def _is_silent(member: MemberState) -> bool:
+    """Whether nothing shows that a member's host is there. One that refuses a login is, and so is one with an etcd."""
+    host, endpoint = member.host, member.endpoint
+    return host.error is not None and host.refusal is None and True not in (endpoint.client_port, endpoint.peer_port)
