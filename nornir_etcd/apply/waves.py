@@ -21,7 +21,7 @@ from nornir_etcd.plan.data.maintenance import step_refusal
 from nornir_etcd.plan.data.restore import EXCHANGE
 from nornir_etcd.plan.data.restore import undo_restore as former_state
 from nornir_etcd.plan.deployment import moves
-from nornir_etcd.plan.deployment.images import REMEDY, image_difference, image_digests
+from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy
 from nornir_etcd.plan.deployment.restart_method import restart_method
 from nornir_etcd.plan.deployment.rolling_restart import manifest_diffs, move_leader_first, restart_refusals
 from nornir_etcd.plan.desired import Desired
@@ -189,7 +189,9 @@ def _blocked(context: Context, wave: Sequence[Step], applied: Applied) -> str:
     if lost := context.lost():
         return f"{name}: not started: another operator may be changing the cluster: {lost}; {_AGAIN}"
     differing = image_difference(applied.images) if any(step.action.starts for step in wave) else ""
-    return f"{name}: the image is not the same on all hosts: {differing}; {REMEDY}" if differing else ""
+    if differing:
+        return f"{name}: the image is not the same on all hosts: {differing}; {image_remedy(applied.images)}"
+    return ""
 
 
 def _refused(context: Context, wave: Sequence[Step], hand_over: Sequence[Step], state: ClusterState) -> str:

@@ -167,7 +167,7 @@ def _image(check: Check) -> Finding:
     present = images.image_digests(check.state)
     check = check.showing(**{name: images.short_digest(digests) for name, digests in present.items()})
     if differing := images.image_difference(present):
-        return check.critical(f"the image is not the same on all hosts: {differing}", images.REMEDY)
+        return check.critical(f"the image is not the same on all hosts: {differing}", images.image_remedy(present))
     members = [member for member in check.state.members if member.name in started]
     if missing := [member for member in members if member.host_details.pullable is False]:
         tags = ", ".join(dict.fromkeys(member.settings.etcd_image for member in missing))

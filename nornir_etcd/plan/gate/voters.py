@@ -6,7 +6,7 @@ The rule for the quorum is etcd's own: https://etcd.io/docs/v3.5/faq/.
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.state import ClusterState, is_blind, list_disagreement, no_quorum
+from nornir_etcd.model.state import ClusterState, hiding_refusal, is_blind, list_disagreement, no_quorum
 from nornir_etcd.plan.gate.question import SEE, Objection, Question
 from nornir_etcd.plan.members.corruption import corrupt_alarms, damages
 from nornir_etcd.plan.quorum import Margin, runtime_fault
@@ -25,6 +25,7 @@ def without_quorum(question: Question) -> Objection | None:
     if state.healthy:
         return Objection("no member returns the member list", certainty="unclear")
     is_unseen = all(endpoint.blind is not None for endpoint in state.observation.endpoints.values())
+    is_unseen |= hiding_refusal(state) is not None
     line = no_quorum(state, SEE).removeprefix(f"{state.name}: ")
     return Objection(line, "", "unclear" if is_unseen else "certain")
 
