@@ -171,7 +171,8 @@ def _issue(task: Task, work: Work) -> Result:
 )
 def _save_backup(task: Task, work: Work) -> Result:
     """Save a backup of the cluster."""
-    return save_backup(task, work.cluster, work.observation, hosts=work.hosts, tell=work.tell)
+    accept = work.desired.accept_new_line
+    return save_backup(task, work.cluster, work.observation, hosts=work.hosts, tell=work.tell, accept_new_line=accept)
 
 
 @carries_out(

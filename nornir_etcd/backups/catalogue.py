@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import datetime, timedelta, timezone
 from typing import NamedTuple
@@ -10,6 +10,7 @@ from typing import NamedTuple
 from pydantic import ValidationError
 
 from nornir_etcd.backups.files import ABANDONED
+from nornir_etcd.backups.line import History, Start, lines_of
 from nornir_etcd.backups.manifest import Backup, Manifest, Proof
 from nornir_etcd.backups.store import Store
 from nornir_etcd.exceptions import BackupDamaged, BackupError
@@ -17,6 +18,8 @@ from nornir_etcd.settings.defaults import Settings
 
 _AHEAD = timedelta(minutes=5)
 """By how much the clock of another controller may be ahead."""
+_START = ".start"
+"""The extension of a `Start`, after its cluster ID. Earlier releases leave such files alone."""
 
 
 class Newest(NamedTuple):
@@ -27,12 +30,14 @@ class Newest(NamedTuple):
         proof: of the newest one that was restored successfully; None if there is none.
         path: path or URL of the newest one's archive; empty if its manifest cannot be read.
         size: bytes of that archive.
+        history: their line.
     """
 
     begun: datetime | None = None
     proof: Proof | None = None
     path: str = ""
     size: int | None = None
+    history: History = History()
 
 
 class Keep(NamedTuple):
@@ -64,7 +69,7 @@ def backups(store: Store, cluster: str) -> tuple[Backup, ...]:
     Raises:
         BackupError: the store does not work.
     """
-    return _backups_with(".json", _files(store, cluster))
+    return _backups_with(".json", _files(cluster, store.names(cluster)))
 
 
 def manifest_of(store: Store, backup: Backup) -> Manifest:
@@ -104,27 +109,80 @@ def save_proof(store: Store, backup: Backup, proof: Proof) -> None:
     store.put(backup.proof, proof.model_dump_json(indent=1).encode() + b"\n")
 
 
-def newest(store: Store, cluster: str) -> Newest:
-    """Return how old the backups of a cluster are. Reads one list and two small files.
+def save_start(store: Store, cluster: str, start: Start) -> None:
+    """Record that a cluster is started. It replaces the record of an earlier start with the same ID.
 
     Raises:
         BackupError: the store does not work.
     """
-    files = _files(store, cluster)
-    complete = _backups_with(".json", files)
-    # A backup from before the clock was set back must not hide that later ones are missing.
+    store.put(f"{cluster}/{start.cluster_id}{_START}", start.model_dump_json(indent=1).encode() + b"\n")
+
+
+def history_of(store: Store, cluster: str, peer_urls: Iterable[str] | None = None) -> History:
+    """Return the line of a cluster's backups. Damaged files are left out.
+
+    Args:
+        store: where the backups are.
+        cluster: whose backups.
+        peer_urls: of its members, to pass over the backups of another cluster with the same name; None: there is none.
+
+    Raises:
+        BackupError: the store does not work.
+    """
+    return _history(store, cluster, store.names(cluster), peer_urls)
+
+
+def _history(store: Store, cluster: str, names: Collection[str], peer_urls: Iterable[str] | None) -> History:
+    own = None if peer_urls is None else frozenset(peer_urls)
+    manifests: list[Manifest] = []
+    for backup in reversed(_until_now(_backups_with(".json", _files(cluster, names)))):
+        with suppress(BackupDamaged):  # `backup check` reports it
+            manifest = manifest_of(store, backup)
+            manifests.insert(0, manifest)
+            if manifest.line is not None and (own is None or own & manifest.peer_urls):
+                break
+    return History(tuple(manifests), _starts(store, cluster, names))
+
+
+def _starts(store: Store, cluster: str, names: Iterable[str]) -> dict[str, Start]:
+    starts = {}
+    for name in names:
+        if name.endswith(_START):
+            with suppress(BackupDamaged, ValidationError):
+                start = Start.model_validate_json(store.read(f"{cluster}/{name}"))
+                starts[start.cluster_id] = start
+    return starts
+
+
+def _until_now(complete: tuple[Backup, ...]) -> tuple[Backup, ...]:
+    """Return the backups without those from before the clock was set back, which must not hide later ones."""
     latest = datetime.now(timezone.utc) + _AHEAD
-    complete = tuple(backup for backup in complete if backup.time <= latest) or complete[:1]
+    return tuple(backup for backup in complete if backup.time <= latest) or complete[:1]
+
+
+def newest(store: Store, cluster: str, peer_urls: Iterable[str] | None = None) -> Newest:
+    """Return how old the backups of a cluster are. Reads one list and a few small files. See `history_of`.
+
+    Raises:
+        BackupError: the store does not work.
+    """
+    names = store.names(cluster)
+    files = _files(cluster, names)
+    complete = _until_now(_backups_with(".json", files))
     proven = [backup for backup in _backups_with(".proof", files) if backup in complete]
     ages = Newest(complete[-1].time if complete else None, proof_of(store, proven[-1]) if proven else None)
     with suppress(BackupError):  # `backup check` reports a damaged manifest
-        if complete and (manifest := manifest_of(store, complete[-1])).archive:
+        ages = ages._replace(history=_history(store, cluster, names, peer_urls))
+    for manifest in ages.history.manifests[-1:]:
+        if manifest.backup == complete[-1] and manifest.archive:
             return ages._replace(path=manifest.path_in(store.place), size=manifest.archive.size)
     return ages
 
 
 def prune_backups(store: Store, cluster: str, keep: Keep, *, dry_run: bool = False) -> Iterator[str]:
     """Remove the backups that are no longer kept, and what interrupted runs left.
+
+    Each line is counted by itself, so the backups after an open break do not displace those before it.
 
     Args:
         store: where the backups are.
@@ -138,11 +196,15 @@ def prune_backups(store: Store, cluster: str, keep: Keep, *, dry_run: bool = Fal
     Raises:
         BackupError: the store does not work.
     """
-    files = _files(store, cluster)
+    names = store.names(cluster)
+    files = _files(cluster, names)
     complete = _backups_with(".json", files)
     oldest = datetime.now(timezone.utc) - timedelta(seconds=ABANDONED)
     removed = {backup for backup in files.values() if backup not in complete and backup.time < oldest}
-    removed.update(_expired_by_origin(store, complete, _backups_with(".proof", files), keep))
+    proven = _backups_with(".proof", files)
+    if expired_backups(complete, proven, keep):
+        for line in _lines(store, complete, _starts(store, cluster, names)):
+            removed.update(expired_backups(line, proven, keep))
     # Manifests first: a backup without one does not count, and the next run removes its other files.
     for name in sorted(files, key=lambda name: (not name.endswith(".json"), name)):
         if files[name] in removed:
@@ -175,29 +237,29 @@ def expired_backups(complete: Collection[Backup], proven: Collection[Backup], ke
     return tuple(backup for backup in reversed(newest_first) if backup not in kept)
 
 
-def _expired_by_origin(
-    store: Store, complete: Collection[Backup], proven: Collection[Backup], keep: Keep
-) -> Iterator[Backup]:
-    """Yield the backups to remove. Clusters with the same name in one store do not displace each other's backups."""
-    if not expired_backups(complete, proven, keep):
-        return
-    origins: list[tuple[set[str], list[Backup]]] = []
+def _lines(store: Store, complete: Collection[Backup], starts: Mapping[str, Start]) -> Iterator[list[Backup]]:
+    """Yield the backups of each line. Clusters with the same name in one store have lines of their own."""
+    manifests: list[Manifest] = []
+    origins: list[tuple[frozenset[str], list[Manifest]]] = []
     for backup in complete:
         with suppress(BackupDamaged):  # it may belong to any of them, and stays
-            manifest = manifest_of(store, backup)
-            identifiers = {manifest.cluster_id, *(url for member in manifest.members for url in member.peer_urls)}
-            siblings = [backup]
-            for origin in [origin for origin in origins if origin[0] & identifiers]:
-                origins.remove(origin)
-                identifiers, siblings = identifiers | origin[0], origin[1] + siblings
-            origins.append((identifiers, siblings))
+            manifests.append(manifest_of(store, backup))
+    for manifest in manifests:
+        identifiers, siblings = manifest.identifiers, [manifest]
+        for origin in [origin for origin in origins if origin[0] & identifiers]:
+            origins.remove(origin)
+            identifiers, siblings = identifiers | origin[0], origin[1] + siblings
+        origins.append((identifiers, siblings))
+    history = History(tuple(manifests), starts)
     for _, siblings in origins:
-        yield from expired_backups(siblings, [backup for backup in proven if backup in siblings], keep)
+        by_id = {manifest.backup.id: manifest.backup for manifest in siblings}
+        for line in lines_of(by_id, history.breaks_of(siblings[-1])):
+            yield [by_id[backup_id] for backup_id in line]
 
 
-def _files(store: Store, cluster: str) -> dict[str, Backup]:
-    """Return the names of all files of a cluster's backups, each with its backup."""
-    return {name: backup for name in store.names(cluster) if (backup := Backup.of(cluster, name))}
+def _files(cluster: str, names: Iterable[str]) -> dict[str, Backup]:
+    """Return the names that are those of files of a cluster's backups, each with its backup."""
+    return {name: backup for name in names if (backup := Backup.of(cluster, name))}
 
 
 def _backups_with(extension: str, files: Mapping[str, Backup]) -> tuple[Backup, ...]:

@@ -91,6 +91,43 @@ class BackedUpMember(_Part):
     is_learner: bool = False
 
 
+class Break(_Part):
+    """A cluster does not continue the data of a backup, and no restore or recovery of this program explains that."""
+
+    after: str  # ID of that backup, the last one of the former line
+    reason: str  # what shows it
+
+
+class KeyMark(NamedTuple):
+    """A key, without its name and its value."""
+
+    name: str  # a digest
+    created: int  # revisions
+    modified: int
+    value: str = ""  # a digest, only of a value that cannot be guessed
+
+
+class KeySample(_Part):
+    """Some keys of a cluster, by which its data is recognised later."""
+
+    first: tuple[KeyMark, ...] = ()  # the first ones, in the order of their names
+    is_complete: bool = False  # whether there are no others
+    namespace: KeyMark | None = None  # kube-system, if Kubernetes uses the cluster
+
+    @property
+    def marks(self) -> tuple[KeyMark, ...]:
+        """All of them."""
+        return (*self.first, self.namespace) if self.namespace else self.first
+
+
+class Line(_Part):
+    """How a backup follows the ones before, and what the next one is compared with: see `backups.line`."""
+
+    breaks: tuple[Break, ...] = ()  # that nobody had accepted, the oldest first
+    raft_index: int
+    sample: KeySample  # at the backup's revision
+
+
 class Manifest(_Part):
     """What a backup contains.
 
@@ -117,6 +154,17 @@ class Manifest(_Part):
     recipients: tuple[str, ...] = ()  # the public keys whose private keys decrypt it
     files: tuple[File, ...] = ()  # in the archive, in this order
     archive: File | None = None  # its name is without the folder; None in the copy inside the archive
+    line: Line | None = None  # None in backups of earlier releases, which ignore it
+
+    @property
+    def peer_urls(self) -> frozenset[str]:
+        """Those of all members."""
+        return frozenset(url for member in self.members for url in member.peer_urls)
+
+    @property
+    def identifiers(self) -> frozenset[str]:
+        """Backups that share one of these are of the same cluster, or of one that has replaced it."""
+        return self.peer_urls | {self.cluster_id}
 
     @property
     def backup(self) -> Backup:

@@ -22,7 +22,7 @@ from nornir_etcd.report.exit_codes import NOT_CHECKED, USAGE
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.backups.manifest import Backup, Manifest, Proof
+    from nornir_etcd.backups.manifest import Backup, Break, Manifest, Proof
     from nornir_etcd.backups.store import Store
     from nornir_etcd.cli.progress import Transfers
     from nornir_etcd.model.cluster import Cluster
@@ -51,19 +51,23 @@ def list_(
     form: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
     """List the backups of all clusters. Includes clusters in the same store that are not in the inventory."""
-    from nornir_etcd.backups.catalogue import backups, manifest_of, proof_of
+    from nornir_etcd.backups.catalogue import backups, history_of, manifest_of, proof_of
 
     rows: list[tuple[Manifest, Proof | None]] = []
+    breaks: dict[str, tuple[Break, ...]] = {}
     outcome = _Outcome()
     for place in _with_others(_places(config, settings)):
         with outcome.reported():
             for backup in backups(place.store, place.cluster):
                 with outcome.reported():
                     rows.append((manifest_of(place.store, backup), proof_of(place.store, backup)))
+            breaks[place.cluster] = history_of(place.store, place.cluster).breaks
     if form == "json":
-        print(json.dumps([_facts(*row) for row in rows], indent=2))  # noqa: T201 - output of a command
+        print(json.dumps([_facts(*row, breaks.get(row[0].cluster, ())) for row in rows], indent=2))  # noqa: T201 - output of a command
     else:
         _print_table([HEADERS, *(_cells(*row) for row in rows)])
+        for cluster, gaps in breaks.items():
+            _say_breaks(cluster, gaps)
     raise SystemExit(outcome.code)
 
 
@@ -80,7 +84,7 @@ def check(
     ] = False,
 ) -> None:
     """Read backups and verify them completely. Encrypted ones need the private key in etcd_backup_identity."""
-    from nornir_etcd.backups.catalogue import backups
+    from nornir_etcd.backups.catalogue import backups, history_of
     from nornir_etcd.cli.progress import Transfers
 
     places = _places(config, settings)
@@ -94,6 +98,8 @@ def check(
             newest = saved if every else saved[-1:]
             selected = [backup for backup in saved if backup.id == backup_id] if backup_id else newest
             selection += [(place, backup) for backup in selected]
+            breaks = history_of(place.store, place.cluster).breaks
+            _say_breaks(place.cluster, [gap for gap in breaks if selected and gap.after < selected[-1].id])
     if backup_id and not selection:
         remedy = "`nornir-etcd backup list` shows all"
         outcome.code = max(outcome.code, prompts.refuse(USAGE, f"no cluster has the backup {backup_id}; {remedy}"))
@@ -126,6 +132,13 @@ def prune(
             ):
                 prompts.say(f"{'would remove' if dry_run else 'removed'} {place.store.place}/{path}")
     raise SystemExit(outcome.code)
+
+
+def _say_breaks(cluster: str, breaks: Sequence[Break]) -> None:
+    for gap in breaks:
+        prompts.say(
+            f"{cluster}: the backups after {gap.after} are of a new line that nobody has accepted: {gap.reason}"
+        )
 
 
 class _Outcome:
@@ -222,7 +235,7 @@ def _cells(manifest: Manifest, proof: Proof | None) -> tuple[str, ...]:
     )
 
 
-def _facts(manifest: Manifest, proof: Proof | None) -> dict[str, Any]:
+def _facts(manifest: Manifest, proof: Proof | None, breaks: Sequence[Break]) -> dict[str, Any]:
     return {
         "cluster": manifest.cluster,
         "id": manifest.backup.id,
@@ -234,6 +247,7 @@ def _facts(manifest: Manifest, proof: Proof | None) -> dict[str, Any]:
         "recipients": list(manifest.recipients),
         "proven_at": proof.at.isoformat() if proof else None,
         "alarms": list(manifest.alarms),
+        "does_not_continue": [gap.after for gap in breaks if gap.after < manifest.backup.id],
     }
 
 

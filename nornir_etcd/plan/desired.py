@@ -132,6 +132,7 @@ class Desired(NamedTuple):
     update_apiserver: bool = False  # whether to update the endpoints of API servers
     restoration: Restoration | None = None  # the data to restore
     recovery: Recovery = Recovery()  # what the operator has said about lost members
+    accept_new_line: bool = False  # whether a backup closes the breaks in the line of the backups
     given_up: frozenset[str] = frozenset()  # hexadecimal IDs of members whose join has failed, and that are removed
     names_version: bool = False  # whether the operator has named the release for this run, which may then be older
     all_members: bool = False  # whether the operator has asked for this run that API servers get all members

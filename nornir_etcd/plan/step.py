@@ -38,12 +38,12 @@ class Consent(NamedTuple):
 
     Attributes:
         kind: no-margin: one more failure during the change would stop the cluster. repair: a member loses its data.
-            restore: the cluster gets the data of a backup.
+            restore: the cluster gets the data of a backup. empty: a cluster with backups starts without data.
         subject: cluster or host.
         text: what happens, in a sentence.
     """
 
-    kind: Literal["no-margin", "repair", "restore"]
+    kind: Literal["no-margin", "repair", "restore", "empty"]
     subject: str
     text: str
 

@@ -42,10 +42,13 @@ class IdleStores:
             self._idle.append(entry)
 
 
-def reading(cluster: Cluster, stores: IdleStores | None = None) -> Callable[[], Maybe[Newest] | None]:
+def reading(
+    cluster: Cluster, stores: IdleStores | None = None, *, needed: bool = False
+) -> Callable[[], Maybe[Newest] | None]:
     """Start to read the cluster's store. Return a function that returns the result, and waits for it if necessary.
 
-    The result is None if the store is a folder that this user may not read: such a user only verifies.
+    The result is None if the store is a folder that this user may not read: such a user only verifies. If the
+    backups are `needed`, it is unknown.
     """
     settings = cluster.members[0].settings
     answers: SimpleQueue[Maybe[Newest] | None] = SimpleQueue()
@@ -55,9 +58,9 @@ def reading(cluster: Cluster, stores: IdleStores | None = None) -> Callable[[], 
 
         try:
             with (stores or IdleStores()).lent(settings) as store:
-                return newest(store, cluster.name)
+                return newest(store, cluster.name, (member.peer_url for member in cluster.members))
         except BackupError as error:
-            return None if isinstance(error.__cause__, PermissionError) else Unknown(str(error))
+            return None if isinstance(error.__cause__, PermissionError) and not needed else Unknown(str(error))
 
     def answer() -> Maybe[Newest] | None:
         try:

@@ -12,8 +12,6 @@ from nornir_etcd.apply.kubeadm_config import observe_kubeadm_config
 from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks, hold_refusal
 from nornir_etcd.apply.steps import Context, step_report
 from nornir_etcd.apply.waves import JOINS, RESTARTS, apply, undo
-from nornir_etcd.backups.catalogue import backups
-from nornir_etcd.backups.store import backup_store
 from nornir_etcd.etcd.versions import known_bad
 from nornir_etcd.exceptions import InventoryError, LocksRefused
 from nornir_etcd.model.cluster import Cluster
@@ -36,6 +34,7 @@ from nornir_etcd.plan.upgrade.planner import judge_upgrade, unasked_downgrade
 from nornir_etcd.plan.upgrade.rollback import by_hand
 from nornir_etcd.report.model import Finding
 from nornir_etcd.run.inventory import clusters_in
+from nornir_etcd.run.line import guarded, own_backups, record_start
 from nornir_etcd.run.look import Look, Progress, desired_state, look_at, with_host_details
 from nornir_etcd.run.preflight import preflighted
 from nornir_etcd.run.runbook import Run
@@ -147,8 +146,7 @@ def look_for_changes(  # noqa: PLR0913 - the run, and how much to read
         )
     if "version" not in changes and (cluster.managed or not cluster.declared):
         return look
-    saved = tuple(backup.time for backup in backups(backup_store(cluster.members[0].settings), cluster.name))
-    look = replace(look, desired=look.desired._replace(backups=saved))
+    look = replace(look, desired=look.desired._replace(backups=own_backups(look.state)))
     if "version" in changes:
         look = _at_next_stage(look)
     if _may_change_kubeadm_config(look):
@@ -207,6 +205,7 @@ def planned_for(look: Look) -> tuple[Plan, list[Finding]]:
     if pulling := pods & {step.host for step in planned.steps if step.action is Action.PULL_IMAGE}:
         observation = observe_registry(look.nr, look.cluster, observation, pulling)
     planned, findings = preflighted(look.desired, observation, planned)
+    planned = guarded(planned, look)
     steps = () if planned.again and planned.horizon is None else tuple(step.id for step in planned.steps)
     look.announce("planned", status="refused" if planned.refusals else "", steps=steps)
     return planned, findings
@@ -268,6 +267,7 @@ def _rounds(before: Look, locks: ClusterLocks, confirmed: set[tuple[str, str]]) 
         planned = _with_consent(run, planned, confirmed)
         if planned.steps:
             situations.append(situation(planned, look.content))
+            applied.notes += tuple(note for note in record_start(planned, look) if note not in applied.notes)
             applied.add(apply(_context(look, locks.lost), planned, look.observation))
             # This observation also includes what the final checks need, which saves another round trip to the hosts.
             look = look_again(look, deep=deep, host_details=planned.again or deep)

@@ -192,6 +192,7 @@ def desired_state(cluster: Cluster, run: Run, content: StoreContent, observation
         options.renewal,
         options.rotation,
         recovery=options.recovery,
+        accept_new_line=options.accept_new_line,
         update_apiserver=options.update_apiserver,
         given_up=frozenset(map(str.lower, options.remove_joining)),
         names_version="etcd_version" in (options.overrides or {}),

@@ -92,6 +92,8 @@ def run_cluster(nr: Nornir, cluster: Cluster, run: Run) -> ClusterReport:
         ages = reading(cluster, run.stores) if backups.check in run.runbook.checks and cluster.declared else None
         look = look_at(nr, cluster, run, deep=run.runbook.deep)
         progress = Progress(replace(look, backups=ages and ages()))
+    if progress.look.backups is None and backups.has_no_data(progress.look.state):  # the advice depends on them
+        progress = replace(progress, look=replace(progress.look, backups=reading(cluster, run.stores, needed=True)()))
     hosts = progress.look.observation.hosts
     run.refused.update({name: host.refusal for name, host in hosts.items() if host.refusal})
     report = cluster_report(progress, [] if run.dry_run and run.runbook.changes else final_findings(progress.look))
@@ -162,6 +164,8 @@ def _selected_findings(look: Look, findings: list[Finding], now: datetime) -> li
     findings = [finding for finding in findings if selection.selects(finding.code)]
     if any(finding.severity in RANKS for finding in findings):
         findings = explained(findings, look.evidence, (*KINDS, *plugins.check.kinds), shipped_checks)
+    if look.backups is not None:
+        findings = backups.advising_restore(findings, look.evidence)
     expired = (finding for finding in waivers.expired_waivers(cluster, now.date()) if selection.selects(finding.code))
     findings = [*waivers.waive(findings, cluster, now.date()), *expired]
     # A cause that was not selected is only shown with what it explains.

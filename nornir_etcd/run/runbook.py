@@ -61,9 +61,10 @@ class Confirmations(NamedTuple):
     Attributes:
         accept_no_margin: allow steps during which one more failure would stop the cluster.
         repair: members whose data is lost or corrupt may be removed.
-        ask: asks whether such a member may be removed.
+        ask: asks whether such a member may be removed, or an empty cluster may start.
         confirm: name of the cluster whose data may be replaced, or a function that asks for it.
         offer: asks whether API servers get all members before their own one restarts.
+        accept_empty: an empty cluster may start although it has backups.
     """
 
     accept_no_margin: bool = False
@@ -71,6 +72,7 @@ class Confirmations(NamedTuple):
     ask: Callable[[str], bool] | None = None
     confirm: str | Callable[[str], str] | None = None
     offer: Callable[[str], bool] | None = None
+    accept_empty: bool = False
 
     def refusal(self, consent: Consent) -> str | None:
         """Return why a plan is refused without this confirmation, or None if it was given."""
@@ -81,9 +83,11 @@ class Confirmations(NamedTuple):
                 return None
             expected = f"expected the cluster's name ({consent.subject}) to confirm, found {name or 'none'}"
             return f"{text}; {expected}; pass it with {argument('confirm')}"
-        option = "accept_no_margin" if consent.kind == "no-margin" else "repair"
-        if getattr(self, option) or (option == "repair" and self.ask is not None and self.ask(text)):
+        option = {"no-margin": "accept_no_margin", "repair": "repair", "empty": "accept_empty"}[consent.kind]
+        if getattr(self, option) or (consent.kind != "no-margin" and self.ask is not None and self.ask(text)):
             return None
+        if consent.kind == "empty":
+            return f"{text}; to start empty, pass {argument(option, '=True')}"
         return f"{text}; pass {argument(option, '=True')} to confirm"
 
 
@@ -137,6 +141,7 @@ class Options(NamedTuple):
         parts: the parts of the nightly job.
         usage: count what fills the database: of the running cluster, or of `source` if that names one.
         lock_seconds: how long to wait if another run has locked a cluster.
+        accept_new_line: a backup closes the breaks in the line of the backups.
     """
 
     hosts: object = None
@@ -163,6 +168,7 @@ class Options(NamedTuple):
     parts: tuple[Part, ...] = ()
     usage: bool = False
     lock_seconds: float = 0
+    accept_new_line: bool = False
 
 
 class Run(NamedTuple):

@@ -11,11 +11,12 @@ from typing import BinaryIO
 
 from nornir.core import Nornir
 
-from nornir_etcd.backups.catalogue import backups, manifest_of
+from nornir_etcd.backups.catalogue import backups, history_of, manifest_of
 from nornir_etcd.backups.contents import Contents
 from nornir_etcd.backups.database import AGE, ZSTD, unpacked_database
 from nornir_etcd.backups.encryption import IDENTITY, identities_in
 from nornir_etcd.backups.folder import file_errors
+from nornir_etcd.backups.line import break_text
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.cluster import Cluster
@@ -57,7 +58,9 @@ def backup_usage(cluster: Cluster, run: Run) -> ClusterReport:
         unpacked_database(archive, name, keys, begin(manifest.archive.size if manifest.archive else 0)) as database,
     ):
         usage = _counted(database, name, manifest.created_at, begin)
-    return ClusterReport(name=cluster.name, outcome=Outcome.CHECKED, members=[], usage=usage)
+    breaks = [gap for gap in history_of(store, cluster.name).breaks if gap.after < backup_id]
+    notes = [f"{name} is of a new line: it does not continue {break_text(breaks)}"] if breaks else []
+    return ClusterReport(name=cluster.name, outcome=Outcome.CHECKED, members=[], usage=usage, notes=notes)
 
 
 def file_usage(nr: Nornir | None, options: Options) -> Report:

@@ -1,21 +1,24 @@
 """Finds the data that a run restores: a backup, a snapshot, or the newest disk of a cluster without quorum."""
 
 import secrets
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from nornir_etcd.backups.catalogue import backups, manifest_of
+from nornir_etcd.backups.catalogue import backups, history_of, manifest_of
 from nornir_etcd.backups.checksum import Checksum
-from nornir_etcd.backups.manifest import DATABASE
-from nornir_etcd.backups.store import backup_store
+from nornir_etcd.backups.line import History, break_text, lines_of
+from nornir_etcd.backups.manifest import DATABASE, Backup, Manifest
+from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.etcd.database import is_whole, reader
-from nornir_etcd.exceptions import BackupError, NornirEtcdError, argument
+from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError, argument
 from nornir_etcd.observe.disks import observe_raft_logs
 from nornir_etcd.plan.data.progress import source_in_progress
 from nornir_etcd.plan.data.recovery import disk_lines, rebuilt_member, source_of
-from nornir_etcd.plan.data.restore import restore_token
+from nornir_etcd.plan.data.restore import age_of, restore_token
 from nornir_etcd.plan.desired import Restoration
+from nornir_etcd.report.figures import plural
 from nornir_etcd.run.look import Look
 
 _CHUNK = 1024 * 1024
@@ -43,11 +46,49 @@ def with_backup(look: Look, restoration: Restoration | None) -> Look:
         restoration: what this run restores, if it was chosen before.
     """
     try:
+        if restoration is None and (choice := tuple(_choice(look))):
+            return replace(look, blocked=choice)
         restoration = restoration or (_snapshot(look) if look.run.options.source.file else _backup(look))
     except NornirEtcdError as error:
         return replace(look, blocked=(f"{look.cluster.name}: {error}",))
     restoration = restoration._replace(token=restore_token(look.state, restoration, secrets.token_hex(4)))
     return replace(look, desired=look.desired._replace(restoration=restoration))
+
+
+def _choice(look: Look) -> Iterator[str]:
+    """Yield the last backup of each line, if there are several lines and the operator has not chosen a backup."""
+    source, name = look.run.options.source, look.cluster.name
+    if source.file or source.backup:
+        return
+    store, cluster = backup_store(look.cluster.members[0].settings), source.cluster or name
+    saved = {backup.id: backup for backup in backups(store, cluster)}
+    history = history_of(store, cluster)
+    if source_in_progress(look.state) in saved or len(last := _last_of_lines(store, saved, history)) < 2:  # noqa: PLR2004 - one line
+        return
+    fault = f"the newest backup does not continue {break_text(history.breaks)}"
+    yield f"{name}: {fault}, so none is chosen; pass one with {argument('backup')}"
+    for manifest in last:
+        age = age_of(look.desired.now - manifest.created_at)
+        content = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
+        line = "the new line" if manifest is last[-1] else "a former line"
+        yield f"{name}: {argument('backup')} {manifest.backup.id}: the last of {line}, {age} old, {content}"
+
+
+def _last_of_lines(store: Store, saved: Mapping[str, Backup], history: History) -> list[Manifest]:
+    """Return the newest backup of each line whose manifest is not damaged, the oldest line first."""
+    last = []
+    for line in lines_of(saved, history.breaks):
+        for backup_id in reversed(line):
+            with suppress(BackupDamaged):
+                last.append(manifest_of(store, saved[backup_id]))
+                break
+    return last
+
+
+def _highest_revision(store: Store, cluster: str) -> int:
+    """Return the highest revision that clients are known to have seen. A former line may have had a higher one."""
+    saved = {backup.id: backup for backup in backups(store, cluster)}
+    return max((last.last_revision for last in _last_of_lines(store, saved, history_of(store, cluster))), default=0)
 
 
 def _snapshot(look: Look) -> Restoration:
@@ -66,8 +107,7 @@ def _snapshot(look: Look) -> Restoration:
     snapshot = snapshot._replace(checksum=has_checksum)
     with suppress(BackupError):  # a snapshot can be restored without any store
         store = backup_store(look.cluster.members[0].settings)
-        if saved := backups(store, look.cluster.name):
-            return snapshot._replace(newest=manifest_of(store, saved[-1]).last_revision)
+        return snapshot._replace(newest=_highest_revision(store, look.cluster.name))
     return snapshot
 
 
@@ -90,5 +130,5 @@ def _backup(look: Look) -> Restoration:
     if database is None:
         remedy = "use another backup"
         raise BackupError(f"backup {backup_id}", expected=f"a file {DATABASE}", found="none", remedy=remedy)
-    last_revision = (manifest if backup_id == newest else manifest_of(store, saved[newest])).last_revision
+    last_revision = _highest_revision(store, cluster)
     return Restoration(f"backup {backup_id}", "", database.size, database.sha256, manifest, newest=last_revision)

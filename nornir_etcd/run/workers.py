@@ -116,7 +116,9 @@ class OtherProcesses:
             hosts=None,
             overrides=dict(run.options.overrides or {}),
             events=None,
-            confirmations=Confirmations(confirmed.accept_no_margin, confirmed.repair),
+            confirmations=Confirmations(
+                confirmed.accept_no_margin, confirmed.repair, accept_empty=confirmed.accept_empty
+            ),
             scrapes={name: scrapes[name] for name in names if name in scrapes},
             leaders={name: why for name, why in run.options.leaders.items() if name in names},
             lock_seconds=LOCK_SECONDS,

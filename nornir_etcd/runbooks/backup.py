@@ -1,8 +1,18 @@
 """`backup create`: save the data of clusters."""
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, OnExecutor, Overrides, Results, Ssh, runbook
+from nornir_etcd.runbooks.arguments import (
+    DryRun,
+    EventListener,
+    Hosts,
+    OnExecutor,
+    Option,
+    Overrides,
+    Results,
+    Ssh,
+    runbook,
+)
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -18,6 +28,9 @@ def backup(
     overrides: Overrides = None,
     dry_run: DryRun = None,
     ssh: Ssh = True,
+    accept_new_line: Annotated[
+        bool, Option("Accept that the cluster does not continue its earlier backups. They then expire as usual.")
+    ] = False,
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
@@ -34,4 +47,5 @@ def backup(
     from nornir_etcd.run.runbook import Options, Runbook
 
     create = Runbook("backup create", frozenset({"backup"}), checks=(), deep=False)
-    return run_clusters(create, nr, Options(hosts, overrides, dry_run, events, ssh=ssh), Fleet(executor, results))
+    options = Options(hosts, overrides, dry_run, events, ssh=ssh, accept_new_line=accept_new_line)
+    return run_clusters(create, nr, options, Fleet(executor, results))

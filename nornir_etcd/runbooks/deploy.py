@@ -1,6 +1,7 @@
 """`deploy`: create clusters, and change what differs from the inventory."""
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Annotated
 
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
@@ -13,6 +14,7 @@ from nornir_etcd.runbooks.arguments import (
     MaxFailures,
     Offer,
     OnExecutor,
+    Option,
     Overrides,
     Results,
     runbook,
@@ -33,6 +35,11 @@ def deploy(
     dry_run: DryRun = None,
     accept_downtime: AcceptDowntime = False,
     accept_no_margin: AcceptNoMargin = False,
+    accept_empty: Annotated[bool, Option("Start an empty cluster although it has backups.")] = False,
+    ask: Annotated[
+        Callable[[str], bool] | None,
+        Option("", python="Called with a question before an empty cluster starts that has backups. True confirms."),
+    ] = None,
     offer: Offer = None,
     canary: Canary = 0,
     batch: Batch = 0,
@@ -43,9 +50,9 @@ def deploy(
 ) -> "Report":
     """Create or update etcd clusters to match the inventory.
 
-    Creates a cluster on empty hosts. In a running cluster, changes only what differs, one member at a time and the
-    leader last, and adds new hosts one by one. Refuses to remove or replace members (use `members apply`) and to change
-    the version (use `upgrade`).
+    Creates a cluster on empty hosts; if it has backups, asks first (use `restore` to get their data back). In a running
+    cluster, changes only what differs, one member at a time and the leader last, and adds new hosts one by one. Refuses
+    to remove or replace members (use `members apply`) and to change the version (use `upgrade`).
     """
     from nornir_etcd.checks import SUBJECTS
     from nornir_etcd.plan.apiserver.endpoints import apiserver_lines
@@ -55,7 +62,7 @@ def deploy(
     from nornir_etcd.run.runbook import ROUNDS, Confirmations, Options, Runbook
 
     changes = frozenset[Difference]({"certificates", "manifests"})
-    confirmed = Confirmations(accept_no_margin, offer=offer)
+    confirmed = Confirmations(accept_no_margin, ask=ask, offer=offer, accept_empty=accept_empty)
     options = Options(hosts, overrides, dry_run, events, accept_downtime=accept_downtime, confirmations=confirmed)
     fleet = Fleet(executor, results, canary, batch, max_failures)
     return run_clusters(Runbook("deploy", changes, SUBJECTS, ROUNDS, notes=(apiserver_lines,)), nr, options, fleet)

@@ -18,7 +18,9 @@ def restore(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
-    backup: Annotated[str | None, Option("Restore this backup. Defaults to the newest one.", "ID")] = None,
+    backup: Annotated[
+        str | None, Option("Restore this backup. Defaults to the newest one of an unbroken line.", "ID")
+    ] = None,
     file: Annotated[
         str | Path | None,
         Option("Restore a snapshot of etcdctl, or a copy of member/snap/db, not a backup.", "FILE", kind=Path | None),

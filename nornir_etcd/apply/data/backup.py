@@ -13,9 +13,11 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.database import Database, streamed
 from nornir_etcd.apply.data.host_files import PrivateFile, files_of_controller, files_of_hosts
+from nornir_etcd.apply.data.line import open_breaks
 from nornir_etcd.backups.archive import SourceFile, save_archive
-from nornir_etcd.backups.catalogue import Keep, backups, manifest_of, prune_backups
-from nornir_etcd.backups.manifest import DATABASE, BackedUpMember, Backup, Manifest
+from nornir_etcd.backups.catalogue import Keep, backups, history_of, manifest_of, prune_backups
+from nornir_etcd.backups.line import History, break_remedy, break_text
+from nornir_etcd.backups.manifest import DATABASE, BackedUpMember, Backup, Break, Line, Manifest
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupError, EtcdError
 from nornir_etcd.model.cluster import Cluster, Member
@@ -30,7 +32,7 @@ from nornir_etcd.report.model import BackupReport
 from nornir_etcd.settings import Settings
 from nornir_etcd.signers.content import CA_KEYS
 from nornir_etcd.ssh.tunnel import opened_tunnel
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import Maybe, Unknown
 
 RESERVE = 64 * 1024 * 1024
 """Bytes to keep free besides the backup: the database may grow before the stream begins, and others use the disk
@@ -100,6 +102,7 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     *,
     hosts: Mapping[str, Host] | None = None,
     tell: Callable[[int, int], None] = lambda _arrived, _total: None,
+    accept_new_line: bool = False,
     dry_run: bool | None = None,
 ) -> Result:
     """Save a backup of the cluster in the store of its settings (etcd_backup_store), from the host's member.
@@ -110,12 +113,15 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
     An encrypted backup also has the CAs with their keys, the manifests and the API servers' encryption configuration,
     unless etcd_backup_content is `database`.
 
+    If the cluster does not continue the backups before, the new one records that break (`manifest.line.breaks`).
+
     Args:
         task: the Nornir task.
         cluster: the host's cluster.
         observation: known state of the hosts. Without it, the backup does not list the member's flags and image.
         hosts: the hosts from which to read these files, by name; if None, those of the task's inventory.
         tell: called with the bytes of the database that have arrived, and their total.
+        accept_new_line: the present data is right: this backup closes all breaks.
         dry_run: overrides Nornir's setting.
 
     Returns:
@@ -134,12 +140,18 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         return Result(task.host, changed=True, diff=f"+ {store.place}/{cluster.name}: a backup\n")
     files, notes = _private_files(task, cluster, task.nornir.inventory.hosts if hosts is None else hosts)
     state = None if observation is None else MemberState.of(member, observation.hosts[member.name])
-    created_at = _unused_time(store, cluster.name)
+    history = _history(store, cluster)
     try:
         client = etcd_client(task.host, task.nornir.config, member)
+        breaks = () if isinstance(history, Unknown) else open_breaks(client, history, cluster, member, observation)
+        created_at = _unused_time(store, cluster.name)
         timeout, patience = settings.etcd_snapshot_timeout, settings.etcd_timeout
         with streamed(client, timeout=timeout, patience=patience, tell=tell) as database:
             manifest = _manifest(created_at, cluster, member, state, database)
+            if accept_new_line or not isinstance(history, Unknown):  # otherwise, whoever reads the store judges it
+                still_open = () if accept_new_line else breaks
+                line = Line(breaks=still_open, raft_index=database.status.raft_index, sample=database.sample)
+                manifest = manifest.model_copy(update={"line": line})
             sources = [SourceFile(DATABASE, KEY_MODE, database.size, database.chunks)]
             sources += [SourceFile(file.name, file.mode, len(file.content), [file.content]) for file in files]
             manifest = save_archive(store, manifest, sources, settings.etcd_backup_recipients)
@@ -148,8 +160,27 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
             raise trouble from error
         raise
     removed, problems = _prune(store, manifest.backup, Keep.of(settings))
+    if isinstance(history, Unknown):
+        notes.append(f"{cluster.name}: it is unknown whether this backup continues the ones before: {history.reason}")
+    elif breaks:
+        notes.insert(0, _break_note(cluster, breaks, is_accepted=accept_new_line))
     saved = SavedBackup(manifest, store.place, (*notes, *problems), removed)
     return Result(task.host, changed=True, diff=saved.diff, result=saved)
+
+
+def _history(store: Store, cluster: Cluster) -> Maybe[History]:
+    """Return the line of the backups. An account may be allowed to save backups, but not to read them."""
+    try:
+        return history_of(store, cluster.name, (member.peer_url for member in cluster.members))
+    except BackupError as error:
+        return Unknown(str(error))
+
+
+def _break_note(cluster: Cluster, breaks: tuple[Break, ...], *, is_accepted: bool) -> str:
+    if is_accepted:
+        return f"{cluster.name}: the new line is accepted: the backups up to {breaks[-1].after} expire like any other"
+    remedy = break_remedy(breaks, cluster.members[0].name if cluster.declared else "")
+    return f"{cluster.name}: this backup is of a new line: it does not continue {break_text(breaks)}; {remedy}"
 
 
 def check_store(settings: Settings, cluster: str, database: int) -> None:

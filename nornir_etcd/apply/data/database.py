@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nornir.core.task import Result, Task
 
+from nornir_etcd.apply.data.line import key_sample
 from nornir_etcd.backups.checksum import Checksum
+from nornir_etcd.backups.manifest import KeySample
 from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.etcd.answers import HashKv, MemberInfo, MemberStatus
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
@@ -44,6 +46,7 @@ class Database(NamedTuple):
         alarms: types of the alarms that were raised.
         size: bytes that will arrive: the database and its SHA-256.
         chunks: the bytes. They must be read to the end, or the stream closed.
+        sample: some of the keys at the revision of the hash.
     """
 
     hashed: HashKv
@@ -53,6 +56,7 @@ class Database(NamedTuple):
     alarms: tuple[str, ...]
     size: int
     chunks: Iterator[bytes]
+    sample: KeySample
 
 
 @contextmanager
@@ -86,6 +90,7 @@ def streamed(
             status = rpc.member_status(client, timeout=patience)
             try:
                 keys = rpc.count_keys(client, revision=hashed.revision, timeout=timeout)
+                sample = key_sample(client, revision=hashed.revision, timeout=timeout)
                 # The member refuses every revision before the compacted one.
                 rpc.call_etcd(client, "KV/Range", patience, key=b"health", revision=max(1, hashed.compact_revision))
             except EtcdRefused as error:
@@ -94,7 +99,7 @@ def streamed(
                 raise
             size = len(first.blob) + first.remaining_bytes + TRAILER
             chunks = _chunks(chain([first], stream), size, client.endpoint_in_use.netloc, tell)
-            yield Database(hashed, keys, status, members, alarms, size, chunks)
+            yield Database(hashed, keys, status, members, alarms, size, chunks, sample)
             return
     raise BackupError(
         f"the database of etcd at {client.endpoint_in_use.netloc}",

@@ -1,15 +1,22 @@
-"""How old is the newest backup, and was one restored? Pure: no I/O."""
+"""How old is the newest backup, was one restored, and does the cluster continue them? Pure: no I/O."""
 
+from collections.abc import Iterable
 from datetime import datetime
 
-from nornir_etcd.checks.kinds import NOTHING, Check, Checks, Findings, declared
+from nornir_etcd.backups.line import break_remedy, break_text, present_of
+from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.checks.kinds import NOTHING, Check, Checks, ClusterState, Finding, Findings, declared
+from nornir_etcd.plan.data.progress import interrupted_hosts
 from nornir_etcd.report.figures import HOUR, duration
+from nornir_etcd.report.model import Severity
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.unknown import Unknown
 
 DEFAULT_STORE = Settings.model_fields["etcd_backup_store"].default
 SETTINGS = ("etcd_backup_warning_hours", "etcd_backup_store")
 NEW_BACKUP = "run `nornir-etcd backup create`, and check the log of the scheduled backup"
+OF_NO_DATA = frozenset({"cluster.quorum", "member.data", "container.down", "manifest.drift"})
+"""The findings whose remedy starts a cluster, if no host has data."""
 
 check = Checks()
 
@@ -46,6 +53,50 @@ def _proven(check: Check) -> Findings:
         return check.advice(text, "run `nornir-etcd backup check --rehearse`")
     rehearsed = f"restored successfully {duration(_age_of(check, newest.proof.at))} ago"
     return check.ok(f"a backup was {rehearsed}, in {duration(newest.proof.seconds)}", at=newest.proof.at)
+
+
+@check.cluster("backup.line", NOTHING, "warning", only=declared)
+def _line(check: Check) -> Findings:
+    """Does the cluster continue the data of its backups?
+
+    Without a quorum, this only compares the backups with each other.
+    """
+    newest = check.facts.backups
+    if newest is None or isinstance(newest, Unknown) or not newest.history.manifests:
+        return ()  # backup.age reports it
+    present = present_of(check.state)
+    breaks = newest.history.breaks_for(present) if present else newest.history.breaks
+    if not breaks:
+        return check.ok("the backups form one line")
+    subject = "the cluster" if present else "the newest backup"
+    remedy = break_remedy(breaks, check.state.members[0].name)
+    return check.warning(f"{subject} does not continue {break_text(breaks)}", remedy, after=breaks[0].after)
+
+
+def has_no_data(state: ClusterState) -> bool:
+    """Whether it is certain that no host of a cluster has data, and no restore is under way."""
+    directories = [member.data for member in state.members]
+    is_empty = all(not isinstance(data, Unknown) and data.state in {"absent", "empty", "guard"} for data in directories)
+    return is_empty and state.live is None and not interrupted_hosts(state)
+
+
+def advising_restore(findings: Iterable[Finding], facts: ClusterFacts) -> list[Finding]:
+    """Return the findings. If no host has data and there may be backups, they advise a restore, not a new cluster."""
+    newest = facts.backups
+    if newest is None or not has_no_data(facts.state) or not (isinstance(newest, Unknown) or newest.begun):
+        return list(findings)
+    remedy = "run `nornir-etcd restore`: the cluster has backups"
+    if isinstance(newest, Unknown):
+        remedy = (
+            f"if the cluster had data, repair the store of its backups ({newest.reason}) and run `nornir-etcd restore`"
+        )
+        remedy += "; only if it is new, run `nornir-etcd deploy --accept-empty`"
+    return [
+        finding.model_copy(update={"remedy": remedy})
+        if finding.code in OF_NO_DATA and finding.severity is Severity.CRITICAL
+        else finding
+        for finding in findings
+    ]
 
 
 def _age_of(check: Check, moment: datetime) -> float:

@@ -9,6 +9,7 @@ import hashlib
 from collections.abc import Iterator, Sequence
 from datetime import timedelta
 
+from nornir_etcd.backups.line import break_text
 from nornir_etcd.backups.manifest import CONTROLLER, Manifest
 from nornir_etcd.etcd.flags import REQUEST_BYTES
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
@@ -258,6 +259,8 @@ def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> I
         origin = f"{age_of(desired.now - manifest.created_at)} ago from {manifest.cluster} ({manifest.member})"
         yield f"{name}: made {origin}, revision {manifest.revision}, number of keys: {manifest.keys}"
         yield from (f"{name}: {warning}" for warning in manifest.warnings)
+        if manifest.line and manifest.line.breaks:
+            yield f"{name}: it is of a new line: it does not continue {break_text(manifest.line.breaks)}"
         revision = max(_revisions(state), default=0)
         later = revision - manifest.last_revision
         if later > 0 and f"{state.cluster_id:x}" == manifest.cluster_id:

@@ -1,0 +1,64 @@
+"""Reads and continues the line of a cluster's backups, for runs that change the cluster."""
+
+from datetime import datetime
+
+from nornir_etcd.backups.catalogue import backups, history_of, save_start
+from nornir_etcd.backups.line import History, present_of
+from nornir_etcd.backups.store import backup_store
+from nornir_etcd.exceptions import BackupError
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.data.line import asking_first, start_of, starts_cluster, starts_empty
+from nornir_etcd.plan.step import Plan
+from nornir_etcd.run.look import Look
+from nornir_etcd.unknown import Maybe, Unknown
+
+
+def own_backups(state: ClusterState) -> tuple[datetime, ...]:
+    """Return the times of a cluster's backups; none if they are those of a cluster that it has replaced.
+
+    Raises:
+        BackupError: the store does not work.
+    """
+    times = tuple(backup.time for backup in backups(backup_store(state.members[0].settings), state.name))
+    present = present_of(state)
+    if not times or present is None:
+        return times
+    history = _history(state)
+    # An account may be allowed to save and list backups, but not to read them.
+    return times if isinstance(history, Unknown) or not history.manifests or history.is_backed_up(present) else ()
+
+
+def guarded(planned: Plan, look: Look) -> Plan:
+    """Return the plan. If it starts an empty cluster where backups may exist, it must be confirmed."""
+    if not starts_empty(planned, look.desired, look.state):
+        return planned
+    return asking_first(planned, look.state, _history(look.state), dry_run=look.run.dry_run)
+
+
+def record_start(planned: Plan, look: Look) -> tuple[str, ...]:
+    """Record beside the backups that a plan starts a cluster, if it does. Return a note if that has failed.
+
+    A store that does not work must not prevent a restore or a recovery.
+    """
+    state = look.state
+    if not starts_cluster(planned, look.desired, state):
+        return ()
+    try:
+        store = backup_store(state.members[0].settings)
+        history = history_of(store, state.name, (member.peer_url for member in state.members))
+        if history.manifests:
+            save_start(store, state.name, start_of(look.desired, state, history))
+    except BackupError as error:
+        return (f"{state.name}: this start is not recorded, so the next backup may report a new line: {error}",)
+    return ()
+
+
+def _history(state: ClusterState) -> Maybe[History]:
+    try:
+        store = backup_store(state.members[0].settings)
+        history = history_of(store, state.name, (member.peer_url for member in state.members))
+        if not history.manifests and backups(store, state.name):
+            return Unknown(f"{store.place}: the manifests of its backups are damaged")
+    except BackupError as error:
+        return Unknown(str(error))
+    return history
