@@ -124,7 +124,8 @@ def history_of(store: Store, cluster: str, peer_urls: Iterable[str] | None = Non
     Args:
         store: where the backups are.
         cluster: whose backups.
-        peer_urls: of its members, to pass over the backups of another cluster with the same name; None: there is none.
+        peer_urls: of a cluster that is compared with them. It passes over the backups of another cluster with the same
+            name, and those from the future. None: the line ends with the last backup in the store.
 
     Raises:
         BackupError: the store does not work.
@@ -135,11 +136,12 @@ def history_of(store: Store, cluster: str, peer_urls: Iterable[str] | None = Non
 def _history(store: Store, cluster: str, names: Collection[str], peer_urls: Iterable[str] | None) -> History:
     own = None if peer_urls is None else frozenset(peer_urls)
     manifests: list[Manifest] = []
-    for backup in reversed(_until_now(_backups_with(".json", _files(cluster, names)))):
+    complete = _backups_with(".json", _files(cluster, names))
+    for backup in reversed(complete if own is None else _until_now(complete)):
         with suppress(BackupDamaged):  # `backup check` reports it
             manifest = manifest_of(store, backup)
             manifests.insert(0, manifest)
-            if manifest.line is not None and (own is None or own & manifest.peer_urls):
+            if manifest.line is not None and (not own or own & manifest.peer_urls):
                 break
     return History(tuple(manifests), _starts(store, cluster, names))
 
@@ -160,7 +162,7 @@ def _until_now(complete: tuple[Backup, ...]) -> tuple[Backup, ...]:
     return tuple(backup for backup in complete if backup.time <= latest) or complete[:1]
 
 
-def newest(store: Store, cluster: str, peer_urls: Iterable[str] | None = None) -> Newest:
+def newest(store: Store, cluster: str, peer_urls: Iterable[str] = ()) -> Newest:
     """Return how old the backups of a cluster are. Reads one list and a few small files. See `history_of`.
 
     Raises:
@@ -203,8 +205,9 @@ def prune_backups(store: Store, cluster: str, keep: Keep, *, dry_run: bool = Fal
     removed = {backup for backup in files.values() if backup not in complete and backup.time < oldest}
     proven = _backups_with(".proof", files)
     if expired_backups(complete, proven, keep):
-        for line in _lines(store, complete, _starts(store, cluster, names)):
-            removed.update(expired_backups(line, proven, keep))
+        history = History(tuple(_intact_manifests(store, complete)), _starts(store, cluster, names))
+        removed.update(backup for line in _lines(history) for backup in expired_backups(line, proven, keep))
+        removed -= {manifest.backup for manifest in history.evidence}
     # Manifests first: a backup without one does not count, and the next run removes its other files.
     for name in sorted(files, key=lambda name: (not name.endswith(".json"), name)):
         if files[name] in removed:
@@ -237,20 +240,21 @@ def expired_backups(complete: Collection[Backup], proven: Collection[Backup], ke
     return tuple(backup for backup in reversed(newest_first) if backup not in kept)
 
 
-def _lines(store: Store, complete: Collection[Backup], starts: Mapping[str, Start]) -> Iterator[list[Backup]]:
-    """Yield the backups of each line. Clusters with the same name in one store have lines of their own."""
-    manifests: list[Manifest] = []
-    origins: list[tuple[frozenset[str], list[Manifest]]] = []
+def _intact_manifests(store: Store, complete: Iterable[Backup]) -> Iterator[Manifest]:
     for backup in complete:
-        with suppress(BackupDamaged):  # it may belong to any of them, and stays
-            manifests.append(manifest_of(store, backup))
-    for manifest in manifests:
+        with suppress(BackupDamaged):  # it may belong to any line, and stays
+            yield manifest_of(store, backup)
+
+
+def _lines(history: History) -> Iterator[list[Backup]]:
+    """Yield the backups of each line. Clusters with the same name in one store have lines of their own."""
+    origins: list[tuple[frozenset[str], list[Manifest]]] = []
+    for manifest in history.manifests:
         identifiers, siblings = manifest.identifiers, [manifest]
         for origin in [origin for origin in origins if origin[0] & identifiers]:
             origins.remove(origin)
             identifiers, siblings = identifiers | origin[0], origin[1] + siblings
         origins.append((identifiers, siblings))
-    history = History(tuple(manifests), starts)
     for _, siblings in origins:
         by_id = {manifest.backup.id: manifest.backup for manifest in siblings}
         for line in lines_of(by_id, history.breaks_of(siblings[-1])):

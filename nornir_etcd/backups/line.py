@@ -116,6 +116,16 @@ class History(NamedTuple):
             breaks[later.backup.id] = self._after(previous, breaks[previous.backup.id], present) if previous else ()
         return breaks[manifest.backup.id]
 
+    @property
+    def evidence(self) -> tuple[Manifest, ...]:
+        """The backups without which the open breaks would be others, because later ones have not recorded them."""
+        recorded = [manifest for manifest in self.manifests if manifest.line is not None][-1:]
+        if not self.manifests or self.manifests[-1] in recorded:
+            return ()
+        lines = lines_of((manifest.backup.id for manifest in self.manifests), self.breaks)
+        firsts = {line[0] for line in lines[1:]}
+        return (*recorded, *(manifest for manifest in self.manifests if manifest.backup.id in firsts))
+
     def breaks_for(self, present: Present) -> tuple[Break, ...]:
         """Return the breaks that a backup of a cluster would have now."""
         previous = self.previous(present)
@@ -213,9 +223,10 @@ def break_text(breaks: Collection[Break]) -> str:
 
 def break_remedy(breaks: Iterable[Break], host: str = "") -> str:
     """Return the two ways to close the breaks. `host` selects the cluster; empty if it is in no inventory."""
-    hosts = f" --hosts {host}" if host else ""
-    accept = f"if the present data is right, run `nornir-etcd backup create --accept-new-line{hosts}`"
+    accept = "if the present data is right, run"
     if not host:
-        return f"{accept} with the same endpoints"
-    restore = f"`nornir-etcd restore --backup {next(iter(breaks)).after}{hosts}`"
-    return f"to get the former data back, run {restore}; {accept}"
+        return f"{accept} `nornir-etcd backup create --accept-new-line` with the same endpoints"
+    restore = (
+        f"to get the former data back, run `nornir-etcd restore --backup {next(iter(breaks)).after} --hosts {host}`"
+    )
+    return f"{restore}; {accept} `nornir-etcd backup create --accept-new-line --hosts {host}`"

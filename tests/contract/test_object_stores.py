@@ -20,7 +20,8 @@ import pytest
 
 from nornir_etcd.backups import s3
 from nornir_etcd.backups.archive import SourceFile, fetch, save_archive, verify_archive
-from nornir_etcd.backups.catalogue import Keep, backups, manifest_of, prune_backups
+from nornir_etcd.backups.catalogue import Keep, backups, history_of, manifest_of, prune_backups, save_start
+from nornir_etcd.backups.line import Present
 from nornir_etcd.backups.manifest import DATABASE
 from nornir_etcd.exceptions import BackupError
 from tests.contract.object_stores import BUCKET, KEY, KEY_ID, LIFETIME, Rclone, moto, rclone
@@ -68,6 +69,18 @@ def store(url: str, path: str = f"{BUCKET}/some/prefix") -> s3.S3Store:
 
 def silent(_: int) -> None:
     """Show no progress."""
+
+
+def test_another_controller_sees_the_line_and_the_restore_that_continues_it(url: str) -> None:
+    place, restored = store(url), Present("cd", frozenset(), revision=2)
+    for hours, revision in enumerate((50, 1, 1, 1)):
+        save_archive(place, manifest(hours, revision=revision, last_revision=revision), [], ())
+    former, first, _, last = backups(place, "east")
+    save_start(place, "east", history_of(place, "east").start("cd", ()))
+    list(prune_backups(place, "east", Keep(last=1, hourly=0, daily=0, weekly=0)))
+    assert backups(place, "east") == (former, first, last)
+    history = history_of(store(url), "east")
+    assert ([gap.after for gap in history.breaks], history.breaks_for(restored)) == ([former.id], ())
 
 
 def test_what_is_stored_comes_back(url: str, tmp_path: Path) -> None:

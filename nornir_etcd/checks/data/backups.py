@@ -15,8 +15,8 @@ from nornir_etcd.unknown import Unknown
 DEFAULT_STORE = Settings.model_fields["etcd_backup_store"].default
 SETTINGS = ("etcd_backup_warning_hours", "etcd_backup_store")
 NEW_BACKUP = "run `nornir-etcd backup create`, and check the log of the scheduled backup"
-OF_NO_DATA = frozenset({"cluster.quorum", "member.data", "container.down", "manifest.drift"})
-"""The findings whose remedy starts a cluster, if no host has data."""
+OF_NO_DATA = frozenset({"cluster.quorum", "member.data", "container.down", "manifest.drift", "cert.placed"})
+"""The findings whose remedy builds a new cluster, if no host has data."""
 
 check = Checks()
 

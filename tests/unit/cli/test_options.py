@@ -44,7 +44,7 @@ def nr() -> Nornir:
 
 
 def test_no_selection_leaves_it_to_the_runbook(nr: Nornir) -> None:
-    assert given(nr) == {"hosts": None, "overrides": {}, "offer": None, "events": None}
+    assert given(nr) == {"hosts": None, "overrides": {}, "ask": None, "offer": None, "events": None}
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,182 @@
+"""The line of backups in a store: what is kept, what is shown, and what a restore chooses."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from nornir_etcd import WholeInventory, deploy, restore, verify
+from nornir_etcd.backups.archive import save_archive
+from nornir_etcd.backups.catalogue import Keep, backups, history_of, prune_backups, save_start
+from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.backups.line import EMPTIED, RAISED, History, Present, present_of
+from nornir_etcd.backups.manifest import BackedUpMember, Break, KeySample, Line, Manifest
+from nornir_etcd.plan.data.line import start_of
+from nornir_etcd.plan.desired import BUMP, Desired, Restoration
+from nornir_etcd.run import changes, look
+from nornir_etcd.run.line import own_backups
+from tests.unit.backups.samples import database, manifest, sources
+from tests.unit.builders import NOW, World, deployed
+from tests.unit.cli.test_backup import CONFIG, HOSTS, LAST, backup
+from tests.unit.run.test_upgrade import nornir
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from nornir.core import Nornir
+
+KEEP = Keep(last=1, hourly=0, daily=0, weekly=0)
+URL = "https://192.0.2.11:2380"
+MEMBERS = (BackedUpMember(name="a", id="1", peer_urls=(URL,), client_urls=()),)
+FIRST, SECOND, THIRD, FOURTH = (f"20260102T0{hour}0405Z" for hour in range(3, 7))
+GAP = Break(after=SECOND, reason=EMPTIED)
+
+
+def earlier(hours: int, revision: int, **facts: Any) -> Manifest:
+    """Return the manifest of a release that did not record the line."""
+    return manifest(hours, revision=revision, last_revision=revision, **{"members": MEMBERS, **facts})
+
+
+def recorded(hours: int, revision: int, *breaks: Break, **facts: Any) -> Manifest:
+    return earlier(hours, revision, line=Line(breaks=breaks, raft_index=1, sample=KeySample()), **facts)
+
+
+def store_with(folder: Path, *manifests: Manifest) -> FolderStore:
+    store = FolderStore(folder)
+    for described in manifests:
+        save_archive(store, described, sources(database(512)), ())
+    return store
+
+
+def running(cluster_id: str, revision: int) -> Present:
+    return Present(cluster_id, frozenset({URL}), revision)
+
+
+@pytest.mark.parametrize(
+    ("later", "is_break"),
+    [
+        (earlier(1, 50), False),
+        (earlier(1, 1), True),
+        (earlier(1, 50 + BUMP, cluster_id="cd"), False),
+        (earlier(1, 90, cluster_id="cd"), True),
+    ],
+)
+def test_backups_of_earlier_releases_are_judged_by_id_and_revision(later: Manifest, *, is_break: bool) -> None:
+    assert bool(History((earlier(0, 50), later)).breaks) == is_break
+    assert RAISED == BUMP // 2
+
+
+def test_only_a_recorded_restore_explains_another_id_and_only_once(tmp_path: Path) -> None:
+    store, restored = store_with(tmp_path, recorded(0, 50)), running("cd", BUMP)
+    history = history_of(store, "east")
+    assert history.breaks_for(restored) == (Break(after=FIRST, reason="the cluster ID changed from ab to cd"),)
+    save_start(store, "east", history.start("cd", ()))
+    store_with(tmp_path, recorded(1, 60))  # before the restore has stopped the cluster
+    assert history_of(store, "east").breaks_for(restored) == ()
+    store_with(tmp_path, recorded(2, BUMP + 9, cluster_id="cd"))
+    assert [gap.after for gap in history_of(store, "east").breaks_for(restored)] == [THIRD]
+
+
+def test_another_cluster_of_the_same_name_is_no_break(tmp_path: Path) -> None:
+    store = store_with(tmp_path, recorded(0, 50), recorded(1, 900, cluster_id="cd", members=()))
+    assert history_of(store, "east", [URL]).breaks_for(running("ab", 60)) == ()
+
+
+@pytest.mark.parametrize("new", [(earlier(2, 1), earlier(3, 99)), (recorded(2, 70, GAP), earlier(3, 99))])
+def test_a_new_line_is_shown_and_leaves_the_last_of_the_former(new: tuple[Manifest, ...], tmp_path: Path) -> None:
+    for name, content in {"config.yaml": CONFIG, "hosts.yaml": HOSTS, "groups.yaml": "etcd: {}\n"}.items():
+        (tmp_path / name).write_text(content, encoding="utf-8")
+    store = store_with(tmp_path / "backups", earlier(0, 40), earlier(1, 50), *new)
+    for _ in range(2):
+        for command in ("list", "check"):
+            assert f"east: the backups after {SECOND} are of a new line" in backup(tmp_path, command).out
+        listed = json.loads(backup(tmp_path, "list", "--format", "json").out)
+        assert (listed[0]["does_not_continue"], listed[-1]["does_not_continue"]) == ([], [SECOND])
+        assert backup(tmp_path, "prune", *LAST).code == 0
+        assert {SECOND, FOURTH} <= {kept.id for kept in backups(store, "east")}
+        assert FIRST not in {kept.id for kept in backups(store, "east")}
+
+
+def test_an_accepted_line_lets_the_former_one_expire(tmp_path: Path) -> None:
+    store = store_with(tmp_path, recorded(1, 50), recorded(2, 1, GAP), recorded(3, 1))
+    list(prune_backups(store, "east", KEEP))
+    assert [kept.id for kept in backups(store, "east")] == [FOURTH]
+
+
+@pytest.mark.parametrize(("hours", "expected"), [(0, ()), (1, ()), (2, (GAP,))])
+def test_a_restore_continues_the_line_of_its_backup(hours: int, expected: tuple[Break, ...]) -> None:
+    world = deployed(deploy_name="east")
+    history = History((recorded(0, 40), recorded(1, 50), recorded(2, 1, GAP)))
+    restoration = Restoration("backup", "token", 0, "", history.manifests[hours])
+    desired = Desired(world.cluster, {}, world.names, frozenset({"data"}), NOW, restoration=restoration)
+    assert start_of(desired, world.state, history).breaks == expected
+
+
+def test_a_backup_of_a_former_cluster_is_not_recent_enough_for_a_change(tmp_path: Path) -> None:
+    state = deployed(deploy_name="east", etcd_backup_store=str(tmp_path)).state
+    present = present_of(state)
+    assert present is not None
+    own = recorded(0, 1, cluster_id=present.cluster_id)
+    store = store_with(tmp_path, own)
+    assert own_backups(state) == (own.created_at,)
+    save_start(store, "east", history_of(store, "east").start(present.cluster_id, [GAP]))
+    assert own_backups(state) == ()
+
+
+@pytest.fixture
+def empty(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Nornir:
+    """Hosts without anything on them. A run ends before it takes their locks."""
+    world = World()
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(look, "observe", lambda *_, **__: world.observe())
+    monkeypatch.setattr(look, "observe_handshakes", lambda _nr, _cluster, _store, observation: observation)
+    monkeypatch.setattr(changes, "preflighted", lambda _desired, _observation, planned: (planned, []))
+    monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
+    monkeypatch.setattr(changes, "_apply", lambda progress, _: replace(progress, notes=("carried out",)))
+    nr = nornir()
+    nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
+    return nr
+
+
+def remedies(nr: Nornir) -> str:
+    return "\n".join(finding.remedy for finding in verify(nr).clusters[0].findings if finding.severity == "critical")
+
+
+def test_without_backups_the_advice_is_deploy_and_it_asks_nothing(empty: Nornir) -> None:
+    assert "`nornir-etcd deploy`" in remedies(empty)
+    assert "carried out" in deploy(empty, ask=pytest.fail).clusters[0].notes
+
+
+def test_with_backups_the_advice_is_restore_and_deploy_asks(empty: Nornir, tmp_path: Path) -> None:
+    store_with(tmp_path / "backups", earlier(0, 50, cluster="example"))
+    assert "`nornir-etcd restore`" in remedies(empty)
+    assert "nornir-etcd deploy" not in remedies(empty)
+    for refused in (deploy(empty), deploy(empty, ask=lambda _: False)):
+        (refusal,) = refused.clusters[0].refusals
+        assert f"the newest is {FIRST}" in refusal
+        assert "empty" in refusal.rpartition("pass ")[2]
+    assert any("this starts an empty cluster" in note for note in deploy(empty, dry_run=True).clusters[0].notes)
+    for confirmed in (deploy(empty, accept_empty=True), deploy(empty, ask=lambda _: True)):
+        assert "carried out" in confirmed.clusters[0].notes
+
+
+def test_a_store_that_cannot_be_read_may_have_backups(empty: Nornir, tmp_path: Path) -> None:
+    (tmp_path / "backups").symlink_to("backups")
+    assert "repair the store of its backups" in remedies(empty)
+    assert "it is unknown whether it has backups" in deploy(empty).clusters[0].refusals[0]
+
+
+def test_restore_shows_both_lines_and_chooses_neither(empty: Nornir, tmp_path: Path) -> None:
+    store_with(tmp_path / "backups", earlier(1, 50, cluster="example"), earlier(2, 1, cluster="example", keys=0))
+    (cluster,) = restore(empty, dry_run=True).clusters
+    assert (cluster.outcome, cluster.plan) == ("refused", [])
+    assert [(SECOND in line, THIRD in line, "0 keys" in line) for line in cluster.refusals[1:]] == [
+        (True, False, False),
+        (False, True, True),
+    ]
+    (cluster,) = restore(empty, dry_run=True, backup=SECOND).clusters
+    assert not any("none is chosen" in refusal for refusal in cluster.refusals)
+    assert any(note.startswith(f"backup {SECOND}: made") for note in cluster.notes)
