@@ -85,11 +85,13 @@ def advising_restore(findings: Iterable[Finding], facts: ClusterFacts) -> list[F
     newest = facts.backups
     if newest is None or not has_no_data(facts.state) or not (isinstance(newest, Unknown) or newest.begun):
         return list(findings)
-    remedy = "run `nornir-etcd restore`: the cluster has backups"
+    restore = "run `nornir-etcd restore`"
+    if not facts.state.cluster.managed:  # a restore starts the members with the files of the other tool
+        own = "set etcd_preset to cfssl and remove that tool's paths from the inventory"
+        restore = f"build the cluster again with the tool that built it, or {own}; then {restore}"
+    remedy = f"{restore}: the cluster has backups"
     if isinstance(newest, Unknown):
-        remedy = (
-            f"if the cluster had data, repair the store of its backups ({newest.reason}) and run `nornir-etcd restore`"
-        )
+        remedy = f"if the cluster had data, repair the store of its backups ({newest.reason}) and {restore}"
         remedy += "; only if it is new, run `nornir-etcd deploy --accept-empty`"
     return [
         finding.model_copy(update={"remedy": remedy})
