@@ -6,6 +6,7 @@ CERTS = "lab/test_certs_life.py"
 FINDINGS, ADVICE = "faults/test_findings.py", "faults/test_advice.py"
 TYPED = {
     "backup.age": f"{ADVICE}::test_a_backup_that_is_due_is_made_by_the_command_that_is_named",
+    "backup.line": "lab/test_backup_line.py::test_the_advice_brings_the_data_back_after_an_empty_backup",
     "ca.expiring": f"{FINDINGS}::test_a_ca_that_soon_expires",
     "ca.rotation": f"{CERTS}::test_a_rotation_that_is_killed_at_every_boundary_is_completed_by_the_same_command",
     "ca.unequal": f"{FINDINGS}::test_members_that_trust_different_cas",
