@@ -37,6 +37,7 @@ class ClusterFacts:
     concern: Concern = field(default_factory=Concern)  # the planned changes (preflight)
     backups: Maybe[Newest] | None = None  # in the store; None if it was not read
     left_out: Collection[str] = ()  # codes of the checks that do not run, because the hosts were not read
+    is_maintained: bool = False  # whether this run has just done all the maintenance that it can
 
     @cached_property
     def statuses(self) -> dict[str, MemberStatus]:

@@ -106,6 +106,7 @@ class Metrics(NamedTuple):
     quota: Maybe[int] = NOT_READ  # etcd_server_quota_backend_bytes; negative: no quota
     scrape: Scrape | None = None  # the newest one, with which a later run compares its own
     connected: Maybe[frozenset[int]] = NOT_READ  # etcd_network_active_peers: IDs of the peers that it is connected to
+    compacted_at: Maybe[float] = NOT_READ  # end of the last compaction, since the epoch; 0: none since the start
 
 
 class Probes(NamedTuple):

@@ -21,6 +21,8 @@ ROUND_TRIP = "etcd_network_peer_round_trip_time_seconds"
 STARTED_AT = "process_start_time_seconds"
 QUOTA = "etcd_server_quota_backend_bytes"
 ACTIVE_PEERS = "etcd_network_active_peers"
+COMPACTED_AT = "etcd_debugging_mvcc_db_compaction_last"
+COMPACTIONS = "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count"
 
 QUANTILE = 0.99
 ENOUGH = 10
@@ -37,7 +39,7 @@ LINE = 1024
 """Maximum characters in such a line; etcd's lines have under 150."""
 
 _HISTOGRAMS = (WAL_FSYNC, BACKEND_COMMIT, ROUND_TRIP)
-_SINGLES = (LEADER_CHANGES, STARTED_AT, QUOTA, f"{WAL_FSYNC}_sum", f"{BACKEND_COMMIT}_sum")
+_SINGLES = (LEADER_CHANGES, STARTED_AT, QUOTA, COMPACTED_AT, COMPACTIONS, f"{WAL_FSYNC}_sum", f"{BACKEND_COMMIT}_sum")
 _RELEVANT = (*(f"{name}_bucket" for name in _HISTOGRAMS), *_SINGLES)
 _RELEVANT_LINE = rf"\n((?:{'|'.join(_RELEVANT)})\b.*)".encode()
 # https://prometheus.io/docs/instrumenting/exposition_formats/. The parser of prometheus_client takes 3 ms for the lines
@@ -114,7 +116,15 @@ def read_metrics(last: Scrape, first: Scrape | None = None, *, window: float = 0
         quota=_read_count(last, QUOTA),
         scrape=last,
         connected=last.connected,
+        compacted_at=_compacted_at(last),
     )
+
+
+def _compacted_at(scrape: Scrape) -> Maybe[float]:
+    """Return when the last compaction ended; 0 if there was none since the start. 3.4 only counts them."""
+    if scrape.singles.get(COMPACTIONS) == 0:
+        return 0.0
+    return scrape.singles.get(COMPACTED_AT, Unknown(f"/metrics has no {COMPACTED_AT}"))
 
 
 def continues(last: Scrape, first: Scrape) -> bool:

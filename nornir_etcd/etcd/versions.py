@@ -129,8 +129,8 @@ TLS_MIN_VERSION: Final = (Version(3, 4, 25), Version(3, 5, 8))
 ETCDUTL: Final = (Version(3, 5, 0),)
 """etcdutl restores snapshots. 3.4 has only etcdctl for this, and 3.6 removed it from etcdctl (CHANGELOG-3.6.md)."""
 
-BUMP_REVISION: Final = (Version(3, 5, 10),)
-"""The first release whose `snapshot restore` has --bump-revision and --mark-compacted (etcd#16029)."""
+BUMP_REVISION: Final = (Version(3, 4, 27), Version(3, 5, 10))
+"""The first releases whose `snapshot restore` has --bump-revision and --mark-compacted (etcd#16193, etcd#16165)."""
 
 DEFRAGMENT: Final = (Version(3, 4, 38), Version(3, 5, 23), Version(3, 6, 5))
 """The first releases that keep their data if they receive a snapshot during a defragmentation (CHANGELOG-3.x.md)."""

@@ -169,6 +169,15 @@ class Volume(NamedTuple):
     inodes: int | None = None  # how many more files fit; None: not limited, or unknown
 
 
+class SpareFile(NamedTuple):
+    """A file in a member's data directory that etcd needs only for a while."""
+
+    path: str
+    size: int  # bytes on the disk
+    mtime: float  # seconds since the epoch, host's clock
+    is_open: bool | None  # None: no process is seen to have the database open either
+
+
 class HostDetails(NamedTuple):
     """A host's properties that matter to etcd. They are read before a change, in the same round trip as the rest."""
 
@@ -183,6 +192,7 @@ class HostDetails(NamedTuple):
     leftovers: Maybe[dict[str, int]] = NOT_READ  # bytes by path of what kubeadm has kept of its upgrades
     peers: Mapping[str, Maybe[Literal["open", "refused", "silent"]]] = {}  # by address
     pullable: Maybe[bool] = NOT_READ  # whether the registry has the image; asked if the host must pull it
+    spare_files: Maybe[tuple[SpareFile, ...]] = NOT_READ
 
 
 @dataclass(frozen=True)

@@ -16,6 +16,7 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.observe.curl import Request, get_on_host
+from nornir_etcd.plan.data.compaction import compacted_revision
 from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Unknown
 
@@ -26,8 +27,6 @@ _NOT_ANONYMOUS = (401, 403)  # --anonymous-auth=false, or a role was removed
 UNKNOWN = "its readiness is not known"
 KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 """The kubelet's certificate and key. Every authenticated user may read /readyz (role system:public-info-viewer)."""
-COMPACTED_KEY = b"compact_rev_key"
-"""An API server notes its last compaction here (staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go)."""
 
 
 def with_readiness(nr: Nornir, observation: ClusterObservation) -> ClusterObservation:
@@ -90,12 +89,16 @@ def readiness(tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None,
 
 
 def is_compacted_by_clients(nr: Nornir, state: ClusterState) -> bool:
-    """Return whether API servers compact a cluster, wherever they run. If no member answers, assume that they do."""
-    from nornir_etcd.etcd_client.lease import read_key  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+    """Return whether an API server has noted a compaction that took place. If no member answers, assume so.
 
-    def has_key(task: Task) -> bool:
+    An API server writes its note first. With authentication, etcd may then refuse the compaction (etcd#8458).
+    """
+    from nornir_etcd.etcd_client.compaction import has_noted_compaction  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+
+    def ask(task: Task) -> bool | None:
         member = state.member(task.host.name)
         client = etcd_client(task.host, task.nornir.config, member)
-        return read_key(client, COMPACTED_KEY, timeout=member.settings.etcd_timeout) is not None
+        return has_noted_compaction(client, compacted_revision(state), timeout=member.settings.etcd_timeout)
 
-    return all(run_on_hosts(nr, has_key, lambda *_: True, state.healthy).values())
+    answers = set(run_on_hosts(nr, ask, lambda *_: None, state.healthy).values()) - {None}
+    return answers != {False}

@@ -3,31 +3,34 @@
 A slow copy of a database that is in use is torn: bbolt writes to a page again two commits after it was freed, some
 200 ms later. It does not while a reader still needs the page. So during the copy, the controller keeps a snapshot open
 without reading it to its end. The snapshot's first pages point to the pages of that moment, and replace those of the
-copy (Tx.WriteTo in go.etcd.io/bbolt).
+copy (Tx.WriteTo in go.etcd.io/bbolt). The snapshot is opened after the log was copied: see upgrade.sh.
 """
 
 import re
 import secrets
 from collections.abc import Iterator
 from contextlib import closing
+from functools import partial
 from typing import Any
 
 from nornir.core.task import Result, Task
 
 from nornir_etcd.etcd.log import exit_reason, quoted_message
-from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.etcd_client.connection import LOOKAHEAD
 from nornir_etcd.exceptions import StepFailed, argument
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import REHEARSAL
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.connect import etcd_client
+from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.upgrade.rehearsal import METRICS_PORT, flags_for_copy
 from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.result import Completed, last_lines
-from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.run import Reply, run_script
 from nornir_etcd.ssh.script import load_scripts
 
 HEAD = 128 * 1024
@@ -38,8 +41,11 @@ SLOWEST = 2 * 1024 * 1024
 """Bytes a second that a copy takes at least."""
 ATTEMPTS = 2
 """A copy may miss a file that etcd has just created or removed. A release that fails on the data fails on each copy."""
-EXITED, STUCK = 3, 4
-"""Exit codes of upgrade.sh if etcd has failed."""
+EXITED, STUCK, BAD_COPY, NO_SPACE = 3, 4, 5, 6
+"""Exit codes of upgrade.sh."""
+PROMPT = "the log is copied"
+"""With this line, upgrade.sh asks for the snapshot."""
+UNCLEAR = "the release that it runs could not be tried as well, so the cause may be the new release or the data"
 _OF_THE_RUNTIME = r"^(?:ctr: |docker: |Error: no etcd |Failed to start transient )|^\w+: .*: (?:command )?not found$"
 """Lines that show that etcd was never started."""
 
@@ -60,24 +66,71 @@ def rehearse_upgrade(task: Task, cluster: Cluster, observation: ClusterObservati
     """
     member = cluster_state(cluster, observation).member(task.host.name)
     for _ in range(ATTEMPTS):
-        tried = _try_on_copy(task, member, planned)
-        if tried.exit_status != EXITED:
+        tried = _try_on_copy(task, member, member.settings.etcd_image, planned)
+        if tried.exit_status not in {EXITED, BAD_COPY}:
             break
-    if tried.exit_status:
-        raise _failure(member, tried)
-    return Result(task.host)
+    if not tried.exit_status:
+        return Result(task.host)
+    if not _has_etcd_failed(tried):
+        raise _not_rehearsed(member, tried)
+    raise StepFailed(
+        f"etcd {member.settings.etcd_version} does not start on a copy of this member's data",
+        host=member.name,
+        expected="that it applies all committed entries",
+        found=_cause(tried),
+        remedy=f"the member was not changed; {_blame(task, member, tried)}",
+    )
 
 
-def _try_on_copy(task: Task, member: MemberState, planned: str) -> Completed:
+def _blame(task: Task, member: MemberState, tried: Completed) -> str:
+    """Return the remedy after a release has failed. It is only at fault if the one that runs starts on a copy."""
+    present = member.present or ""
+    image = image_of(present)
+    is_other = image != member.settings.etcd_image
+    if is_other and version_or_none(image.rpartition(":")[2]):
+        tried = _try_on_copy(task, member, image, present)
+    elif is_other:
+        return UNCLEAR
+    if not tried.exit_status:
+        return "look this up in etcd's issues, and choose another release"
+    if not _has_etcd_failed(tried):
+        return UNCLEAR
+    cause = "the release that it runs does not start on a copy either, so the cause is its data or its host"
+    if tried.exit_status == STUCK:
+        return f"{cause}: on a slow host, raise etcd_start_timeout"
+    return f"{cause}: try again, and if this stays, save a backup and do not restart the member until you know why"
+
+
+def _try_on_copy(task: Task, member: MemberState, image: str, manifest: str) -> Completed:
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
-    settings, database = member.settings, member.status.db_size if member.status else 0
+    settings = member.settings
+    database = member.status.db_size if member.status else 0
     deadline = settings.etcd_snapshot_timeout + database / SLOWEST + settings.etcd_start_timeout
     client = etcd_client(task.host, task.nornir.config, member)
-    with closing(rpc.snapshot(client, timeout=deadline)) as chunks:
-        head, size = _beginning(chunks)
-        script, host, config = _script(member, planned, len(head), size), task.host, task.nornir.config
-        return run_script(host, config, script, deadline=deadline, payload=head, check=False, purpose="rehearsal")
+    script = _script(member, image, manifest, database)
+    with closing(rpc.snapshot(client, timeout=deadline)) as chunks:  # it begins with its first read
+        reply = Reply(f"{PROMPT}\n".encode(), partial(_snapshot_reply, chunks))
+        tried = run_script(
+            task.host, task.nornir.config, script, deadline=deadline, reply=reply, check=False, purpose="rehearsal"
+        )
+        if tried.exit_status in {EXITED, STUCK}:
+            _require_open(chunks)
+    return tried
+
+
+def _snapshot_reply(chunks: Iterator[Any]) -> bytes:
+    head, size = _beginning(chunks)
+    return f"{len(head)} {size}\n".encode() + head
+
+
+def _require_open(chunks: Iterator[Any]) -> None:
+    """Read more of a snapshot than gRPC holds. This raises an error if it broke off, so that the copy may be torn."""
+    length = 0
+    for chunk in chunks:
+        length += len(chunk.blob)
+        if length > SMALL:
+            return
 
 
 def _beginning(chunks: Iterator[Any]) -> tuple[bytes, int]:
@@ -92,10 +145,10 @@ def _beginning(chunks: Iterator[Any]) -> tuple[bytes, int]:
     return b"".join(blobs), length
 
 
-def _script(member: MemberState, planned: str, head: int, size: int) -> str:
+def _script(member: MemberState, image: str, manifest: str, size: int) -> str:
     settings, paths, token = member.settings, member.paths, secrets.token_hex(4)
     runtime, name, copy = runtime_of(settings), f"rehearsal-{token}", f"{paths.data}/{REHEARSAL}{token}"
-    flags = flags_for_copy(planned, parse_version(settings.etcd_version), copy)
+    flags = flags_for_copy(manifest, parse_version(image.rpartition(":")[2]), copy)
     return load_scripts(
         "ssh/failing.sh",
         "ssh/finally.sh",
@@ -105,30 +158,45 @@ def _script(member: MemberState, planned: str, head: int, size: int) -> str:
         wal=member.flag("wal-dir") or f"{paths.guard}/wal",
         copies=f"{paths.data}/{REHEARSAL}",
         copy=copy,
-        head=head,
+        prompt=PROMPT,
         size=size,
         reserve=settings.etcd_free_data_bytes,
-        start=runtime.run(settings.etcd_image, name, [copy], "etcd", *flags, isolated=True),
+        start=runtime.run(image, name, [copy], "etcd", *flags, isolated=True),
         clean=load_scripts("rehearsal/upgrade_clean.sh", copy=copy, kill=runtime.kill(name)),
         port=METRICS_PORT,
         seconds=settings.etcd_start_timeout,
     )
 
 
-def _failure(member: MemberState, tried: Completed) -> StepFailed:
-    """Return the error of a rehearsal, in etcd's own words if it has failed."""
-    version, detail = member.settings.etcd_version, last_lines(tried.stderr).removeprefix("rehearsal: ")
-    log = [line for line in tried.stdout.decode(errors="replace").splitlines() if line.strip(".")]
-    reason = exit_reason(log) or (quoted_message(log[-1]) if log else "it exited without output")
-    of_runtime = next((quoted_message(line) for line in log if re.search(_OF_THE_RUNTIME, line)), "")
-    if of_runtime or tried.exit_status not in {EXITED, STUCK}:
-        problem = f"etcd {version} was not rehearsed: {of_runtime or detail or 'the script was killed'}"
-        remedy = f"correct that, or pass {argument('skip_rehearsal', '=True')} to upgrade without a rehearsal"
-        return StepFailed(problem, host=member.name, remedy=remedy)
-    return StepFailed(
-        f"etcd {version} does not start on a copy of this member's data",
-        host=member.name,
-        expected="that it applies all committed entries",
-        found=detail if tried.exit_status == STUCK else reason,
-        remedy="the member was not changed; look this up in etcd's issues, and choose another release",
-    )
+def _log(tried: Completed) -> list[str]:
+    lines = tried.stdout.decode(errors="replace").splitlines()
+    return [line for line in lines if line.strip(".") and line != PROMPT]
+
+
+def _runtime_error(tried: Completed) -> str:
+    return next((quoted_message(line) for line in _log(tried) if re.search(_OF_THE_RUNTIME, line)), "")
+
+
+def _has_etcd_failed(tried: Completed) -> bool:
+    """Whether etcd was started on a copy, and did not apply its entries."""
+    return tried.exit_status in {EXITED, STUCK} and not _runtime_error(tried)
+
+
+def _cause(tried: Completed) -> str:
+    """Return why a rehearsal has failed, in etcd's own words if it has exited."""
+    if error := _runtime_error(tried):
+        return error
+    if tried.exit_status != EXITED:
+        return last_lines(tried.stderr).removeprefix("rehearsal: ") or "the script was killed"
+    log = _log(tried)
+    return exit_reason(log) or (quoted_message(log[-1]) if log else "it exited without output")
+
+
+def _not_rehearsed(member: MemberState, tried: Completed) -> StepFailed:
+    """Return the error of a rehearsal that shows nothing about the release."""
+    first = {BAD_COPY: "try again", NO_SPACE: "make room"}.get(tried.exit_status, "correct that")
+    remedy = f"{first}, or pass {argument('skip_rehearsal', '=True')} to upgrade without a rehearsal"
+    if tried.exit_status == NO_SPACE:
+        remedy = room_remedy(member, remedy)
+    problem = f"etcd {member.settings.etcd_version} was not rehearsed: {_cause(tried)}"
+    return StepFailed(problem, host=member.name, remedy=remedy)

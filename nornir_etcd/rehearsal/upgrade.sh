@@ -1,8 +1,10 @@
 # shellcheck shell=sh
 # Copies the data of a running member, the folders `member` and `wal`, and starts etcd on the `copy` with the command
-# `start`. stdin has the first `head` bytes of a database of `size` bytes: see upgrade.py. The original is only read.
-# Exits with 3 if etcd exits, with the end of its log on stdout, and with 4 if it does not get through its entries.
-: "${member?}" "${wal?}" "${copies?}" "${copy?}" "${head?}" "${size?}" "${reserve?}" "${start?}" "${clean?}"
+# `start`. The original is only read. Its database has about `size` bytes. After the line `prompt`, stdin has a line with
+# two numbers, `head` and `size`, and then the first `head` bytes of a snapshot of `size` bytes: see upgrade.py.
+# Exits with 3 if etcd exits, with the end of its log on stdout, with 4 if it does not get through its entries, with 5 if
+# the copy is not consistent, and with 6 if there is no space for it.
+: "${member?}" "${wal?}" "${copies?}" "${copy?}" "${prompt?}" "${size?}" "${reserve?}" "${start?}" "${clean?}"
 : "${port?}" "${seconds?}"
 
 log=$copy/log database=$copy/member/snap/db
@@ -12,8 +14,9 @@ pause() { echo .; sleep "$1" 2>/dev/null || sleep 1; }
 # require_space KIB: the member keeps its reserve.
 require_space() {
     free=$(df -Pk "$copy" | awk 'END { print $4 }') needed=$(($1 + reserve / 1024))
-    [ "$free" -ge "$needed" ] ||
-        fail "${member%/*}" "expected $((needed / 1024)) MiB free for a copy of the data, found $((free / 1024)) MiB"
+    [ "$free" -lt "$needed" ] || return 0
+    echo "${member%/*}: expected $((needed / 1024)) MiB free for a copy of the data, found $((free / 1024)) MiB" >&2
+    exit 6
 }
 clone() { cp --reflink=always "$1" "$2" 2>/dev/null; }
 # copy_slowly FILE COPY: never by a hard link, through which etcd would write to the original. Each 4 MiB are flushed, so
@@ -27,23 +30,44 @@ copy_slowly() {
         [ $((written - before)) -lt 2048 ] || pause 0.05  # most of the newest WAL file is a hole
     done
 }
-# The log comes first: with a later snapshot of raft in it than the database has, etcd would not start.
-copy_data() {
+# The log comes first, and only then is the database's moment chosen. etcd commits the database before it records a
+# snapshot of raft in the log, so the database has all that are copied. With a later one, 3.7 would panic
+# (recoverSnapshot in server/etcdserver/bootstrap.go). Earlier releases skip those whose file is missing.
+copy_log() {
     set -- "$member"/snap/*.snap "$wal"/*.wal
     sparse=
     ! dd if=/dev/null of=/dev/null conv=sparse 2>/dev/null || sparse=,sparse
+    original=$(stat -c %i "$member/snap/db")
     if clone "$member/snap/db" "$database"; then
         require_space 0
     else
-        rm -f "$database"
         require_space $(($(du -sk "$wal" | cut -f 1) + size / 1024))
     fi
+    rm -f "$database"
     for file in "$@"; do
         to=$copy/member/${file##*.}/${file##*/}
         clone "$file" "$to" || { rm -f "$to" && copy_slowly "$file" "$to"; }
     done
-    [ -e "$database" ] || [ "$head" -ge "$size" ] || copy_slowly "$member/snap/db" "$database"
+}
+copy_database() {
+    echo "$prompt"
+    read -r head size || fail "$database" 'the controller has sent no snapshot'
+    if [ "$head" -lt "$size" ]; then
+        clone "$member/snap/db" "$database" || { rm -f "$database" && copy_slowly "$member/snap/db" "$database"; }
+    fi
     why=$(take "$head" 2>/dev/null | dd of="$database" bs=65536 conv=notrunc 2>&1) || fail "$database" "${why%%"$newline"*}"
+    is_replaced || return 0
+    echo 'the member has replaced its database during the copy' >&2
+    exit 5
+}
+# is_replaced: by a defragmentation, or by a snapshot from the leader, which is in the log before it is in its place.
+is_replaced() {
+    for received in "$member"/snap/*.snap.db; do
+        index=${received##*/}
+        set -- "$member"/snap/*-"${index%.db}"
+        [ ! -e "$1" ] || [ "$1" != "$(printf '%s\n' "$member"/snap/*.snap | tail -n 1)" ] || return 0
+    done
+    [ "$(stat -c %i "$member/snap/db")" != "$original" ]
 }
 
 # find_etcd: stores the process that runs on the copy in `pid`. It gives way to the member, also if memory runs out.
@@ -81,7 +105,8 @@ command -v bash >/dev/null || command -v wget >/dev/null || fail bash 'is not on
 rm -rf "$copies"*  # what a host that lost its power has left
 finally "$clean"
 attempt "$copy" mkdir -p "$copy/member/snap" "$copy/member/wal"
-copy_data
+copy_log
+copy_database
 : >"$log"
 # The runtime's client removes the container at its end, so it must outlive this script.
 # shellcheck disable=SC2016,SC2154 # that shell expands it; finally.sh sets `detach`

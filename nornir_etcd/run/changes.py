@@ -22,7 +22,7 @@ from nornir_etcd.observe.disks import observe_v2store
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import followers
 from nornir_etcd.plan.apiserver.planner import config_host, stopping_apiservers
-from nornir_etcd.plan.data.maintenance import is_crowded
+from nornir_etcd.plan.data.compaction import is_crowded
 from nornir_etcd.plan.data.space import nospace_alarms
 from nornir_etcd.plan.deployment.releases import tag_of
 from nornir_etcd.plan.desired import Restoration

@@ -5,9 +5,10 @@ import re
 import select
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 import paramiko
 from nornir.core.configuration import Config
@@ -50,6 +51,13 @@ kill -TERM -"$group"; sleep 1; kill -KILL -"$group"
 """
 
 
+class Reply(NamedTuple):
+    """The end of a script's stdin, which is only created when the script asks for it."""
+
+    prompt: bytes  # what the script prints on stdout
+    create: Callable[[], bytes]  # if it raises an error, the script's stdin is closed
+
+
 @dataclass(frozen=True)
 class _Run:
     """A run of a script, and its output so far."""
@@ -89,6 +97,7 @@ def run_script(  # noqa: PLR0913 - all but the first three are keywords
     deadline: float,
     purpose: str,
     payload: bytes = b"",
+    reply: Reply | None = None,
     check: bool = True,
     as_root: bool = True,
 ) -> Completed:
@@ -111,6 +120,7 @@ def run_script(  # noqa: PLR0913 - all but the first three are keywords
             nor does the time that sudo usually takes.
         purpose: a short description, for errors.
         payload: data for its stdin; never logged.
+        reply: more data for its stdin, at a moment that the script chooses.
         check: raise an error if the exit status is not 0.
         as_root: use sudo if necessary. Otherwise, the script runs as the session's user, without the time for sudo.
 
@@ -127,9 +137,8 @@ def run_script(  # noqa: PLR0913 - all but the first three are keywords
         RemoteError: another subclass if the session could not be opened.
     """
     with host_in_errors(host.name):
-        completed = _execute(
-            _prepare_run(host, config, purpose, deadline, as_root=as_root), _build_stdin(script, payload)
-        )
+        run = _prepare_run(host, config, purpose, deadline, as_root=as_root)
+        completed = _execute(run, _build_stdin(script, payload), reply)
     if check and (error := script_error(completed, host.name, purpose)):
         raise error
     return completed
@@ -240,11 +249,11 @@ def _build_stdin(script: str, payload: bytes) -> bytes:
     return f'{_BOOT}eval "$(take {len(body)} 2>/dev/null)"\n'.encode() + body + payload
 
 
-def _execute(run: _Run, stdin: bytes) -> Completed:
+def _execute(run: _Run, stdin: bytes, reply: Reply | None = None) -> Completed:
     """Run a script to its end, with any exit status. Kill it if it takes too long or prints too much."""
     with _watch_limit(run), closing(run.transport.open_session(timeout=max(0.001, run.remaining))) as channel:
         channel.exec_command(run.launcher.command)
-        error = _exchange(run, channel, run.launcher.lead + stdin)
+        error = _exchange(run, channel, run.launcher.lead + stdin, reply)
         if error or not channel.status_event.wait(run.remaining):
             if run.transport.is_active() and not _kill_script(run):
                 run.transport.close()
@@ -252,7 +261,7 @@ def _execute(run: _Run, stdin: bytes) -> Completed:
     return _read_outcome(run, channel)
 
 
-def _exchange(run: _Run, channel: paramiko.Channel, stream: bytes) -> RemoteError | None:
+def _exchange(run: _Run, channel: paramiko.Channel, stream: bytes, reply: Reply | None) -> RemoteError | None:
     """Write stdin and read stdout and stderr at the same time, until the other end has closed both.
 
     Returns:
@@ -263,8 +272,11 @@ def _exchange(run: _Run, channel: paramiko.Channel, stream: bytes) -> RemoteErro
     poller.register(channel.fileno(), select.POLLIN)
     while True:
         closed = channel.closed or channel.eof_received
+        if reply and not unsent and reply.prompt in run.stdout:
+            unsent = memoryview(reply.create())
+            reply = None
         if unsent:
-            unsent = _send_stdin(channel, unsent)
+            unsent = _send_stdin(channel, unsent, is_last=reply is None)
         if out := channel.recv_ready():
             run.stdout.extend(channel.recv(_CHUNK))
         if err := channel.recv_stderr_ready():
@@ -282,13 +294,13 @@ def _exchange(run: _Run, channel: paramiko.Channel, stream: bytes) -> RemoteErro
             poller.poll(1000 * (min(remaining, _WINDOW_POLL) if unsent else remaining))
 
 
-def _send_stdin(channel: paramiko.Channel, unsent: memoryview) -> memoryview:
+def _send_stdin(channel: paramiko.Channel, unsent: memoryview, *, is_last: bool) -> memoryview:
     """Send as much as the window allows and return the rest; empty if the other end no longer reads."""
     try:
         while unsent and channel.send_ready():
             sent = channel.send(bytes(unsent[:_CHUNK]))
             unsent = unsent[sent:] if sent else unsent[:0]
-        if not unsent:
+        if is_last and not unsent:
             channel.shutdown_write()
     except OSError:
         return unsent[:0]

@@ -9,7 +9,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.etcd.database import last_applied_entry, reader
+from nornir_etcd.etcd.raft_log import _read_records
 from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.etcd.wal import SNAPSHOT
 from tests.faults.boundaries import Watched
 from tests.faults.faults import NODES, Faults, wait_for
 from tests.faults.images import EXITS, NEVER_READY, add_image
@@ -18,6 +21,7 @@ from tests.lab.workspace import ETCDCTL
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from pathlib import Path
 
     from tests.lab.workspace import Run, Workspace
 
@@ -55,6 +59,7 @@ def test_a_log_that_etcd_cannot_read_stops_the_upgrade_before_any_member_in_etcd
     (error,) = errors(run)
     assert error.startswith(f"node-3: etcd {later} does not start on a copy of this member's data: ")
     assert "walpb: crc mismatch" in error
+    assert "the release that it runs does not start on a copy either" in error
     assert (workspace.containers(), workspace.fingerprint("node-1").split("/var/")[0]) == before
     assert left(workspace) == ""
 
@@ -119,6 +124,61 @@ def test_the_copy_of_a_busy_database_is_whole_private_and_removed_after_a_kill(
     wait_for(lambda: not left(workspace), "nothing is left")
 
 
+def last_snapshot(member: Path) -> int:
+    """Return the index of the last snapshot of raft that a WAL has: etcd 3.7 starts from it."""
+    files = [path.read_bytes() for path in sorted(member.glob("wal/*.wal"))]
+    return max(content.index for kind, content in _read_records(files) if kind == SNAPSHOT)
+
+
+@pytest.mark.parametrize("keys", [1, pytest.param(300, marks=pytest.mark.long)])
+def test_the_database_of_a_copy_has_every_snapshot_of_its_log(
+    workspace: Workspace, faults: Faults, monkeypatch: pytest.MonkeyPatch, keys: int
+) -> None:
+    monkeypatch.chdir(workspace.directory)
+    workspace.deploy("--set", "etcd_snapshot_count=2")
+    words = ("upgrade", "--to", way(workspace.lab)[-1], "--rehearse-only", "--hosts", "node-1")
+    faults.hold("node-1", "ctr", "*run*rehearsal-*")  # the copy is complete then
+    with rewriting(workspace, keys), Watched(workspace, *words, "--set", "etcd_snapshot_count=2") as run:
+        faults.held("node-1", "ctr")
+        (member,) = (workspace.lab.root("node-1") / "var/lib/etcd").glob(".rehearsal-*/member")
+        with (member / "snap/db").open("rb") as file:
+            _, applied = last_applied_entry(reader(file))
+        assert keys < last_snapshot(member) <= applied
+        faults.release("node-1", "ctr")
+        done = run.finish()
+    assert done.code == 0, done.out
+
+
+@pytest.mark.long
+def test_the_only_member_starts_on_a_copy_whose_database_is_ahead_of_its_log(
+    workspace: Workspace, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Unlike others, it becomes a leader there, and appends entries with indexes that the database has."""
+    monkeypatch.chdir(workspace.directory)
+    first, *later = way(workspace.lab)
+    workspace.inventory(data={"etcd_version": first, "etcd_snapshot_count": 2}, hosts={"node-1": None, "node-3": None})
+    workspace.deploy()
+    with rewriting(workspace, 1):
+        for version in (first, later[0]):
+            upgrade(workspace, version, "--rehearse-only")
+
+
+@pytest.mark.long
+def test_a_copy_is_made_again_if_the_member_has_replaced_its_database(workspace: Workspace, faults: Faults) -> None:
+    workspace.deployed()
+    faults.hold("node-1", "dd", "*.wal*")
+    with Watched(workspace, "upgrade", "--rehearse-only", "--hosts", "node-1") as run:
+        faults.held("node-1", "dd")
+        (first,) = (workspace.lab.root("node-1") / "var/lib/etcd").glob(".rehearsal-*")
+        workspace.lab.run("node-1", f"{ETCDCTL} defrag")
+        faults.hold("node-1", "nsenter", "*")
+        faults.release("node-1", "dd")
+        faults.held("node-1", "nsenter")
+        assert not first.exists()
+        faults.release("node-1", "nsenter")
+        assert run.finish().code == 0
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("tool", ["dd", "nsenter"])
 def test_the_copy_is_removed_after_its_script_was_killed(workspace: Workspace, faults: Faults, tool: str) -> None:
@@ -158,4 +218,5 @@ def test_an_image_that_is_no_etcd_reaches_no_member(workspace: Workspace, script
     add_image(workspace.lab, "ikubeops", script, workspace.directory, [tag])
     run = upgrade(workspace, tag, "--set", "etcd_start_timeout=5", code=3)
     assert [f", found {found}" in error for error in errors(run)] == [True, True, True]
+    assert all(error.endswith("choose another release") for error in errors(run))
     assert (workspace.containers(), left(workspace)) == (before, "")

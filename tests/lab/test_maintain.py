@@ -172,14 +172,16 @@ def test_a_full_database_of_an_old_release_gets_more_quota_instead(kind: str, sy
     assert is_repaired(systemd_lab, etcdctl)
 
 
-@pytest.mark.long
 def test_revisions_that_nobody_compacts_are_dropped_before_the_database_is_full(fresh_lab: Lab, tmp_path: Path) -> None:
     early = {"etcd_quota_warning_percent": 40, "etcd_compaction_revisions": 3}
     workspace = deployed(fresh_lab, tmp_path, **QUOTA, **early)
     put = f"head -c 500000 /dev/zero | tr '\\0' x | {ETCDCTL} put {LOOPING}"
-    fresh_lab.run("node-1", f"for n in $(seq 18); do {put} || exit; done; {ETCDCTL} put compact_rev_key 1; sleep 0.5")
-    assert not workspace.run("maintain", "--dry-run").steps("compact"), "API servers compact it"
-    fresh_lab.run("node-1", f"{ETCDCTL} del compact_rev_key")
+    fresh_lab.run("node-1", f"for n in $(seq 18); do {put} || exit; done; sleep 0.5")
+    fresh_lab.run("node-1", f"{ETCDCTL} put compact_rev_key 2 && {ETCDCTL} compact 2")
+    left = workspace.run("maintain", "--dry-run")
+    assert not left.steps("compact"), "API servers compact it"
+    assert any("that is left to the API servers" in note for note in left.cluster["notes"])
+    fresh_lab.run("node-1", f"{ETCDCTL} put compact_rev_key 15")  # as one that may not compact
     run = workspace.run("maintain")
     assert (run.code, actions(run)[:2], len(run.steps("defragment")), run.amiss) == (
         0,

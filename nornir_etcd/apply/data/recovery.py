@@ -16,12 +16,15 @@ from nornir_etcd.etcd.database import last_applied_entry
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.connect import etcd_client
+from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.data.recovery import recovery_token
 from nornir_etcd.plan.desired import BUMP
 from nornir_etcd.runtimes import runtime_of
+from nornir_etcd.ssh.result import script_error
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.transfer import read_part
@@ -31,6 +34,8 @@ WRITE_TIMEOUT = 10.0
 """Seconds for a write."""
 COPY_DEADLINE = 1800.0
 """Seconds to copy 8 GiB at 5 MB/s."""
+NO_SPACE = 6
+"""Exit code of recovery.sh."""
 START_SECONDS = 600
 """Seconds for etcd to read a database of 8 GiB."""
 REPLAY_SECONDS = (2, 4, 8, 16, 32, 64, 128)
@@ -54,6 +59,7 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
     # The copy is in the data directory, which may be a mount point. An interrupted replay continues with the same one.
     copy = f"{member.settings.etcd_data_dir}/.replay-{token}"
     run = partial(run_script, task.host, task.nornir.config)
+    _copy_data(task, MemberState.of(member, observation.hosts[member.name]), copy)
     database = _replay_log(task, member, copy, disk.log.written)
     new = NewData(database, token, f"{member.etcd_name}={member.peer_url}", checksum=False)
     run(restore_script(member, new), deadline=RESTORE_DEADLINE, purpose="restore of a snapshot")
@@ -61,8 +67,24 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
     return Result(task.host, changed=True, result=restored_folder(member, token))
 
 
+def _functions(member: Member, copy: str) -> str:
+    folders = {"member": layout(member.settings).guard, "copy": copy}
+    return load_scripts("ssh/failing.sh", "apply/data/recovery.sh", work="replay", **folders)
+
+
+def _copy_data(task: Task, member: MemberState, copy: str) -> None:
+    """Copy the data of the host's member, which must be stopped."""
+    script = f"{_functions(member, copy)}\ncopy_data"
+    purpose = "replay of the log"
+    copied = run_script(task.host, task.nornir.config, script, deadline=COPY_DEADLINE, purpose=purpose, check=False)
+    if error := script_error(copied, member.name, purpose):
+        if copied.exit_status == NO_SPACE:
+            error.remedy = room_remedy(member, "make room")
+        raise error
+
+
 def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
-    """Copy the data of the host's member, which must be stopped, and apply the committed entries of its log there.
+    """Apply the committed entries of a member's log to the copy of its data.
 
     Args:
         task: the Nornir task.
@@ -75,12 +97,10 @@ def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
 
     Raises:
         StepFailed: etcd did not apply the entries in time.
-        RemoteError: there is not enough space, or etcd cannot use the data.
+        RemoteError: etcd cannot use the data.
     """
     run = partial(run_script, task.host, task.nornir.config, purpose="replay of the log")
-    folders = {"member": layout(member.settings).guard, "copy": copy}
-    functions = load_scripts("ssh/failing.sh", "apply/data/recovery.sh", work="replay", **folders)
-    run(f"{functions}\ncopy_data", deadline=COPY_DEADLINE)
+    functions = _functions(member, copy)
     database = f"{copy}/member/snap/db"
     read = partial(read_part, task.host, task.nornir.config, database, purpose="replay of the log")
     _, before = last_applied_entry(read)

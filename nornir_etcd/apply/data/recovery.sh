@@ -5,17 +5,25 @@
 
 part=$copy.part
 
-# copy_data: never by hard links, through which etcd would write to the original.
+# copy_data: never by hard links, through which etcd would write to the original. It takes only the files that etcd
+# reads. A received snapshot is among them: the log may have it already, and the database not yet. Exits with 6 if there
+# is no space.
 copy_data() {
     [ ! -d "$copy" ] || return 0
     umask 077
     [ ! -d "$part" ] || attempt "$part" rm -rf "$part"
-    # shellcheck disable=SC2046 # the size, and the columns of df
-    set -- $(du -sk "$member") "$(df -Pk "${member%/*}" | tail -n 1 | tr -s ' ' | cut -d ' ' -f 4)"
+    for file in "$member"/snap/db "$member"/snap/*.snap "$member"/snap/*.snap.db "$member"/wal/*.wal; do
+        [ ! -e "$file" ] || set -- "$@" "$file"
+    done
     # The restored data is written beside the copy.
-    [ "$3" -ge $((2 * $1)) ] || fail "$member" "its disk has $(($3 / 1024)) MiB free, $((2 * $1 / 1024 + 1)) MiB are needed"
-    attempt "$part" mkdir "$part"
-    attempt "$part" cp -a "$member" "$part/member"
+    needed=$((2 * $(du -ckL "$@" | tail -n 1 | cut -f 1)))
+    free=$(df -Pk "${member%/*}" | tail -n 1 | tr -s ' ' | cut -d ' ' -f 4)
+    if [ "$free" -lt "$needed" ]; then
+        echo "$member: its disk has $((free / 1024)) MiB free, $((needed / 1024 + 1)) MiB are needed" >&2
+        exit 6
+    fi
+    attempt "$part" mkdir -p "$part/member/snap" "$part/member/wal"
+    for file; do attempt "$part" cp -p "$file" "$part/member${file#"$member"}"; done
     sync
     attempt "$copy" mv -T "$part" "$copy"
 }

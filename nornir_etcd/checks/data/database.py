@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from nornir_etcd.checks.data.maintenance import GUIDE, alarm_remedy, defragment_remedy
+from nornir_etcd.checks.data.maintenance import GUIDE, alarm_remedy, compaction_remedy, defragment_remedy
 from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState
 from nornir_etcd.etcd.answers import Quantile
 from nornir_etcd.etcd.versions import version_or_none
@@ -41,11 +41,11 @@ def _size(check: Check, member: MemberState) -> Finding:
     percent, limit = 100 * status.db_size / quota, member.settings.etcd_quota_warning_percent
     message = f"the database has {size(status.db_size)}, {percent:.0f} % of its quota"
     check = check.showing(bytes=status.db_size, in_use=status.db_size_in_use, quota=quota)
-    remedy = (
+    remedy = compaction_remedy(check.facts) or (
         "see what fills it with `nornir-etcd usage`, or raise etcd_quota_backend_bytes and run `nornir-etcd deploy`"
     )
     if space.is_fragmented(member, status, check.state) and not space.upgrade_first(status):
-        remedy = defragment_remedy(status, check.state)
+        remedy = defragment_remedy(member, status, check.facts)
     if percent >= CRITICAL_PERCENT:
         return check.critical(f"{message}: at 100 % etcd rejects writes", remedy)
     return check.at_most(f"{limit} %", message, remedy, exceeded=percent > limit)
@@ -61,7 +61,7 @@ def _fragmentation(check: Check, member: MemberState) -> Finding:
     limit = f"{size(settings.etcd_fragmentation_warning_bytes)} or {settings.etcd_fragmentation_warning_percent} %"
     if status.db_size > space.warning_limit(member, check.state):
         limit = f"{space.LEAST_FREE_PERCENT} % near the quota"
-    remedy = defragment_remedy(status, check.state)
+    remedy = defragment_remedy(member, status, check.facts)
     return check.at_most(limit, message, remedy, exceeded=space.is_fragmented(member, status, check.state))
 
 
@@ -145,7 +145,7 @@ def _alarms(check: Check) -> Iterator[Finding]:
         yield check.ok("no alarm")
     listed = {info.id for info in check.state.listed} | {0}
     for alarm in sorted(alarms, key=lambda alarm: (alarm.kind, alarm.member_id)):
-        remedy = alarm_remedy(alarm.kind, check.state)
+        remedy = alarm_remedy(alarm.kind, check.state, is_maintained=check.facts.is_maintained)
         if check.state.live is not None and alarm.member_id not in listed:
             remedy = "run `nornir-etcd members apply`: it disarms the alarms of removed members"
         evidence = {"member": hexadecimal(alarm.member_id), "alarm": alarm.kind}

@@ -1,21 +1,25 @@
 """What helps a database that is full or has much free space, and against the other alarms. Pure: no I/O."""
 
+from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd.answers import MemberStatus
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.data import space
+from nornir_etcd.plan.data.compaction import compacted_revision, judge_compaction
 from nornir_etcd.plan.members.data_directory import returning
 
 GUIDE = "https://etcd.io/docs/v3.5/op-guide/maintenance/"
 CORRUPTION = "https://etcd.io/docs/v3.5/op-guide/data_corruption/"
 DEFRAGMENT = "etcdctl defrag --command-timeout=10m"
 MAINTAIN = "run `nornir-etcd maintain`"
+SEE_RUN = "see the notes and errors of this run for why that is left"
 DISARM = "etcdctl alarm disarm"
 
 
-def alarm_remedy(kind: str, state: ClusterState) -> str:
+def alarm_remedy(kind: str, state: ClusterState, *, is_maintained: bool = False) -> str:
     """Return what helps against an alarm of this kind."""
     if kind == "NOSPACE":
-        return _nospace_remedy(state)
+        return SEE_RUN if is_maintained else _nospace_remedy(state)
     from nornir_etcd.plan.members.corruption import damages  # noqa: PLC0415 - only for this alarm
 
     if corrupt := damages(state):
@@ -39,9 +43,27 @@ def _nospace_remedy(state: ClusterState) -> str:
     )
 
 
-def defragment_remedy(status: MemberStatus, state: ClusterState) -> str:
-    """Return how to defragment a member, or what comes before it if its release cannot do it safely."""
-    return space.upgrade_first(status) or (_maintain(state) if state.cluster.declared else _by_hand(DEFRAGMENT))
+def defragment_remedy(member: MemberState, status: MemberStatus, facts: ClusterFacts) -> str:
+    """Return how to defragment a member, or what comes before it if its release or its disk does not allow that."""
+    if unsafe := space.upgrade_first(status):
+        return unsafe
+    if not facts.state.cluster.declared:
+        return _by_hand(DEFRAGMENT)
+    no_room = space.room_first(member, status)
+    if facts.is_maintained:
+        return no_room or SEE_RUN
+    return f"{no_room}; then {_maintain(facts.state)}" if no_room else _maintain(facts.state)
+
+
+def compaction_remedy(facts: ClusterFacts) -> str:
+    """Return how to drop former revisions; empty unless the database has many, and nothing else drops them."""
+    state = facts.state
+    if not state.cluster.declared:
+        return ""
+    everyone = {member.name for member in state.members}
+    if not judge_compaction(state, everyone, by_clients=compacted_revision(state) > 0).revision:
+        return ""
+    return SEE_RUN if facts.is_maintained else f"{_maintain(state)}: it saves a backup, and drops former revisions"
 
 
 def _maintain(state: ClusterState) -> str:

@@ -43,10 +43,10 @@ def _space(check: Check, member: MemberState) -> Finding:
     expected[data] = min(WAL_SEGMENT, settings.etcd_free_data_bytes)
     check, short = fitness.short_of_space(check, member, expected)
     if data in short:
-        remedy = "delete files there: etcd stops when it cannot write its WAL"
+        remedy = fitness.space_remedy(member, short, "delete files there: etcd stops when it cannot write its WAL")
         return check.critical(f"too little space: {short[data]}", remedy)
     if short:
-        remedy = "delete files there: certificates could not be renewed"
+        remedy = fitness.space_remedy(member, short, "delete files there: certificates could not be renewed")
         return check.warning(f"too little space: {', '.join(short.values())}", remedy)
     quota = member.status.db_size_quota if member.status else 0
     return fitness.judge_growth(check, member, quota or settings.etcd_quota_backend_bytes)

@@ -17,6 +17,7 @@ from nornir_etcd.checks.kinds import (
 )
 from nornir_etcd.model.observation import CLOCK_LIMIT, ClockOffset
 from nornir_etcd.pki.authority import BACKDATE
+from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.deployment import images
 from nornir_etcd.report.figures import DAY
 from nornir_etcd.unknown import Unknown
@@ -205,7 +206,7 @@ def _space(check: Check, member: MemberState) -> Finding:
     check, short = short_of_space(check, member, expected)
     if short:
         remedy = "delete files there; etcd_free_data_bytes and etcd_free_config_bytes set how many bytes are expected"
-        return check.critical(f"too little space: {', '.join(short.values())}", remedy)
+        return check.critical(f"too little space: {', '.join(short.values())}", space_remedy(member, short, remedy))
     if paths.data not in expected:
         return check.ok("there is enough space")
     return judge_growth(check, member, settings.etcd_quota_backend_bytes)
@@ -226,12 +227,21 @@ def short_of_space(check: Check, member: MemberState, expected: Mapping[str, int
     return check.showing(**{path: f"{number} MiB free" for path, number in free.items()}), short
 
 
+def space_remedy(member: MemberState, short: Collection[str], otherwise: str) -> str:
+    """Return the remedy for folders with too little space. What etcd has left only helps those on its file system."""
+    volumes = member.host_details.volumes
+    if isinstance(volumes, Unknown) or all(volumes[path].mount != volumes[member.paths.data].mount for path in short):
+        return otherwise
+    return room_remedy(member, otherwise)
+
+
 def judge_growth(check: Check, member: MemberState, quota: int) -> Finding:
     """Evaluate whether the database has space to grow to its quota, in bytes."""
     path = member.paths.data
     free = check.require(member.host_details.volumes)[path].free
     growth = max(0, quota - (member.status.db_size if member.status else 0))
-    if free < growth + member.settings.etcd_free_data_bytes:
+    if (lacking := growth + member.settings.etcd_free_data_bytes - free) > 0:
         fault = f"{path} has {free // MIB} MiB free, and the database may grow by {growth // MIB} MiB to its quota"
-        return check.warning(fault, "enlarge the file system, or lower etcd_quota_backend_bytes")
+        remedy = room_remedy(member, "enlarge the file system, or lower etcd_quota_backend_bytes", lacking)
+        return check.warning(fault, remedy)
     return check.ok("there is enough space")

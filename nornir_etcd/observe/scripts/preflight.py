@@ -6,7 +6,7 @@ from pathlib import PurePosixPath
 from typing import Literal
 
 from nornir_etcd.etcd.urls import PEER_PORT
-from nornir_etcd.model.observation import ClockOffset, HostDetails, Kubelet, Manifests, Volume
+from nornir_etcd.model.observation import ClockOffset, HostDetails, Kubelet, Manifests, SpareFile, Volume
 from nornir_etcd.model.paths import Layout
 from nornir_etcd.observe.scripts.answer import HostOutput
 from nornir_etcd.runtimes import Runtime
@@ -65,6 +65,7 @@ def _ancestors(paths: Layout) -> list[str]:
 _KUBELET = r"(\d{1,10})\|(same|other|unset|unreadable)\|([^|]*)\|([^|]*)\|(.*)"
 _FOLDER = r"(/[^|]*)\|(yes|no)\|(/.*)"
 _FREE = r".*?\s(?P<all>\d+)\s+-?\d+\s+(?P<free>-?\d{1,18})\s+(?:\d+%|-)\s+(?P<mount>/.*)"
+_SPARE_FILE = r"(?m)^file\|(\d{1,18})\|(\d{1,9})\|(\d{1,12})\|(/[\w./+@=,-]+)$"
 _SECONDS = r"(\d{1,12})(?:\.(\d{1,9}))?"
 _SILENT = "(?i)timed out|no route to host|is unreachable|network is down"
 _KILLED = (124, 137, 143)  # exit codes of `timeout`, or of a command that it killed
@@ -95,6 +96,7 @@ def parse_host_details(
         manifests=output.read("manifests", _manifests),
         volumes=output.read("volumes", lambda text: _volumes(text, paths, mounts)),
         leftovers=output.read("leftovers", _sizes),
+        spare_files=output.read("spare_files", _spare_files),
         peers={peer: probes if isinstance(probes, Unknown) else _probe_result(probes, peer) for peer in peers},
     )
 
@@ -144,6 +146,16 @@ def _sizes(text: str) -> dict[str, int]:
     """Return bytes by path, from `du -sk`."""
     rows = (line.split("\t", 1) for line in _lines(text))
     return {path: int(size) * 1024 for size, path in rows}
+
+
+def _spare_files(text: str) -> tuple[SpareFile, ...]:
+    open_names = {line.removeprefix("open|") for line in _lines(text) if line.startswith("open|")}
+    files = []
+    for blocks, block_size, mtime, path in re.findall(_SPARE_FILE, text):
+        is_open = PurePosixPath(path).name in open_names
+        is_known = is_open or "db" in open_names
+        files.append(SpareFile(path, int(blocks) * int(block_size), float(mtime), is_open if is_known else None))
+    return tuple(files)
 
 
 def _mounts(text: str) -> dict[str, bool]:

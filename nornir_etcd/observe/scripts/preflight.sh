@@ -2,7 +2,7 @@
 # Reads the host details that preflight checks: `preflight` prints them after the output of `survey`. The runtime's
 # script provides `ask_name`; listeners.sh provides `kubelets` and `etcds`; boot.py provides `read_boot`.
 : "${tools?}" "${sockets?}" "${folders?}" "${ancestors?}" "${manifests?}" "${manifest?}" "${runs_etcd?}" "${peers?}"
-: "${peer_port?}" "${probe_seconds?}" "${leftovers?}" "${kubelets?}" "${etcds?}"
+: "${peer_port?}" "${probe_seconds?}" "${leftovers?}" "${kubelets?}" "${etcds?}" "${guard?}"
 
 newline='
 '
@@ -124,6 +124,20 @@ leftovers() {
     [ ! -d "$leftovers" ] || find "$leftovers" -maxdepth 1 -name 'kubeadm-*' -mmin +1440 -exec du -sk {} +
 }
 
+# spare_files: prints the files that etcd needs only for a while, after the open files of all processes that may be
+# among them. Those are read in between: a file that was there before, is not open, and is still there, was left behind.
+spare_files() {
+    for path in "$guard"/snap/db.tmp* "$guard"/snap/tmp* "$guard"/snap/*.snap.db "$guard"/wal/*.wal.broken; do
+        case ${path##*/} in *[!A-Za-z0-9._-]*) continue ;; esac
+        [ ! -f "$path" ] || [ -L "$path" ] || set -- "$@" "$path"
+    done
+    [ $# -gt 0 ] || return 0
+    # A container may have the folder under another path, so only the names are compared.
+    # shellcheck disable=SC2012 # one process for all links
+    ls -l /proc/[0-9]*/fd 2>/dev/null | sed -nE 's/.* -> .*\/(snap|wal)\/([^\/]+)$/open|\2/p'
+    stat -c 'file|%b|%B|%Y|%n' "$@" 2>/dev/null || :
+}
+
 # The peers are probed while the rest is read. A pipe stores the probes' output until it is printed.
 preflight() {
     peers </dev/null | {
@@ -134,6 +148,7 @@ preflight() {
         part volumes volumes
         part mounts mounts
         part leftovers leftovers
+        part spare_files spare_files
         part manifests manifests
         part kubelets kubelets
         part runtime runtime

@@ -5,6 +5,7 @@ from datetime import timedelta
 
 from nornir_etcd.model.state import ClusterState, list_disagreement, no_quorum
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.backup_reason import why_no_backup_counts
 from nornir_etcd.plan.deployment.moves import move_has_begun
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.members.corruption import damages
@@ -46,8 +47,9 @@ def backed_up(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     has_one = has_one or any(map(move_has_begun, state.members))
     if (state.cluster.managed and not moves) or not actions or Action.SAVE_BACKUP in actions or not host or has_one:
         return planned
-    why = "members move to another form of deployment" if moves else f"another tool built {state.name}"
-    reason = f"{why}, and no backup is younger than {FRESH.total_seconds() / 60:g} min"
+    reason = "members move to another form of deployment" if moves else f"another tool built {state.name}"
+    if not state.cluster.managed:  # otherwise, the store was not read
+        reason += f", and {why_no_backup_counts(desired.backups, desired.now, FRESH)}"
     horizon = None if planned.horizon is None else planned.horizon + 1
     return planned._replace(waves=((Step(host, Action.SAVE_BACKUP, reason),), *planned.waves), horizon=horizon)
 

@@ -6,13 +6,15 @@ The steps are those of https://etcd.io/docs/v3.5/op-guide/maintenance/.
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from nornir_etcd.etcd.answers import HashKv, MemberStatus
+from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.reliance import failing_without, improvable, is_used
 from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.backup import backed_up, sender
+from nornir_etcd.plan.data.compaction import compacted_revision, judge_compaction
+from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.plan.deployment.origin import data_elsewhere
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
 from nornir_etcd.plan.desired import Desired
@@ -25,8 +27,6 @@ from nornir_etcd.plan.wellness import ailment
 from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
 
-RESERVE = 128 * 2**20
-"""Bytes that must stay free beside the new file of a defragmentation: two segments of the growing WAL."""
 BRIEF = 32 * 2**20
 """Bytes in use up to which a pause is some tenths of a second. That harms less than cutting connections."""
 SEE = "`nornir-etcd verify` shows the cause, and what to do"
@@ -47,17 +47,20 @@ def plan_maintenance(desired: Desired, state: ClusterState, _store: StoreContent
 
 def _plan_due(desired: Desired, state: ClusterState, statuses: Statuses) -> Plan:
     """Plan for a cluster that accepts writes. A member that must not be defragmented is left out."""
-    revision = _old_revisions(desired, state, statuses)
+    compaction = judge_compaction(state, desired.scope, by_clients=desired.is_compacted_by_clients)
+    revision = compaction.revision
     reasons = {
         member.name: "releases what the compaction has freed" if revision else _free_space(status)
-        for member in state.on(desired.scope)
+        for member in state.members
         if (status := statuses.get(member.name)) and (revision or space.is_fragmented(member, status, state))
     }
     obstacles = {name: why for name in reasons if (why := _obstacle(state.member(name), state, desired))}
-    kept = f"the newest revisions ({state.members[0].settings.etcd_compaction_revisions})"
-    steps = _compaction(state, revision, f"the database is near its quota, and nothing else compacts it: keeps {kept}")
+    obstacles |= {name: "it is not selected" for name in reasons if name not in desired.scope}
+    steps = _compaction(state, revision, compaction.reason)
     steps += _defragmentation(state, {name: why for name, why in reasons.items() if name not in obstacles}, revision)
     notes = [f"{name}: not defragmented; {why}" for name, why in obstacles.items()]
+    if compaction.reason and not revision:
+        notes.append(f"{state.name}: the database is near its quota, and is not compacted: {compaction.reason}")
     return _completed(steps, notes, desired, state)
 
 
@@ -71,7 +74,7 @@ def _plan_full(desired: Desired, state: ClusterState, statuses: Statuses) -> Pla
         disarm = Step(_any_host(state), Action.DISARM_NOSPACE, f"{below}: writes can work again")
         return Plan(((disarm,),), notes=("what else is due is planned after that",), again=True)
     revision = max(status.revision for status in statuses.values())
-    revision = revision if revision > _compacted(state) else 0
+    revision = revision if revision > compacted_revision(state) else 0
     members = state.members if revision else full  # an interrupted run may have done the others
     if refusals := tuple(_full_refusals(members, state, desired)):
         return Plan(refusals=refusals, final=True)
@@ -92,38 +95,9 @@ def _full_refusals(members: Sequence[MemberState], state: ClusterState, desired:
             yield f"{member.name}: the database is full, and is not defragmented; {why}"
 
 
-def _compacted(state: ClusterState) -> int:
-    """Return the revision up to which the cluster is compacted; 0 if it is not, or no member has reported it."""
-    hashes = (member.endpoint.hash for member in state.members)
-    return max([0, *(answer.compact_revision for answer in hashes if isinstance(answer, HashKv))])
-
-
-def is_crowded(state: ClusterState) -> bool:
-    """Whether a database would be near its quota even after a defragmentation."""
-    members = state.members
-    return any(
-        member.status and member.status.db_size_in_use > space.warning_limit(member, state) for member in members
-    )
-
-
-def _old_revisions(desired: Desired, state: ClusterState, statuses: Statuses) -> int:
-    """Return the revision up to which to compact before the database is full; 0 if that is not due."""
-    kept = state.members[0].settings.etcd_compaction_revisions
-    compacts_itself = any(member.flag("auto-compaction-retention") not in {"", "0"} for member in state.members)
-    is_selected = all(member.name in desired.scope for member in state.members)
-    if not is_selected or not is_crowded(state) or compacts_itself or desired.is_compacted_by_clients:
-        return 0
-    revision = min(status.revision for status in statuses.values()) - kept
-    return revision if revision - _compacted(state) >= kept else 0  # less would not be worth a backup and the pauses
-
-
-def _mib(count: float) -> str:
-    return f"{count / 2**20:.{0 if count >= 100 * 2**20 else 1}f} MiB"
-
-
 def _free_space(status: MemberStatus) -> str:
     free = status.db_size - status.db_size_in_use
-    return f"{_mib(free)} of {_mib(status.db_size)} are free ({100 * free / status.db_size:.0f} %)"
+    return f"{mib(free)} of {mib(status.db_size)} are free ({100 * free / status.db_size:.0f} %)"
 
 
 def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> str:
@@ -140,14 +114,12 @@ def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> str
 
 def _without_room(member: MemberState, status: MemberStatus) -> str:
     """Return why the member's disk may not hold the new file beside the old one; empty if it does."""
-    volumes, path = member.host_details.volumes, member.paths.data
+    volumes = member.host_details.volumes
     if elsewhere := data_elsewhere(member):
         return str(elsewhere)
     if isinstance(volumes, Unknown):
-        return f"the free space of {path} is not known: {volumes.reason}"
-    if (free := volumes[path].free) < (needed := status.db_size_in_use + RESERVE):
-        return f"expected {_mib(needed)} free in {path} for the new file, found {_mib(free)}; free space there"
-    return ""
+        return f"the free space of {member.paths.data} is not known: {volumes.reason}"
+    return space.room_first(member, status)
 
 
 def _any_host(state: ClusterState) -> str:
@@ -177,7 +149,7 @@ def _defragmentation(state: ClusterState, reasons: dict[str, str], revision: int
         if is_leader and others:
             steps.append(move_leader_first(member.name, others, Action.DEFRAGMENT))
         reason = f"{reasons[member.name]} ({'the leader, last' if is_leader else 'a follower'})"
-        margin, compacted = str(margin_without(member, state)), revision or _compacted(state)
+        margin, compacted = str(margin_without(member, state)), revision or compacted_revision(state)
         step = Step(member.name, Action.DEFRAGMENT, reason, disruptive=True, margin=margin, revision=compacted)
         if others and _diverts(member, state):
             step = replace(step, reason=f"{reason}, with its clients sent to the others", diverts=True)
@@ -211,8 +183,8 @@ def step_refusal(step: Step, state: ClusterState, desired: Desired) -> str:
     if step.action is Action.DEFRAGMENT and (why := _obstacle(state.member(step.host), state, desired)):
         return f"{step.host}: not defragmented; {why}"
     for member in space.full_members(state) if step.action is Action.DISARM_NOSPACE else ():
-        found = _mib(member.status.db_size if member.status else 0)
-        fault = f"expected a database below {_mib(space.full_limit(member, state))}, found {found} of present keys"
+        found = mib(member.status.db_size if member.status else 0)
+        fault = f"expected a database below {mib(space.full_limit(member, state))}, found {found} of present keys"
         remedy = f"delete keys, or {space.more_quota(state)}; then run this command again"
         return f"{member.name}: the alarm stays: {fault}; {remedy}"
     return ""

@@ -20,6 +20,7 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import progress
+from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.deployment import ansible_role, images, releases
 from nornir_etcd.plan.desired import BUMP, Desired, Restoration
 from nornir_etcd.plan.quorum import runtime_refusal
@@ -244,7 +245,8 @@ def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[st
     free, needed = volumes[member.paths.data].free, restoration.size + LOG_BYTES
     if free < needed:
         mib = 1024 * 1024
-        yield f"{at}: {free // mib} MiB free, {needed // mib + 1} MiB are needed beside the present data; make room"
+        remedy = room_remedy(member, "make room", needed - free)
+        yield f"{at}: {free // mib} MiB free, {needed // mib + 1} MiB are needed beside the present data; {remedy}"
 
 
 def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> Iterator[str]:

@@ -8,12 +8,16 @@ from nornir_etcd.etcd.versions import DEFRAGMENT, has_feature, version_or_none
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.data.leftovers import room_remedy
+from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.unknown import Maybe, Unknown
 
 FULL_PERCENT = 90
 """Percentage of the quota from which the alarm NOSPACE stays, as etcd would soon raise it again: our own choice."""
 LEAST_FREE_PERCENT = 10
 """Free space that is worth a pause if a database is near its quota, as a percentage of the file: our own choice."""
+RESERVE = 128 * 2**20
+"""Bytes that must stay free beside the new file of a defragmentation: two segments of the growing WAL."""
 
 
 def quota_of(member: MemberState, state: ClusterState) -> Maybe[int]:
@@ -71,6 +75,20 @@ def upgrade_first(status: MemberStatus) -> str:
         return ""
     safe = next((fixed for fixed in DEFRAGMENT if fixed.line == version.line), DEFRAGMENT[0])
     return f"upgrade to {safe} or later first: {version} can damage data when it defragments"
+
+
+def room_first(member: MemberState, status: MemberStatus) -> str:
+    """Return that a disk cannot hold the new file beside the old one, and what to do; empty unless that is known."""
+    volumes = member.host_details.volumes
+    if isinstance(volumes, Unknown):
+        return ""
+    path = member.paths.data
+    free = volumes[path].free
+    needed = status.db_size_in_use + RESERVE
+    if free >= needed:
+        return ""
+    remedy = room_remedy(member, "free space there", needed - free)
+    return f"expected {mib(needed)} free in {path} for the new file, found {mib(free)}; {remedy}"
 
 
 def nospace_alarms(state: ClusterState) -> set[int]:

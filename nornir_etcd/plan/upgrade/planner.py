@@ -18,6 +18,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import before_restarts
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data.backup import FRESH, sender
+from nornir_etcd.plan.data.backup_reason import why_no_backup_counts
 from nornir_etcd.plan.deployment import ansible_role, images, moves, releases, rolling_restart
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.gate.steps import stop_refusal
@@ -161,8 +162,7 @@ def _backup(desired: Desired, state: ClusterState, *, started: bool) -> tuple[St
     # Ignore backups from the future, which a wrong clock can cause.
     if not host or any(since <= taken <= now and now - taken < young for taken in desired.backups):
         return ()
-    reason = f"no backup of {state.name} is younger than {young.total_seconds() / 60:g} min"
-    return (Step(host, Action.SAVE_BACKUP, reason),)
+    return (Step(host, Action.SAVE_BACKUP, why_no_backup_counts(desired.backups, now, young)),)
 
 
 def _downgrade(state: ClusterState) -> Iterator[tuple[Step, ...]]:

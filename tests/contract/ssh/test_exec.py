@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.exceptions import CommandFailed, CommandMissing, CommandTimeout, ConnectionLost, RemoteError
-from nornir_etcd.ssh.run import _build_stdin, run_script
+from nornir_etcd.ssh.run import Reply, _build_stdin, run_script
 from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.sudo import AS_LOGIN, by_sudo
 
@@ -37,6 +37,13 @@ def on_host(sshd: Server, config: Config) -> Iterator[Run]:
         host, config, script, deadline=deadline, purpose=purpose, **options
     )
     host.close_connections()
+
+
+def test_a_reply_is_only_created_when_the_script_asks_for_it(on_host: Run, tmp_path: Path) -> None:
+    reply = Reply(b"now\n", (tmp_path / "file").read_bytes)
+    done = on_host(f"sleep 0.3; echo late >{tmp_path}/file; echo now; cat", payload=b"early ", reply=reply)
+    assert done.stdout == b"now\nearly late\n"
+    assert on_host("exit 3", reply=Reply(b"now\n", pytest.fail), check=False).exit_status == 3
 
 
 def test_streams_are_binary_and_apart(on_host: Run) -> None:

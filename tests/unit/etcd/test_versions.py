@@ -104,3 +104,10 @@ def test_the_release_to_use_instead_of_a_bad_one_is_good_and_of_the_same_minor()
         assert versions.known_bad(bad.first) is versions.known_bad(bad.last) is bad
         assert versions.known_bad(bad.use) is None
         assert (bad.use.major, bad.use.minor) == (bad.first.major, bad.first.minor)
+
+
+@pytest.mark.parametrize(
+    ("tag", "can"), [("3.4.26", False), ("3.4.27", True), ("3.5.9", False), ("3.5.10", True), ("3.6.0", True)]
+)
+def test_which_releases_raise_the_revision_of_restored_data(tag: str, can: bool) -> None:
+    assert versions.has_feature(parse_version(tag), versions.BUMP_REVISION) == can

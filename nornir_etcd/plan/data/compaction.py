@@ -1,0 +1,142 @@
+"""Decides whether to compact a database that is near its quota. Pure: no I/O.
+
+API servers and etcd's own flags only promise a compaction. They are trusted as long as compactions happen.
+"""
+
+import math
+import re
+from collections.abc import Collection
+from typing import NamedTuple
+
+from nornir_etcd.etcd.answers import HashKv
+from nornir_etcd.model import unit
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.pod import container, mappings_in, pod
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.data import space
+from nornir_etcd.unknown import Unknown
+
+MINUTE = 60
+HOUR = 60 * MINUTE
+PATIENCE = 15 * MINUTE
+"""Seconds after which a compaction is overdue. API servers compact every 5 min, and within 10 min if one of them fails
+(staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go). So does etcd in the mode revision (v3compactor)."""
+RETENTION = "auto-compaction-retention"
+_UNITS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "μs": 1e-6, "ms": 1e-3, "s": 1, "m": MINUTE, "h": HOUR}
+
+
+class Compaction(NamedTuple):
+    """The decision about a cluster. Both fields are empty if no database is near its quota."""
+
+    revision: int = 0  # up to which to compact; 0: not at all
+    reason: str = ""  # for compacting, or against it
+
+
+class _Promise(NamedTuple):
+    """Something else that is expected to compact."""
+
+    patience: float  # seconds without a compaction after which it has failed
+    reason: str  # for leaving the compaction to it
+
+
+def is_crowded(state: ClusterState) -> bool:
+    """Whether a database would be near its quota even after a defragmentation."""
+    members = state.members
+    return any(
+        member.status and member.status.db_size_in_use > space.warning_limit(member, state) for member in members
+    )
+
+
+def compacted_revision(state: ClusterState) -> int:
+    """Return the revision up to which the cluster is compacted; 0 if it is not, or no member has reported it."""
+    hashes = (member.endpoint.hash for member in state.members)
+    return max([0, *(answer.compact_revision for answer in hashes if isinstance(answer, HashKv))])
+
+
+def judge_compaction(state: ClusterState, scope: Collection[str], *, by_clients: bool) -> Compaction:
+    """Return up to which revision to compact before the database is full, or why not.
+
+    Args:
+        state: from a deep observation.
+        scope: the hosts that may change.
+        by_clients: whether the last compaction that an API server has noted took place.
+    """
+    if not is_crowded(state):
+        return Compaction()
+    kept = state.members[0].settings.etcd_compaction_revisions
+    newest = min(member.status.revision for member in state.members if member.status)
+    history = max(0, newest - compacted_revision(state))
+    if history < 2 * kept:  # less would not be worth a backup and the pauses
+        few = f"it has {history} revisions, fewer than twice etcd_compaction_revisions ({kept})"
+        return Compaction(reason=f"{few}; see what fills it with `nornir-etcd usage`")
+    promises = [promise for member in state.members if (promise := _own_promise(member, state, history))]
+    if by_clients:
+        promises.append(_Promise(PATIENCE, "that is left to the API servers (--etcd-compaction-interval)"))
+    reason = "nothing else compacts it"
+    if promises:
+        promise = max(promises)
+        seconds = _seconds_without_compaction(state)
+        if seconds is None or promise.patience == math.inf:
+            return Compaction(reason=promise.reason)
+        if seconds <= promise.patience:
+            until = f"this command takes over after {promise.patience / MINUTE:.0f} min without a compaction"
+            return Compaction(reason=f"{promise.reason}; {until}")
+        reason = f"nothing has compacted it for {seconds / MINUTE:.0f} min"
+    if left_out := [member.name for member in state.members if member.name not in scope]:
+        return Compaction(reason=f"that concerns all members, and the selection leaves out {', '.join(left_out)}")
+    reason = f"the database is near its quota, and {reason}: keeps the newest revisions ({kept})"
+    return Compaction(newest - kept, reason)
+
+
+def _own_promise(member: MemberState, state: ClusterState, history: int) -> _Promise | None:
+    """Return how a member compacts by itself; None if it does not (parseCompactionRetention in embed/etcd.go)."""
+    retention = _setting(member, RETENTION)
+    number = int(retention) if re.fullmatch(r"\+?[0-9]{1,18}", retention) else None
+    if _setting(member, "auto-compaction-mode") == "revision":
+        # In this mode, etcd keeps one revision for each nanosecond of a duration, so it never compacts.
+        if not number:
+            return None
+        patience = math.inf if history <= number else PATIENCE
+    else:
+        seconds = _seconds(retention) if number is None else number * HOUR
+        if not seconds:
+            return None
+        patience = seconds + min(seconds, HOUR) + PATIENCE  # the first compaction, and one interval
+    flag = f"--{RETENTION}={retention}"
+    if member.name == state.leader or not state.leader or _setting(state.member(state.leader), RETENTION) == retention:
+        return _Promise(patience, f"that is left to etcd's {flag}: lower it to keep less")
+    return _Promise(patience, f"{member.name} has {flag}, but only that of the leader counts: set it on every member")
+
+
+def _seconds(text: str) -> float:
+    """Return the seconds of a duration as Go writes it, such as 1h30m; 0 if it is none."""
+    units = sorted(_UNITS, key=len, reverse=True)
+    parts = re.findall(rf"([0-9]+\.?[0-9]*|\.[0-9]+)({'|'.join(units)})", text)
+    return sum(float(number) * _UNITS[name] for number, name in parts)
+
+
+def _setting(member: MemberState, flag: str) -> str:
+    """Return the value of a flag, or of its variable in a Pod. The flags of a service include its environment."""
+    if value := member.flag(flag):
+        return value
+    if member.present is None or isinstance(member.flags, Unknown) or unit.is_unit(member.present):
+        return ""
+    variables = mappings_in(container(pod(member.present), "etcd"), "env")
+    values = {str(variable.get("name")): str(variable.get("value") or "") for variable in variables}
+    return values.get(f"ETCD_{flag.upper().replace('-', '_')}", "")
+
+
+def _seconds_without_compaction(state: ClusterState) -> float | None:
+    """Return for how long the cluster has not been compacted, at least; None if that is not known."""
+    since_compaction = []
+    since_start = []
+    for member in state.members:
+        metrics = member.endpoint.metrics
+        if isinstance(metrics, Unknown) or isinstance(metrics.compacted_at, Unknown):
+            continue
+        now = member.host.clock or state.observation.taken_at
+        if metrics.compacted_at:
+            since_compaction.append(now - metrics.compacted_at)
+        elif not isinstance(metrics.started_at, Unknown):
+            since_start.append(now - metrics.started_at)
+    return min(since_compaction) if since_compaction else max(since_start, default=None)

@@ -1,0 +1,69 @@
+"""Which files etcd has left in a member's data directory, and how to get their space back. Pure: no I/O.
+
+An interrupted defragmentation leaves `db.tmp*` (server/storage/backend/backend.go), and an interrupted transfer of a
+snapshot `tmp*` (server/etcdserver/api/snap/db.go). etcd never reads them again, and deletes them only when it starts.
+It keeps a few received snapshots that it has not used (`*.snap.db`), and its copy of every WAL file that it has
+repaired (`*.broken`, server/storage/wal/repair.go).
+"""
+
+import posixpath
+import re
+
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import SpareFile
+from nornir_etcd.plan.data.sizes import mib
+from nornir_etcd.unknown import Unknown
+
+ABANDONED = 24 * 3600
+"""Seconds without a write after which a file is not in use, if the open files could not be seen: our own choice."""
+MOST_NAMED = 20
+"""Files in one remedy."""
+LEAST = 2**20
+"""Bytes below which the files together are not worth naming."""
+
+
+def leftovers(member: MemberState) -> list[SpareFile]:
+    """Return the files that are safe to delete, the largest first."""
+    files = member.host_details.spare_files
+    unused = [] if isinstance(files, Unknown) else [file for file in files if _is_unused(file, member)]
+    return sorted(unused, key=lambda file: (-file.size, file.path))
+
+
+def _is_unused(file: SpareFile, member: MemberState) -> bool:
+    if file.is_open:
+        return False
+    if file.is_open is None and not member.host.is_idle and member.host.clock - file.mtime < ABANDONED:
+        return False
+    name = posixpath.basename(file.path)
+    if name.startswith(("db.tmp", "tmp")):
+        return True
+    # A member that is down or behind may need a received snapshot to start, and people may need the WAL's copy.
+    status = member.status
+    data = member.data
+    if status is None or not status.leader or isinstance(data, Unknown) or data.node_id != status.member_id:
+        return False
+    snapshot = re.fullmatch(r"([0-9a-f]{16})\.snap\.db", name)
+    return int(snapshot[1], 16) < status.raft_applied_index if snapshot else name.endswith(".broken")
+
+
+def room_remedy(member: MemberState, otherwise: str, lacking: float | None = None) -> str:
+    """Return how to get space on the disk of a member's data. It names exact paths, which etcd does not use again.
+
+    Args:
+        member: the member.
+        otherwise: the remedy if there are no leftovers, or not enough.
+        lacking: the bytes that are missing; None if that is not known.
+    """
+    files = leftovers(member)
+    named = files[:MOST_NAMED]
+    total = sum(file.size for file in named)
+    if total < LEAST:
+        return otherwise
+    sizes = ", ".join(f"{posixpath.basename(file.path)}: {mib(file.size)}" for file in named)
+    command = f"on {member.name}, run `rm -f {' '.join(file.path for file in named)}`"
+    remedy = f"{command}: etcd has left these {mib(total)} behind, and does not use them ({sizes})"
+    if more := files[MOST_NAMED:]:
+        remedy += f"; the next run names {len(more)} more with {mib(sum(file.size for file in more))}"
+    if lacking is None:
+        return f"{remedy}; if that is not enough, {otherwise}"
+    return remedy if sum(file.size for file in files) >= lacking else f"{remedy}; also {otherwise}"

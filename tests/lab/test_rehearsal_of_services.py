@@ -1,0 +1,27 @@
+"""A service's release is not blamed for its data either."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+
+from tests.faults.test_upgrade_rehearsal import errors
+from tests.lab.test_systemd import machines, workspace
+from tests.lab.upgrades import upgrade
+
+if TYPE_CHECKING:
+    from tests.lab.workspace import Workspace
+
+__all__ = ["machines", "workspace"]
+pytestmark = pytest.mark.lab
+
+
+@pytest.mark.long
+def test_the_present_programs_show_that_the_log_is_at_fault(workspace: Workspace) -> None:
+    workspace.deploy()
+    damage = "printf 'not a record' | dd of=$(ls /var/lib/etcd/member/wal/*.wal) bs=1 seek=200 conv=notrunc"
+    workspace.lab.run("node-3", damage)
+    (error,) = errors(upgrade(workspace, workspace.lab.versions[2], "--rehearse-only", code=3))
+    assert error.startswith("node-3: ")
+    assert "the release that it runs does not start on a copy either" in error

@@ -1,0 +1,31 @@
+"""The reason for a backup before a change is true, whatever the store has."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+
+from tests.unit.builders import NOW, UPGRADE
+from tests.unit.plan.test_moves import served_by_services
+from tests.unit.plan.upgrade.test_planner import upgrading
+
+
+@pytest.mark.parametrize(
+    ("age", "reason"),
+    [
+        (76, "the newest backup (76 s old) is from before the last change of a member"),
+        (600, "no backup is younger than 10 min"),
+        (-60, "no backup is younger than 10 min, except with a time in the future"),
+    ],
+)
+def test_an_upgrade_names_what_is_wrong_with_the_newest_backup(age: int, reason: str) -> None:
+    world = upgrading()
+    world.backups = (NOW - timedelta(days=2), NOW - timedelta(seconds=age))
+    world[3].manifest_age = world[3].late = 70
+    step = world.plan(allowed=UPGRADE).steps[0]
+    assert (step.action, step.reason) == ("save-backup", reason)
+
+
+def test_a_move_claims_nothing_about_a_store_that_was_not_read() -> None:
+    assert served_by_services().plan().steps[0].reason == "members move to another form of deployment"
