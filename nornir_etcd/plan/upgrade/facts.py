@@ -125,8 +125,8 @@ def upgrade_path(from_: Version, to: Version, available: Iterable[Version] = ())
     release of that minor version (versions.NEWEST). If the current release cannot run beside the next minor version, it
     is first upgraded within its own.
 
-    There is no path down if etcd does not support it (versions.DOWNGRADES). `policy.gate` checks whether the last
-    release is a good one.
+    There is no path down if etcd does not support it (versions.DOWNGRADES).
+    `policy.judge_change` checks whether the last release is a good one.
 
     Args:
         from_: the current release.

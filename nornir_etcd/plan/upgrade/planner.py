@@ -27,7 +27,7 @@ from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade import rehearsal
 from nornir_etcd.plan.upgrade.facts import facts
-from nornir_etcd.plan.upgrade.policy import Verdict, gate
+from nornir_etcd.plan.upgrade.policy import Verdict, judge_change
 from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
 
@@ -68,7 +68,7 @@ def _plan_members(desired: Desired, state: ClusterState) -> Plan:
     if not begun | ahead:
         return Plan(notes=_nothing_to_do(state))
     by_then = replace(state, healthy=state.healthy | begun, restarting=state.restarting - begun)
-    # The gate and preflight refuse a member that does not answer and whose change has not begun.
+    # The policy and preflight refuse a member that does not answer and whose change has not begun.
     serving = {name: diffs[name] for name in ahead & state.healthy}
     changes, unsafe = rolling_restart.rolling(desired, by_then, serving, Action.UPGRADE_MEMBER)
     finishing = [_finish(member, state, diffs.get(member.name)) for member in state.on(begun)]
@@ -113,7 +113,7 @@ def judge_upgrade(desired: Desired, state: ClusterState, begun: Collection[str] 
     for name in [name for name in begun if isinstance(versions[name], Unknown)]:
         del versions[name]
     expected, available = releases.expected_release(state), sorted(releases.tags(state))
-    return gate(versions, expected, facts(state, desired.manifests), available)
+    return judge_change(versions, expected, facts(state, desired.manifests), available)
 
 
 def unfinished(desired: Desired, state: ClusterState) -> frozenset[str]:

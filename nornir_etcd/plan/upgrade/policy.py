@@ -66,7 +66,7 @@ class Verdict(NamedTuple):
         return path_text(self.stages)
 
 
-def gate(
+def judge_change(
     running: Mapping[str, Maybe[Version]], expected: Version, facts: Facts, available: Iterable[Version] = ()
 ) -> Verdict:
     """Decide whether the members may change to a release, one after the other.

@@ -154,7 +154,7 @@ def test_a_member_that_was_down_before_is_named() -> None:
 
 
 def test_a_member_that_answers_no_read_is_no_voter_that_stays() -> None:
-    """It tells its version, so the gate lets it through; preflight does not, and the margins do not count it."""
+    """It tells its version, so the policy lets it through; preflight does not, and the margins do not count it."""
     world = upgrading()
     seen = world.observe()
     seen.endpoints["master-3"] = seen.endpoints["master-3"]._replace(read_seconds=Unknown("deadline exceeded"))
@@ -436,7 +436,7 @@ def test_an_only_member_that_lost_its_data_is_not_waited_for() -> None:
     assert "it lost its data" in refused(world)
 
 
-# The gate, and what has to be in order besides
+# The policy, and what has to be in order besides
 
 
 def test_every_refusal_and_every_warning_is_told_once() -> None:

@@ -15,7 +15,7 @@ from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.flags import server_flags
 from nornir_etcd.etcd.versions import Version, parse_version
 from nornir_etcd.plan.upgrade.facts import Facts, path_text, upgrade_path
-from nornir_etcd.plan.upgrade.policy import gate, may_go_back
+from nornir_etcd.plan.upgrade.policy import judge_change, may_go_back
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ def judge(running: str, expected: str, known: str = "", **facts: Any) -> Verdict
     """Return the verdict over members that run `running`: one version for all, or one each."""
     each = [parse_version(text) for text in running.split()]
     members = dict(zip(NAMES, each * len(NAMES) if len(each) == 1 else each, strict=False))
-    return gate(
+    return judge_change(
         members,
         parse_version(expected),
         calm(parse_version(expected), **facts),
@@ -103,7 +103,7 @@ def test_all_faults_and_warnings_are_one_line_with_a_remedy() -> None:
         cluster_version=Unknown("two\nlines"),
     )
     for old, new in product(RELEASES, repeat=2):
-        verdict = gate(dict.fromkeys(NAMES, old), new, dark)
+        verdict = judge_change(dict.fromkeys(NAMES, old), new, dark)
         for text in (*verdict.refusals, *verdict.warnings):
             assert LINE.fullmatch(text), text
 
@@ -192,13 +192,13 @@ def test_taking_back_leads_to_no_release_that_loses_data_unless_members_run_it()
 def test_a_member_whose_version_is_not_known_stops_everything() -> None:
     old, new = parse_version("3.5.36"), parse_version("3.6.17")
     for expected in (old, new):
-        verdict = gate({"node-1": old, "node-2": old, "node-3": DARK}, expected, calm(expected))
+        verdict = judge_change({"node-1": old, "node-2": old, "node-3": DARK}, expected, calm(expected))
         assert [text for text in verdict.refusals if text.startswith("node-3: version: ")]
 
 
 @pytest.mark.parametrize("running", [{}, dict.fromkeys(NAMES, DARK)])
 def test_a_cluster_of_which_nothing_is_known_is_refused(running: Mapping[str, Unknown]) -> None:
-    verdict = gate(running, parse_version("3.5.36"), calm(parse_version("3.5.36")))
+    verdict = judge_change(running, parse_version("3.5.36"), calm(parse_version("3.5.36")))
     assert verdict.kind == "unclear"
     assert len(verdict.refusals) == max(1, len(running))
 
@@ -407,7 +407,7 @@ LEAST = {5: 32, 6: 11}
 def test_a_change_that_is_let_through_is_over_one_border_and_above_its_floor(
     running: list[Version], to: Version
 ) -> None:
-    verdict = gate(dict(zip(NAMES, running, strict=False)), to, calm(to))
+    verdict = judge_change(dict(zip(NAMES, running, strict=False)), to, calm(to))
     if verdict.refusals:
         return
     minors = {one.minor for one in (*running, to)}
@@ -425,8 +425,8 @@ def test_a_change_that_is_let_through_is_over_one_border_and_above_its_floor(
 @given(mixes, any_release, st.integers(0, 60))
 def test_a_newer_patch_before_the_step_never_bars_the_way_up(running: list[Version], to: Version, more: int) -> None:
     newer = [one._replace(patch=one.patch + more) if one.minor < to.minor else one for one in running]
-    before = gate(dict(zip(NAMES, running, strict=False)), to, calm(to))
-    after = gate(dict(zip(NAMES, newer, strict=False)), to, calm(to))
+    before = judge_change(dict(zip(NAMES, running, strict=False)), to, calm(to))
+    after = judge_change(dict(zip(NAMES, newer, strict=False)), to, calm(to))
     if before.kind == "minor" and not before.refusals:
         assert not after.refusals
 
@@ -434,11 +434,11 @@ def test_a_newer_patch_before_the_step_never_bars_the_way_up(running: list[Versi
 @given(mixes, any_release)
 def test_knowing_less_never_lets_more_through(running: list[Version], to: Version) -> None:
     members = dict(zip(NAMES, running, strict=False))
-    known = gate(members, to, calm(to))
-    dark = gate(members, to, Facts(expected_flags=calm(to).expected_flags))
+    known = judge_change(members, to, calm(to))
+    dark = judge_change(members, to, Facts(expected_flags=calm(to).expected_flags))
     assert set(known.refusals) <= set(dark.refusals)
     assert set(known.warnings) <= set(dark.warnings)
-    blind = gate({**members, NAMES[0]: DARK}, to, calm(to))
+    blind = judge_change({**members, NAMES[0]: DARK}, to, calm(to))
     assert blind.refusals
 
 
@@ -447,7 +447,7 @@ def test_each_stage_is_a_change_that_is_let_through(from_: Version, to: Version,
     path = upgrade_path(from_, to, known)
     # The last release is the operator's own choice: whether it may be run is not for the way to say.
     for old, new in pairwise(path[:-1] if from_ > to or versions.known_bad(to) else path):
-        verdict = gate(dict.fromkeys(NAMES, old), new, calm(new), known)
+        verdict = judge_change(dict.fromkeys(NAMES, old), new, calm(new), known)
         assert verdict.refusals == (), path_text(path)
     assert not path or (path[0], path[-1]) == (from_, to)
     assert list(path) in (sorted(path), sorted(path, reverse=True))
@@ -455,10 +455,10 @@ def test_each_stage_is_a_change_that_is_let_through(from_: Version, to: Version,
 
 @given(any_release, any_release)
 def test_a_finished_change_changes_nothing_more(old: Version, new: Version) -> None:
-    verdict = gate(dict.fromkeys(NAMES, new), new, calm(new))
+    verdict = judge_change(dict.fromkeys(NAMES, new), new, calm(new))
     assert (verdict.kind, verdict.started, verdict.refusals) == ("none", False, ())
     assert verdict.stages == (new,)
-    begun = gate({NAMES[0]: new, NAMES[1]: old}, new, calm(new))
-    whole = gate({NAMES[0]: old, NAMES[1]: old}, new, calm(new))
+    begun = judge_change({NAMES[0]: new, NAMES[1]: old}, new, calm(new))
+    whole = judge_change({NAMES[0]: old, NAMES[1]: old}, new, calm(new))
     if not whole.refusals:
         assert not begun.refusals
