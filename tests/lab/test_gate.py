@@ -10,6 +10,7 @@ import pytest
 from nornir_etcd.lab.clusters import DEFAULT_VERSION, kubespray
 from nornir_etcd.lab.clusters.site import Site
 from tests.faults.faults import NODES, wait_for
+from tests.lab.in_place import adopted
 from tests.lab.shared_hosts import two_clusters
 from tests.lab.test_adopt import adopt
 from tests.lab.test_safe_to_stop import ask
@@ -125,3 +126,29 @@ def test_answer_and_hold_are_about_the_machine(systemd_lab: Lab, tmp_path: Path)
         refused = ask(workspace, "node-1", "--hold", "30m", code=1)
         assert "it also carries events-node-1 of cluster events: quorum would be lost" in refused
         assert "held by" not in ask(workspace, "node-2", code=0)
+
+
+@pytest.mark.long
+def test_an_etcd_without_tls_under_another_name_is_found_and_its_script_is_not(
+    systemd_lab: Lab, tmp_path: Path
+) -> None:
+    lab, workspace = systemd_lab, adopted(systemd_lab, "systemd", tmp_path)
+    peers = ",".join(f"{node.name}=http://{node.address}:12380" for node in lab.nodes)
+    for node in lab.nodes:
+        client, peer = f"http://{node.address}:12379", f"http://{node.address}:12380"
+        urls = f"-listen-client-urls {client} -advertise-client-urls {client} -listen-peer-urls {peer}"
+        flags = (
+            f"-name {node.name} -data-dir /run/dns {urls} -initial-advertise-peer-urls {peer} -initial-cluster {peers}"
+        )
+        node.write("/root/etcd", f"#!/bin/sh\n/root/etcd3 {flags}\nexit\n", 0o755)
+        node.run(
+            "cp /usr/local/bin/etcd /root/etcd3 && systemd-run --scope --unit=dns sh -c '/root/etcd >/dev/null 2>&1 &'"
+        )
+    try:
+        wait_for(lambda: code_of(workspace, "node-1") == 0, "it has a quorum")
+        assert ask(workspace, "node-1", code=0).count("it also carries the etcd node-1 (pid ") == 1
+        lab.run("node-2", "systemctl kill -s KILL dns.scope")
+        assert "its quorum would be lost" in ask(workspace, "node-1", code=1)
+    finally:
+        for name in NODES:
+            lab.run(name, "systemctl kill -s KILL dns.scope; rm -rf /run/dns /root/etcd /root/etcd3", check=False)

@@ -7,9 +7,12 @@ from nornir_etcd.model.machine import Starter
 from nornir_etcd.observe.scripts import boot
 from nornir_etcd.ssh.script import load_scripts
 
+OF_A_MEMBER = frozenset({"initial-advertise-peer-urls", "listen-peer-urls"})
+"""With one of these flags, a program such as etcd-events or etcd3 is an etcd, and not a tool for it."""
+
 
 class EtcdProcess(NamedTuple):
-    """A process named etcd that is a member of some cluster."""
+    """An etcd that is a member of some cluster."""
 
     pid: int
     flags: dict[str, str]  # by name without dashes, also those from its environment
@@ -45,12 +48,13 @@ def parse_processes(text: str, token: str) -> list[EtcdProcess]:
     """Return the processes, without proxies and gateways, which have no vote and no data."""
     processes = []
     for block in text.split(f"{token} ")[1:]:
-        pid, *lines = block.splitlines()
+        pid, program, *lines = block.splitlines()
         words = [line.removeprefix("word ") for line in lines if line.startswith("word ")][1:]
         variables = [line.removeprefix("variable ETCD_") for line in lines if line.startswith("variable ")]
         flags = _variable_flags(variables) | _argument_flags(words)
         is_proxy = words[:1] in (["gateway"], ["grpc-proxy"]) or flags.get("proxy", "off") != "off"
-        if not is_proxy and "version" not in flags:
+        is_etcd = program.removesuffix(" (deleted)") == "etcd" or not OF_A_MEMBER.isdisjoint(flags)
+        if is_etcd and not is_proxy and "version" not in flags and not program.startswith(("etcdctl", "etcdutl")):
             processes.append(EtcdProcess(int(pid), flags, next(iter(boot.parse_starters(block)), None)))
     return processes
 

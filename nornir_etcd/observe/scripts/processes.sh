@@ -4,11 +4,12 @@
 : "${token?}"
 
 network=$(readlink /proc/self/ns/net)
-# shellcheck disable=SC2013 # the lines have no spaces
-for comm in $(grep -lx etcd /proc/[0-9]*/comm 2>/dev/null); do
-    process=${comm%/comm}
+# The program's own file counts: a script that starts etcd may have the same name.
+# shellcheck disable=SC2012,SC2013 # one process for all links; the lines have no spaces
+for process in $(ls -l /proc/[0-9]*/exe 2>/dev/null | sed -nE 's|.* (/proc/[0-9]+)/exe -> .*/etcd[^/]*$|\1|p'); do
     [ "$(readlink "$process/ns/net")" = "$network" ] || continue
-    printf '%s %s\n' "$token" "${process#/proc/}"
+    program=$(readlink "$process/exe")
+    printf '%s %s\n%s\n' "$token" "${process#/proc/}" "${program##*/}"
     tr '\000' '\n' <"$process/cmdline" | sed 's/^/word /'
     tr '\000' '\n' <"$process/environ" | grep -E '^ETCD_(NAME|PROXY|[A-Z_]*(URLS|FILE))=' | sed 's/^/variable /'
     unit=$(unit_of "$process")

@@ -13,8 +13,8 @@ from nornir_etcd.unknown import Unknown
 URL = "https://192.0.2.11:2382"
 
 
-def listing(*words: str, more: str = "") -> str:
-    return "f00d 41\n" + "".join(f"word {word}\n" for word in ("/usr/local/bin/etcd", *words)) + more
+def listing(*words: str, more: str = "", program: str = "etcd") -> str:
+    return f"f00d 41\n{program}\n" + "".join(f"word {word}\n" for word in ("/usr/local/bin/etcd", *words)) + more
 
 
 @pytest.mark.parametrize(
@@ -23,6 +23,7 @@ def listing(*words: str, more: str = "") -> str:
         listing(f"--initial-advertise-peer-urls={URL}"),
         listing("-initial-advertise-peer-urls", URL, "--client-cert-auth"),
         listing("--peer-client-cert-auth", "--listen-peer-urls", URL),
+        listing("--listen-peer-urls", URL, program="etcd-events (deleted)"),
         listing(more=f"variable ETCD_INITIAL_ADVERTISE_PEER_URLS={URL}\nvariable ETCD_PROXY=off\n"),
     ],
 )
@@ -41,6 +42,11 @@ def test_files_are_those_that_the_process_sees() -> None:
 @pytest.mark.parametrize("words", [("gateway", "start"), ("grpc-proxy", "start"), ("--proxy", "on"), ("--version",)])
 def test_a_proxy_is_no_member(words: tuple[str, ...]) -> None:
     assert parse_processes(listing(*words), "f00d") == []
+
+
+def test_a_tool_is_no_member() -> None:
+    assert parse_processes(listing("--peer-urls", URL, program="etcd-manager"), "f00d") == []
+    assert parse_processes(listing("restore", f"--initial-advertise-peer-urls={URL}", program="etcdutl"), "f00d") == []
 
 
 @given(st.lists(st.text(max_size=30)))
