@@ -186,6 +186,10 @@ def test_kubeadms_manifest_is_read() -> None:
         etcd_servers=("https://127.0.0.1:2379",),
         trusted_ca="",
         mounts=(Mount("/etc/ssl/certs", "/etc/ssl/certs"), Mount("/etc/kubernetes/pki", "/etc/kubernetes/pki")),
+        kubelet_client=(
+            "/etc/kubernetes/pki/apiserver-kubelet-client.crt",
+            "/etc/kubernetes/pki/apiserver-kubelet-client.key",
+        ),
     )
     assert parse_apiserver(JSON) == parse_apiserver(KUBEADM)
 
