@@ -17,16 +17,17 @@ from nornir_etcd.observe.apiserver import with_readiness
 from nornir_etcd.observe.gate import observe_for_gate
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.reliance import failing_without, unproven_api
+from nornir_etcd.plan.corruption import corrupt_alarms
 from nornir_etcd.plan.data.maintenance import step_refusal
 from nornir_etcd.plan.data.restore import EXCHANGE
 from nornir_etcd.plan.data.restore import undo_restore as former_state
 from nornir_etcd.plan.deployment import moves
+from nornir_etcd.plan.deployment.diffs import manifest_diffs
 from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy
 from nornir_etcd.plan.deployment.restart_method import restart_method
-from nornir_etcd.plan.deployment.rolling_restart import manifest_diffs, move_leader_first, restart_refusals
+from nornir_etcd.plan.deployment.rolling_restart import move_leader_first, restart_refusals
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.gate.steps import wave_refusal
-from nornir_etcd.plan.members.corruption import corrupt_alarms
 from nornir_etcd.plan.members.planner import withdrawal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.rollback import undo_manifest

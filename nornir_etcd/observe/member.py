@@ -291,7 +291,8 @@ def _hash(route: Route, revision: int, timeout: float, *, is_full: bool) -> Hash
 
 def unexamined(endpoint: EndpointObservation, reason: Unknown) -> EndpointObservation:
     """Return the observation of a member that is not queried further."""
-    return endpoint._replace(hash=reason, metrics=reason, probes=reason, cluster_version=reason, auth=reason)
+    auth: Maybe[bool] = True if endpoint.refusal is not None and endpoint.refusal.is_about_user else reason
+    return endpoint._replace(hash=reason, metrics=reason, probes=reason, cluster_version=reason, auth=auth)
 
 
 def probe_paths(version: str) -> list[str]:

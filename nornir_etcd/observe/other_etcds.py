@@ -20,7 +20,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.observe.curl import Request, get_on_host
 from nornir_etcd.observe.host import SURVEY_DEADLINE
 from nornir_etcd.observe.scripts.processes import EtcdProcess, parse_processes, processes_script
-from nornir_etcd.plan.deployment.origin import conflicts
+from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Maybe, Unknown

@@ -20,6 +20,7 @@ from nornir_etcd.plan.data.maintenance import plan_maintenance
 from nornir_etcd.plan.data.recovery import plan_recovery
 from nornir_etcd.plan.data.restore import plan_restore
 from nornir_etcd.plan.deployment import ansible_role, images, moves, origin, other_tools, releases, rolling_restart
+from nornir_etcd.plan.deployment.diffs import manifest_diffs
 from nornir_etcd.plan.deployment.restart_method import putting_back
 from nornir_etcd.plan.desired import AS_DUE, Desired
 from nornir_etcd.plan.gate.steps import gated
@@ -201,7 +202,7 @@ def _plan_present(desired: Desired, state: ClusterState, store: StoreContent, ne
     # Prepare the first start on all hosts before it begins on any of them.
     unprepared = frozenset(member.name for member in state.on(first_start) if not member.is_prepared)
     certificates = plan_certificates(desired._replace(scope=scope), state, store, bootstrap=unprepared)
-    diffs = rolling_restart.manifest_diffs(state, desired.manifests, scope)
+    diffs = manifest_diffs(state, desired.manifests, scope)
     settling = state.restarting & state.healthy  # its manifest may only have been touched
     awaits = tuple(rolling_restart.awaits(state, scope - (diffs.keys() - settling)))
     # When the first member is stopped, members that the plan waits for are healthy: their step has proved it.

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from nornir_etcd.exceptions import argument
-from nornir_etcd.plan.deployment.boot import has_systemd
+from nornir_etcd.plan.boot import has_systemd
 from nornir_etcd.plan.gate.dangers import API, BOOT, objections
 from nornir_etcd.plan.gate.machine import serving_apiservers
 from nornir_etcd.plan.gate.question import Question

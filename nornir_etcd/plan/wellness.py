@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 
 from nornir_etcd.model.state import ClusterState, is_blind, list_disagreement
-from nornir_etcd.plan.members.corruption import corrupt_alarms
-from nornir_etcd.plan.members.hashes import hash_disagreement
+from nornir_etcd.plan.corruption import corrupt_alarms
+from nornir_etcd.plan.hashes import hash_disagreement
 from nornir_etcd.plan.unlisted import is_joining
 from nornir_etcd.unknown import Unknown
 

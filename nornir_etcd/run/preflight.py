@@ -13,7 +13,7 @@ from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.stopped import start_refusals
 from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.quorum import runtime_refusal
+from nornir_etcd.plan.quorum import runtime_fault
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.plan.upgrade.planner import judge_upgrade, unfinished
 from nornir_etcd.report.model import Finding, Severity
@@ -45,16 +45,20 @@ def preflighted(desired: Desired, observation: ClusterObservation, plan: Plan) -
     refusals = [*preflight.preflight_refusals(findings), *upgrade.upgrade_refusals(blocked_steps)]
     refusals += [*_signing_problems(desired, plan), *_full_stores(state, plan)]
     if refusals:
-        explained = _runtime_refusals(state, findings)
-        plan = Plan(refusals=(*(line for line in plan.refusals if line not in explained), *refusals), notes=plan.notes)
+        plan = Plan(refusals=(*_unexplained(plan, state, findings), *refusals), notes=plan.notes)
     return plan, findings + blocked_steps
 
 
-def _runtime_refusals(state: ClusterState, findings: list[Finding]) -> set[str | None]:
-    """Return the planner's refusals for runtimes that do not answer, if preflight has found the cause."""
+def _unexplained(plan: Plan, state: ClusterState, findings: list[Finding]) -> list[str]:
+    """Return a plan's refusals without those for a runtime that does not answer, if preflight has found the cause."""
     broken = ("preflight.runtime", Severity.CRITICAL)
     hosts = {finding.subject for finding in findings if (finding.code, finding.severity) == broken}
-    return {runtime_refusal(member) for member in state.on(hosts)}
+    faults = {member.name: str(fault) for member in state.on(hosts) if (fault := runtime_fault(member))}
+    return [
+        line
+        for line in plan.refusals
+        if not any(line.startswith(f"{host}: ") and line.endswith(fault) for host, fault in faults.items())
+    ]
 
 
 def _full_stores(state: ClusterState, plan: Plan) -> Iterator[str]:

@@ -19,7 +19,7 @@ from nornir_etcd.etcd.log import damage, fatal_messages, initial_check
 from nornir_etcd.etcd_client.rpc import member_status
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
-from nornir_etcd.plan.members.corruption import damages, doubts
+from nornir_etcd.plan.corruption import damages, doubts
 from nornir_etcd.unknown import Unknown
 from tests.contract.etcd_cluster import EtcdCluster, Node
 from tests.contract.inventory import nornir

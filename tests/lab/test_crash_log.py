@@ -14,7 +14,7 @@ from nornir_etcd.apply.deployment.await_member import await_container
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.containers import observe_crash_logs
-from nornir_etcd.plan.members.corruption import damages, doubts
+from nornir_etcd.plan.corruption import damages, doubts
 from tests.lab.workspace import MANIFEST, Workspace
 
 if TYPE_CHECKING:

@@ -21,7 +21,8 @@ from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.observe.containers import lines_of, read_container_log
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.scripts.listeners import ask_ports, parse_listeners
-from nornir_etcd.plan.deployment.origin import conflicts, is_of_a_unit, listening_process
+from nornir_etcd.plan.deployment.origin import is_of_a_unit, listening_process
+from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.runtimes.base import PULL_DEADLINE
 from nornir_etcd.runtimes.container import Container

@@ -27,7 +27,7 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, UNIT_MODE, Layout
 from nornir_etcd.observe.connect import ask_again
 from nornir_etcd.observe.host import observe_host
-from nornir_etcd.plan.deployment.moves import move_diff
+from nornir_etcd.plan.deployment.diffs import move_diff
 from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.push import Item, MakeDirectory, RunScript, WriteFile, push_items
 from nornir_etcd.ssh.run import run_script

@@ -20,7 +20,7 @@ def alarm_remedy(kind: str, state: ClusterState, *, is_maintained: bool = False)
     """Return what helps against an alarm of this kind."""
     if kind == "NOSPACE":
         return SEE_RUN if is_maintained else _nospace_remedy(state)
-    from nornir_etcd.plan.members.corruption import damages  # noqa: PLC0415 - only for this alarm
+    from nornir_etcd.plan.corruption import damages  # noqa: PLC0415 - only for this alarm
 
     if corrupt := damages(state):
         return returning(*corrupt)

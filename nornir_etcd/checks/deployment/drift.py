@@ -14,8 +14,8 @@ from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE
 from nornir_etcd.plan.data.progress import interruption
 from nornir_etcd.plan.deployment.ansible_role import is_roles
+from nornir_etcd.plan.deployment.diffs import manifest_diffs
 from nornir_etcd.plan.deployment.releases import remedy_for
-from nornir_etcd.plan.deployment.rolling_restart import manifest_diffs
 from nornir_etcd.plan.deployment.stopped import DEPLOY
 from nornir_etcd.plan.members.data_directory import data_faults
 from nornir_etcd.unknown import Maybe, Unknown

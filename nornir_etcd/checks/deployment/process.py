@@ -70,7 +70,7 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
     lines = state.observation.crash_logs.get(member.name)
     if lines is None or isinstance(lines, Unknown):
         return "", ""
-    from nornir_etcd.plan.members.corruption import damages  # noqa: PLC0415 - only if a member has crashed
+    from nornir_etcd.plan.corruption import damages  # noqa: PLC0415 - only if a member has crashed
 
     if damaged := damage(lines) or damages(state).get(member.name):
         return f"its data is damaged: {damaged}", returning(member.name) if state.live else quorum_remedy(state)

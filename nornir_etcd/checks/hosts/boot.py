@@ -2,7 +2,7 @@
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState
-from nornir_etcd.plan.deployment.boot import boot_fault, has_systemd
+from nornir_etcd.plan.boot import boot_fault, has_systemd
 from nornir_etcd.unknown import Unknown
 
 check = Checks()

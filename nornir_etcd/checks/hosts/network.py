@@ -4,8 +4,8 @@ from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, 
 from nornir_etcd.checks.members.reachability import unknown_peers
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.observe.scripts.listeners import PORTS
-from nornir_etcd.plan.deployment.origin import conflicts, foreign_listeners, listening_process
-from nornir_etcd.plan.peer_ports import is_blocked
+from nornir_etcd.plan.deployment.origin import foreign_listeners, listening_process
+from nornir_etcd.plan.ports import conflicts, is_blocked
 from nornir_etcd.unknown import NOT_READ, Unknown
 
 check = Checks()

@@ -6,8 +6,8 @@ from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.state import is_itself
 from nornir_etcd.plan.data.progress import interruption
+from nornir_etcd.plan.hashes import Disagreement, comparable, hash_disagreement
 from nornir_etcd.plan.members.data_directory import data_faults, returning
-from nornir_etcd.plan.members.hashes import Disagreement, comparable, hash_disagreement
 from nornir_etcd.unknown import Unknown
 
 check = Checks()

@@ -5,10 +5,10 @@ from datetime import timedelta
 
 from nornir_etcd.model.state import ClusterState, list_disagreement, no_quorum
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.corruption import damages
 from nornir_etcd.plan.data.backup_reason import why_no_backup_counts
 from nornir_etcd.plan.deployment.moves import move_has_begun
 from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.members.corruption import damages
 from nornir_etcd.plan.step import Plan, Step
 
 FRESH = timedelta(minutes=10)

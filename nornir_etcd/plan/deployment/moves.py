@@ -6,12 +6,12 @@ A member keeps its data, its certificates, its name and its flags. Only what sta
 import posixpath
 from collections.abc import Collection, Iterator
 
-from nornir_etcd.model.manifest import manifest_diff
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.paths import Layout
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.ansible_role import is_roles
+from nornir_etcd.plan.deployment.diffs import form_name
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.quorum import margin_without
 from nornir_etcd.plan.step import Step
@@ -60,24 +60,11 @@ def move_has_begun(member: MemberState) -> bool:
 
 def move_reason(member: MemberState) -> str:
     """Return what a move does, in a few words."""
-    return f"moves from {_form(member.paths.other)} to {_form(member.paths)}, on its own data"
+    return f"moves from {form_name(member.paths.other)} to {form_name(member.paths)}, on its own data"
 
 
 def _mode(paths: Layout) -> str:
     return "systemd" if paths.is_service else "manifest"
-
-
-def _form(paths: Layout) -> str:
-    return f"the service {posixpath.basename(paths.unit)}" if paths.is_service else "a static Pod"
-
-
-def move_diff(member: MemberState, expected: str) -> str:
-    """Return what a move changes on the host: what is stopped, whose files change their owner, and the new text."""
-    paths, other = member.paths, member.paths.other
-    text = f"# {_form(other)} is stopped and disabled; {other.manifest} is kept as {other.former}\n"
-    if paths.user != "root":  # root in the Pod reads the files of all users
-        text += f"# {paths.data} and the keys belong to the user {paths.user} after that\n"
-    return text + manifest_diff(member.manifest, expected, paths.manifest)
 
 
 def undo_move(state: ClusterState, host: str) -> Step | str:
@@ -92,7 +79,7 @@ def undo_move(state: ClusterState, host: str) -> Step | str:
     if len(state.members) > 1 and (refused := stop_refusal(member, state)):
         return f"not moved back: {refused}"
     margin = str(margin_without(member, state)) if state.live else ""
-    return Step(host, Action.MOVE_BACK, f"it did not come up: back to {_form(member.paths.other)}", margin=margin)
+    return Step(host, Action.MOVE_BACK, f"it did not come up: back to {form_name(member.paths.other)}", margin=margin)
 
 
 def move_notes(state: ClusterState, scope: Collection[str]) -> Iterator[str]:

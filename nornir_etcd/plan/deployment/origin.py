@@ -9,7 +9,6 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Collection, Iterable
-from ipaddress import ip_address
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
@@ -19,6 +18,7 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.manifest import trusted_ca
 from nornir_etcd.model.sibling import lost_addresses
 from nornir_etcd.plan.deployment.ansible_role import is_roles
+from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings.addresses import is_loopback
@@ -225,27 +225,10 @@ def _address(member: MemberState) -> str:
     return f"{fault}: the port is forwarded to a container or another machine; nothing is changed"
 
 
-def conflicts(listeners: Iterable[Listener], member: Member) -> list[Listener]:
-    """Return the listeners that would conflict with the member's etcd."""
-    return [listener for listener in listeners if _conflicts(listener, member)]
-
-
 def foreign_listeners(listeners: Iterable[Listener], containers: Maybe[tuple[Container, ...]]) -> list[Listener]:
     """Return the listeners that may not belong to the member's own containers."""
     ids = [] if isinstance(containers, Unknown) else [container.cgroup or container.id for container in containers]
     return [listener for listener in listeners if not any(container in listener.cgroup for container in ids)]
-
-
-def _conflicts(listener: Listener, member: Member) -> bool:
-    """Whether it would conflict with etcd: it listens on all addresses, on loopback or on the member's address."""
-    address = ip_address(listener.address)
-    address = getattr(address, "ipv4_mapped", None) or address
-    if address.is_unspecified or address.is_loopback:
-        return True
-    try:
-        return address == ip_address(member.address)
-    except ValueError:  # a member with a DNS name listens on all addresses
-        return True
 
 
 def listening_process(listener: Listener) -> str:

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.versions import parse_version, version_or_none
-from nornir_etcd.model.manifest import restart_diff
 from nornir_etcd.model.state import ClusterState, is_healthy
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment import moves
@@ -21,20 +20,6 @@ from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
     from nornir_etcd.plan.desired import Desired
-
-
-def manifest_diffs(state: ClusterState, manifests: Mapping[str, str], scope: frozenset[str]) -> dict[str, str]:
-    """Return, by host, the diff between its manifest and the expected one, if the member has to start with that.
-
-    The diff is empty if only a service has to be started.
-    """
-    diffs = {}
-    for member in state.on(scope):
-        expected = manifests[member.name]
-        diff = restart_diff(member.manifest, expected, member.paths.manifest)
-        if diff or member.awaits_start:
-            diffs[member.name] = moves.move_diff(member, expected) if member.is_moving else diff
-    return diffs
 
 
 def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tuple[Step, ...]], list[str]]:

@@ -15,10 +15,10 @@ from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.model.member_state import MemberState, known_status
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.model.state import ClusterState, is_healthy
+from nornir_etcd.plan import live
 from nornir_etcd.plan.gate.question import SEE, Objection, Question, gravest
 from nornir_etcd.plan.gate.voters import staying
-from nornir_etcd.plan.members import live
-from nornir_etcd.plan.peer_ports import is_blocked
+from nornir_etcd.plan.ports import is_blocked
 from nornir_etcd.unknown import Unknown
 
 OPEN_THE_PORT = f"allow TCP port {PEER_PORT} between all members, in both directions; {SEE}"

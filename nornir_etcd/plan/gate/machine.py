@@ -13,7 +13,7 @@ from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.pki.certificate import describe
 from nornir_etcd.plan.apiserver.owners import place_of
 from nornir_etcd.plan.apiserver.reliance import apiserver_on, failing_without
-from nornir_etcd.plan.deployment.boot import boot_fault, starter_fault
+from nornir_etcd.plan.boot import boot_fault, starter_fault
 from nornir_etcd.plan.gate.links import SEE_THE_LOGS
 from nornir_etcd.plan.gate.question import Objection, Question, gravest
 from nornir_etcd.plan.quorum import Margin

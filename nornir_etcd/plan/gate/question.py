@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from nornir_etcd.model.sibling import lost_addresses
-from nornir_etcd.plan.members import live
+from nornir_etcd.plan import live
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -7,8 +7,8 @@ from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, hiding_refusal, is_blind, list_disagreement, no_quorum
+from nornir_etcd.plan.corruption import corrupt_alarms, damages
 from nornir_etcd.plan.gate.question import SEE, Objection, Question
-from nornir_etcd.plan.members.corruption import corrupt_alarms, damages
 from nornir_etcd.plan.quorum import Margin, runtime_fault
 from nornir_etcd.plan.unlisted import is_joining, unlisted
 from nornir_etcd.unknown import Unknown

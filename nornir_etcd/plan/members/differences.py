@@ -10,8 +10,8 @@ from typing import Literal, NamedTuple
 
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.plan.live import LiveMember
 from nornir_etcd.plan.members.data_directory import MOVE_AWAY, contents, lacks_log, obsolete_data
-from nornir_etcd.plan.members.live import LiveMember
 from nornir_etcd.plan.unlisted import LEAVES, UNLISTED, is_joining, never_started, unlisted_remedy
 from nornir_etcd.unknown import Unknown
 

@@ -10,12 +10,13 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.sibling import lost_addresses
 from nornir_etcd.model.state import ClusterState, is_blind, no_quorum
+from nornir_etcd.plan import corruption, hashes, live
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import followers, plan_clients
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.deployment import images, origin, releases, rolling_restart
 from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.members import corruption, data_directory, hashes, live
+from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.members.differences import Change, Differences, MemberRefusal, member_differences
 from nornir_etcd.plan.members.order import in_safe_order, stages, steps_of
 from nornir_etcd.plan.quorum import login_refusal

@@ -20,6 +20,7 @@ from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data.backup import FRESH, sender
 from nornir_etcd.plan.data.backup_reason import why_no_backup_counts
 from nornir_etcd.plan.deployment import ansible_role, images, moves, releases, rolling_restart
+from nornir_etcd.plan.deployment.diffs import manifest_diffs
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.members import data_directory
@@ -61,7 +62,7 @@ def _plan_members(desired: Desired, state: ClusterState) -> Plan:
     """Plan the change of every member to the version in the inventory."""
     begun = unfinished(desired, state)
     verdict = judge_upgrade(desired, state, begun)
-    diffs = rolling_restart.manifest_diffs(state, desired.manifests, desired.scope)
+    diffs = manifest_diffs(state, desired.manifests, desired.scope)
     # Differences other than the image are left to deploy.
     differ = [member for member in state.on(diffs.keys() - begun) if member.manifest is not None]
     ahead = {member.name for member in differ if not _has_image(member, desired)}

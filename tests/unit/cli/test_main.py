@@ -56,7 +56,7 @@ CHANGES = (
     "nornir_etcd.cli.hosts",
     "nornir_etcd.cli.images",
     "nornir_etcd.observe.containers",
-    "nornir_etcd.plan.members.corruption",
+    "nornir_etcd.plan.corruption",
     "nornir_etcd.plan.planner",
 )
 """What `verify` does without."""

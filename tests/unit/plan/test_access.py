@@ -12,6 +12,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.desired import Difference
+from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.unknown import Unknown
@@ -49,7 +50,7 @@ def test_every_change_but_of_certificates_is_refused_with_the_cause(refusal: Ref
     for change in get_args(Difference):
         expected = "" if change == "certificates" else f"example: {refusal.fault}"
         assert access_refusal(state, {change}, Plan()) == expected
-    judgement = judge_stop(state.member("master-1"), state, ssh=True)
+    judgement = judge_stop(Question("machine", state, "master-1"), accept_unknown=True)
     assert not judgement.safe
     assert str(refusal.fault) in judgement.reason
 

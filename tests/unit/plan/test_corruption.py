@@ -10,8 +10,8 @@ import pytest
 
 from nornir_etcd.etcd.answers import Alarm, HashKv
 from nornir_etcd.model.state import cluster_state
+from nornir_etcd.plan.corruption import damages, doubts
 from nornir_etcd.plan.data.backup import sender
-from nornir_etcd.plan.members.corruption import damages, doubts
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.unit.builders import deployed
 from tests.unit.checks.seen import endpoint, host

@@ -11,7 +11,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory, FileState, HostObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.host import with_program
-from nornir_etcd.plan.members.live import leader_of
+from nornir_etcd.plan.live import leader_of
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import ABSENT, World, deployed, make_cluster

@@ -16,8 +16,8 @@ from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory, FileState, HostObservation
 from nornir_etcd.model.paths import layout
+from nornir_etcd.plan.live import LiveMember
 from nornir_etcd.plan.members import differences as compared
-from nornir_etcd.plan.members.live import LiveMember
 from nornir_etcd.plan.members.order import Stage, in_safe_order, stages
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.unknown import NOT_READ, Unknown

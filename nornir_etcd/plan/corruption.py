@@ -13,7 +13,7 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.model.state import ClusterState, is_itself
-from nornir_etcd.plan.members.hashes import hash_disagreement
+from nornir_etcd.plan.hashes import hash_disagreement
 from nornir_etcd.unknown import Unknown
 
 NAMING = (3, 6)

@@ -1,0 +1,37 @@
+"""Shows what a member's next start changes on its host. Pure: no I/O."""
+
+import posixpath
+from collections.abc import Mapping
+
+from nornir_etcd.model.manifest import manifest_diff, restart_diff
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.paths import Layout
+from nornir_etcd.model.state import ClusterState
+
+
+def manifest_diffs(state: ClusterState, manifests: Mapping[str, str], scope: frozenset[str]) -> dict[str, str]:
+    """Return, by host, the diff between its manifest and the expected one, if the member has to start with that.
+
+    The diff is empty if only a service has to be started.
+    """
+    diffs = {}
+    for member in state.on(scope):
+        expected = manifests[member.name]
+        diff = restart_diff(member.manifest, expected, member.paths.manifest)
+        if diff or member.awaits_start:
+            diffs[member.name] = move_diff(member, expected) if member.is_moving else diff
+    return diffs
+
+
+def move_diff(member: MemberState, expected: str) -> str:
+    """Return what a move changes on the host: what is stopped, whose files change their owner, and the new text."""
+    paths, other = member.paths, member.paths.other
+    text = f"# {form_name(other)} is stopped and disabled; {other.manifest} is kept as {other.former}\n"
+    if paths.user != "root":  # root in the Pod reads the files of all users
+        text += f"# {paths.data} and the keys belong to the user {paths.user} after that\n"
+    return text + manifest_diff(member.manifest, expected, paths.manifest)
+
+
+def form_name(paths: Layout) -> str:
+    """Return a form of deployment as a plan names it."""
+    return f"the service {posixpath.basename(paths.unit)}" if paths.is_service else "a static Pod"

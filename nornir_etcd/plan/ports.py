@@ -1,0 +1,38 @@
+"""Decides who listens on a member's ports, and whether a host's probe shows a blocked one. Pure: no I/O."""
+
+from collections.abc import Iterable
+from ipaddress import ip_address
+
+from nornir_etcd.etcd.urls import PEER_PORT
+from nornir_etcd.model.cluster import Member
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import Listener
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.unknown import Unknown
+
+
+def conflicts(listeners: Iterable[Listener], member: Member) -> list[Listener]:
+    """Return the listeners that would conflict with the member's etcd."""
+    return [listener for listener in listeners if _conflicts(listener, member)]
+
+
+def _conflicts(listener: Listener, member: Member) -> bool:
+    """Whether it would conflict with etcd: it listens on all addresses, on loopback or on the member's address."""
+    address = ip_address(listener.address)
+    address = getattr(address, "ipv4_mapped", None) or address
+    if address.is_unspecified or address.is_loopback:
+        return True
+    try:
+        return address == ip_address(member.address)
+    except ValueError:  # a member with a DNS name listens on all addresses
+        return True
+
+
+def is_blocked(source: MemberState, target: MemberState, state: ClusterState) -> bool:
+    """Whether a host cannot connect to a peer port. A refusal only counts if a healthy member listens there."""
+    probe = source.host_details.peers.get(target.address)
+    if probe != "refused":
+        return probe == "silent"
+    listeners = target.host.listeners
+    listens = isinstance(listeners, Unknown) or PEER_PORT in {each.port for each in conflicts(listeners, target)}
+    return listens and target.name in state.healthy
