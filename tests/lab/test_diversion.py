@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import socket
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING
 
 import pytest
@@ -33,6 +33,13 @@ def is_open(connection: socket.socket) -> bool:
         return False
 
 
+def is_free(port: int) -> bool:
+    with socket.socket() as probe, suppress(OSError):
+        probe.bind(("", port))
+        return True
+    return False
+
+
 def test_clients_are_cut_and_refused_until_the_block_or_the_script_ends(fresh_lab: Lab, tmp_path: Path) -> None:
     lab, workspace = fresh_lab, Workspace(fresh_lab, tmp_path)
     workspace.inventory()
@@ -41,8 +48,9 @@ def test_clients_are_cut_and_refused_until_the_block_or_the_script_ends(fresh_la
     (cluster,), _ = clusters_in(nr.inventory)
     sockets, own = ExitStack(), list[socket.socket]()
 
-    def connect(port: int = 2379) -> socket.socket:
-        connection = sockets.enter_context(socket.create_connection((lab.node("node-1").address, port), timeout=10))
+    def connect(port: int = 2379, source_port: int = 0) -> socket.socket:
+        target = (lab.node("node-1").address, port)
+        connection = sockets.enter_context(socket.create_connection(target, 10, ("", source_port)))
         connection.settimeout(None)
         return connection
 
@@ -51,7 +59,10 @@ def test_clients_are_cut_and_refused_until_the_block_or_the_script_ends(fresh_la
 
     def work(task: Task) -> None:
         member, client, peer = member_state(task, cluster), connect(), connect(2380)
-        with diverted(task, member, lambda: own.append(connect())) as problem:
+        # etcd's gateway is a client too. The connection that stays may have its port number, at another address.
+        gateway = lab.run("node-1", f"ss -Htn state established sport = :2379 and dst {member.address}").stdout
+        ports = [int(line.rpartition(":")[2]) for line in gateway.splitlines()]
+        with diverted(task, member, lambda: own.append(connect(source_port=next(filter(is_free, ports))))) as problem:
             assert problem == ""
             wait_for(lambda: not is_open(client), "the client is cut")
             assert (is_open(own[0]), is_open(peer)) == (True, True)

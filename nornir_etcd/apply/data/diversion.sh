@@ -19,10 +19,16 @@ divert() {
     finally "! nft list table inet $table || nft delete table inet $table"
     why=$(printf '%s\n' "$rules" | nft -f - 2>&1) || { printf '%s\n' "$why" | head -n 1; return; }
     others=$sockets
-    for client in $(clients | grep -vxF -e "$known"); do others="$others and not dport = :${client##*:}"; done
-    # shellcheck disable=SC2086 # the words of a filter
-    ss -K -t state established $others >/dev/null 2>&1
-    if clients | grep -qxF -e "$known"; then echo "ss -K cannot close connections with this kernel"; return; fi
+    for client in $(clients | grep -vxF -e "$known"); do others="$others and not dst $client"; done
+    for _ in 1 2 3; do # ss gives up at its first error, while connections come and go
+        # shellcheck disable=SC2086 # the words of a filter
+        why=$(ss -K -t state established $others 2>&1 >/dev/null | head -n 1)
+        clients | grep -qxF -e "$known" || break
+    done
+    if clients | grep -qxF -e "$known"; then
+        echo "ss -K did not close the connections: ${why:-the kernel needs CONFIG_INET_DIAG_DESTROY}"
+        return
+    fi
     echo diverted
     timeout "$seconds" cat >/dev/null
 }
