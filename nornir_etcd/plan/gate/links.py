@@ -41,7 +41,7 @@ class _Voter(NamedTuple):
 
 
 def _voters(state: ClusterState) -> dict[int, _Voter]:
-    """Return the voters by their IDs."""
+    """Return the voters by their IDs, in the order of their names: that of etcd's list is arbitrary."""
     endpoints = {
         status.member_id: endpoint
         for endpoint in live.endpoints_of(state).values()
@@ -52,7 +52,7 @@ def _voters(state: ClusterState) -> dict[int, _Voter]:
         member = next((host for host in state.hosts if host.entry == info), None)
         name = member.name if member and state.cluster.declared else info.label
         voters[info.id] = _Voter(info.id, name, member, endpoints.get(info.id, EndpointObservation()))
-    return voters
+    return {voter.id: voter for voter in sorted(voters.values(), key=lambda voter: voter.name)}
 
 
 def _blocked(first: _Voter, second: _Voter, state: ClusterState) -> Objection | None:
