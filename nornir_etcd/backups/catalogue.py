@@ -250,7 +250,8 @@ def _lines(history: History) -> Iterator[list[Backup]]:
     """Yield the backups of each line. Clusters with the same name in one store have lines of their own."""
     origins: list[tuple[frozenset[str], list[Manifest]]] = []
     for manifest in history.manifests:
-        identifiers, siblings = manifest.identifiers, [manifest]
+        identifiers = manifest.identifiers
+        siblings = [manifest]
         for origin in [origin for origin in origins if origin[0] & identifiers]:
             origins.remove(origin)
             identifiers, siblings = identifiers | origin[0], origin[1] + siblings

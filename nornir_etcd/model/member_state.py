@@ -189,7 +189,8 @@ class MemberState(Member):
     @property
     def has_just_crashed(self) -> bool:
         """Whether the kubelet has only just restarted the newest container, so it may crash again."""
-        container, clock = self.host.container, self.host.clock
+        container = self.host.container
+        clock = self.host.clock
         if container is None or not container.attempt or not clock:  # 0: the host's clock could not be read
             return False
         return clock - container.created_ns / 1e9 < STAYS

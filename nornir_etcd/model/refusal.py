@@ -10,7 +10,7 @@ from nornir_etcd.model.fault import Fault
 
 Cause = Literal["no user", "no role", "no name", "busy", "tls"]
 """no user: etcd's authentication is on, and it has no user with the client certificate's common name. no role: that
-user lacks the role root. no name: etcd got no user name. busy: it takes no more requests for now. tls: the handshake
+user lacks the role root. no name: etcd got no user name. busy: it refuses further requests for now. tls: the handshake
 fails, because one side does not accept the other's certificate."""
 
 AUTHENTICATION = "etcd's authentication is on"

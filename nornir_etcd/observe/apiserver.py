@@ -71,7 +71,8 @@ def readiness_on_host(task: Task, tunnel: Tunnel, server: apiserver.ApiServer) -
 
 def readiness(tunnel: Tunnel, server: apiserver.ApiServer) -> tuple[bool | None, str]:
     """Return whether the API server is ready (None: unknown), and its answer or why there is none."""
-    address, port = server.address, server.port
+    address = server.address
+    port = server.port
     if not address:
         return None, f"{UNKNOWN}: it serves on no port of the host"
     try:

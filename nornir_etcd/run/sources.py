@@ -57,7 +57,8 @@ def with_backup(look: Look, restoration: Restoration | None) -> Look:
 
 def _choice(look: Look) -> Iterator[str]:
     """Yield the last backup of each line, if there are several lines and the operator has not chosen a backup."""
-    source, name = look.run.options.source, look.cluster.name
+    source = look.run.options.source
+    name = look.cluster.name
     if source.file or source.backup:
         return
     store, cluster = backup_store(look.cluster.members[0].settings), source.cluster or name

@@ -148,7 +148,7 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         timeout, patience = settings.etcd_snapshot_timeout, settings.etcd_timeout
         with streamed(client, timeout=timeout, patience=patience, tell=tell) as database:
             manifest = _manifest(created_at, cluster, member, state, database)
-            if accept_new_line or not isinstance(history, Unknown):  # otherwise, whoever reads the store judges it
+            if accept_new_line or not isinstance(history, Unknown):  # otherwise, it is judged when the store is read
                 still_open = () if accept_new_line else breaks
                 line = Line(breaks=still_open, raft_index=database.status.raft_index, sample=database.sample)
                 manifest = manifest.model_copy(update={"line": line})

@@ -54,7 +54,8 @@ def start_of(desired: Desired, state: ClusterState, history: History) -> Start:
         lost = Present(hexadecimal(source.disk.log.cluster_id), frozenset({source.member.peer_url}))
         recovered = cluster_id([member_id([source.member.peer_url], source.token)])
         return history.start(hexadecimal(recovered), history.breaks_for(lost))
-    breaks, manifest = history.breaks, restoration.manifest
+    breaks = history.breaks
+    manifest = restoration.manifest
     if manifest is not None and manifest.cluster == state.name:
         breaks = tuple(gap for gap in breaks if gap.after < manifest.backup.id)
     return history.start(hexadecimal(bootstrap_ids(state.cluster, restoration.token)[0]), breaks)

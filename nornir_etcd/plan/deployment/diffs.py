@@ -25,7 +25,8 @@ def manifest_diffs(state: ClusterState, manifests: Mapping[str, str], scope: fro
 
 def move_diff(member: MemberState, expected: str) -> str:
     """Return what a move changes on the host: what is stopped, whose files change their owner, and the new text."""
-    paths, other = member.paths, member.paths.other
+    paths = member.paths
+    other = member.paths.other
     text = f"# {form_name(other)} is stopped and disabled; {other.manifest} is kept as {other.former}\n"
     if paths.user != "root":  # root in the Pod reads the files of all users
         text += f"# {paths.data} and the keys belong to the user {paths.user} after that\n"

@@ -16,7 +16,8 @@ from nornir_etcd.unknown import Unknown
 
 def without_quorum(question: Question) -> Objection | None:
     """No quorum answers. Then a member is only restarted if it certainly serves nobody."""
-    state, member = question.state, question.member
+    state = question.state
+    member = question.member
     if state.live is not None:
         return None
     if question.revives and member is not None:

@@ -204,7 +204,8 @@ def _doubtful_data(member: MemberState, data: DataDirectory, state: ClusterState
 
 def _disagreement(member: MemberState, disks: Mapping[str, DataDirectory], state: ClusterState) -> Fault | None:
     """Return how a member's data contradicts that on other hosts; None if it does not, or a quorum agrees with it."""
-    data, directory = disks[member.name], member.settings.etcd_data_dir
+    data = disks[member.name]
+    directory = member.settings.etcd_data_dir
     by_cluster: dict[int, list[str]] = defaultdict(list)
     for name, disk in disks.items():
         by_cluster[disk.cluster_id].append(name)

@@ -59,5 +59,6 @@ def _lost(state: ClusterState) -> int:
 
 def _is_silent(member: MemberState) -> bool:
     """Whether nothing shows that a member's host is there. One that refuses a login is, and so is one with an etcd."""
-    host, endpoint = member.host, member.endpoint
+    host = member.host
+    endpoint = member.endpoint
     return host.error is not None and host.refusal is None and True not in (endpoint.client_port, endpoint.peer_port)
