@@ -1,25 +1,27 @@
 """What a host shows about its etcd, and the scripts that read it. Pure: no I/O."""
 
 import base64
+import posixpath
 import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
-import yaml
-
 from nornir_etcd.etcd.urls import CLIENT_PORT
-from nornir_etcd.model import unit
-from nornir_etcd.model.pod import SIZE_LIMIT
+from nornir_etcd.model.host_paths import known_mounts, with_host_paths
+from nornir_etcd.model.manifest import command_flags, hidden_by
+from nornir_etcd.observe.scripts.processes import parse_processes
 from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.texts.pod import SIZE_LIMIT
+from nornir_etcd.texts.process import ON_THE_HOST
+from nornir_etcd.texts.service import docker_options, release_of
 
 POD = "/etc/kubernetes/manifests/etcd.yaml"
 APISERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 UNIT = "/etc/systemd/system/etcd.service"
 KUBELET = "/etc/kubernetes/kubelet.conf"
 TEXTS = (POD, APISERVER, UNIT, KUBELET)
-_SECTIONS = {"client-transport-security": "", "peer-transport-security": "peer-"}
-"""Sections of etcd's configuration file, and the prefix of their flags (etcd.conf.yml.sample)."""
 
 
 class EtcdProcess(NamedTuple):
@@ -29,9 +31,11 @@ class EtcdProcess(NamedTuple):
         flags: its flags by name without dashes, from its command, its environment or its configuration file. Paths are
             those on the host.
         user: the name of its user on the host.
-        unit: the path of its unit; empty if it runs in a container, or if a user started it.
-        release: the release of its program; empty if it runs in a container.
+        unit: the path of its unit; empty if it runs in a container, or if something else has started it.
+        release: the release of its program; empty if it cannot be run.
         packages: the package of its unit and its program by path, if they belong to one.
+        text: the manifest or the unit that starts it, as `nornir_etcd.forms` reads it; empty if there is none.
+        problem: why its configuration file cannot be read.
     """
 
     flags: Mapping[str, str]
@@ -39,6 +43,8 @@ class EtcdProcess(NamedTuple):
     unit: str = ""
     release: str = ""
     packages: Mapping[str, str] = {}
+    text: str = ""
+    problem: str = ""
 
     @property
     def is_main(self) -> bool:
@@ -89,8 +95,9 @@ def host_script(function: str, *arguments: str, places: Sequence[str] = ()) -> s
         arguments: its arguments.
         places: files and folders to look for.
     """
-    files = ("observe/scripts/packages.sh", "adoption/host_facts.sh")
-    functions = load_scripts(*files, places=" ".join(places), texts=" ".join(TEXTS), limit=SIZE_LIMIT)
+    shared = (f"observe/scripts/{name}.sh" for name in ("packages", "service", "processes"))
+    values = {"places": " ".join(places), "texts": " ".join(TEXTS), "limit": SIZE_LIMIT, "usual_unit": UNIT}
+    functions = load_scripts(*shared, "adoption/host_facts.sh", **values)
     return f"{functions}\n{shell_call(function, *arguments)}"
 
 
@@ -108,42 +115,49 @@ def parse_facts(rows: Rows) -> HostFacts:
     def text(kind: str, name: str) -> str:
         return rows.get(kind, {}).get(name, b"").decode(errors="replace").strip()
 
+    texts = {path: content.decode(errors="replace") for path, content in rows.get("text", {}).items()}
+    services = {path: content.decode(errors="replace") for path, content in rows.get("service", {}).items()}
     processes = []
-    for pid, command in rows.get("command", {}).items():
-        flags = _flags(command.decode(errors="replace").rstrip("\0").split("\0"), text("environment", pid))
-        release = "".join(re.findall(r"etcd Version: (\S+)", text("release", pid))[:1])
-        packages = dict(line.partition("|")[::2] for line in text("package", pid).splitlines())
-        processes.append(EtcdProcess(flags, text("user", pid), text("unit", pid), release, packages))
+    for process in parse_processes(b"".join(rows.get("process", {}).values()).decode(errors="replace")):
+        pid = str(process.pid)
+        unit = text("unit", pid) if _is_of_etcd(text("unit", pid), services) else ""
+        is_contained = process.mounts != ON_THE_HOST
+        starting = services.get(unit, "") or (_of_container(process.flags, texts, services) if is_contained else "")
+        processes.append(
+            EtcdProcess(
+                with_host_paths(process.flags, known_mounts(starting, process.mounts)),
+                user=text("user", pid),
+                unit=unit,
+                release="".join(re.findall(r"etcd Version: (\S+)", text("release", pid))[:1]),
+                packages=dict(line.partition("|")[::2] for line in text("package", pid).splitlines()) if unit else {},
+                text=starting,
+                problem=process.problem,
+            )
+        )
     return HostFacts(
         hostname=text("fact", "hostname"),
         addresses=frozenset(text("fact", "addresses").split()),
         places=frozenset(rows.get("place", {})),
-        texts={path: content.decode(errors="replace") for path, content in rows.get("text", {}).items()},
+        texts=texts,
         docker=dict(line.partition(" ")[::2] for line in text("fact", "docker").splitlines()),
         processes=tuple(processes),
     )
 
 
-def config_file_flags(content: str) -> dict[str, str]:
-    """Return the flags in etcd's configuration file. etcd then ignores its command and its environment.
+def _is_of_etcd(unit: str, services: Mapping[str, str]) -> bool:
+    """Whether a unit is etcd's own, so that stopping it stops nothing else: not that of cron, sshd or a supervisor.
 
-    Raises:
-        ValueError: it cannot be read; the message has one line.
+    A unit below /run is gone after a boot, or is made from another file.
     """
-    try:
-        settings = dict(yaml.safe_load(content))
-    except (yaml.YAMLError, TypeError, ValueError):
-        raise ValueError("expected etcd's configuration as YAML, found something else") from None
-    for section, prefix in _SECTIONS.items():
-        if isinstance(settings.get(section), dict):
-            settings |= {f"{prefix}{name}": value for name, value in settings.pop(section).items()}
-    values = {str(name): value for name, value in settings.items() if not isinstance(value, dict | list)}
-    return {name: str(value).lower() if isinstance(value, bool) else str(value) for name, value in values.items()}
+    has_etcd = "etcd" in posixpath.basename(unit) or bool(release_of(services.get(unit, "")))
+    return has_etcd and not unit.startswith("/run/")
 
 
-def _flags(words: Sequence[str], environment: str) -> dict[str, str]:
-    """Return the flags of a process, which are read like those of a unit with this command and environment."""
-    command = " ".join(map(unit.word, words))
-    pairs = (line.partition("=") for line in environment.splitlines())
-    variables = "".join(f"{name}={unit.assigned(value)}\n" for name, _, value in pairs)
-    return unit.unit_flags(unit.joined({"/unit": f"ExecStart={command}\n", "/environment": variables}))
+def _of_container(flags: Mapping[str, str], texts: Mapping[str, str], services: Mapping[str, str]) -> str:
+    """Return the manifest, or the unit with `docker run`, that has started an etcd in a container; or nothing."""
+    manifest = texts.get(POD, "")
+    with suppress(ValueError):
+        written = flags if hidden_by(manifest) else command_flags(manifest)
+        if written.get("name") == flags.get("name") or "$(" in written.get("name", "$("):
+            return manifest
+    return services[UNIT] if docker_options(services.get(UNIT, "")) else ""

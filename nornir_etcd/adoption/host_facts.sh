@@ -1,37 +1,30 @@
 # shellcheck shell=sh disable=SC2094 # `row` only prints the path that it gets
-# Shows how etcd runs on a host. Each line has a kind, a name and a value in base64.
-: "${places?}" "${texts?}" "${limit?}"
+# Shows how etcd runs on a host. Each line has a kind, a name and a value in base64. The scripts in
+# observe/scripts provide `service`, `etcd_processes`, `show_process` and `packages`.
+: "${places?}" "${texts?}" "${limit?}" "${usual_unit?}"
 
 row() { printf '%s %s ' "$1" "$2"; head -c "$limit" | base64 | tr -d '\n'; echo; }
-# Prints the processes of etcd in this network: a container may have its own network, and then it is another host.
-processes() {
-    network=$(readlink /proc/self/ns/net)
-    for process in /proc/[0-9]*; do
-        case $(readlink "$process/exe") in
-            */etcd | */etcd\ *) [ "$(readlink "$process/ns/net")" != "$network" ] || echo "$process" ;;
-        esac
-    done
-}
 describe() {
     uname -n | row fact hostname
     ip -o address show | awk '{ sub("/.*", "", $4); print $4 }' | row fact addresses
     for place in $places; do [ ! -e "$place" ] || row place "$place" </dev/null; done
     for path in $texts; do [ ! -f "$path" ] || row text "$path" <"$path"; done
     ! command -v docker >/dev/null || docker ps --format '{{.Names}} {{.Image}}' 2>/dev/null | row fact docker
-    for process in $(processes); do
-        pid=${process#/proc/}
-        row command "$pid" <"$process/cmdline"
-        tr '\0' '\n' <"$process/environ" | grep '^ETCD_' | row environment "$pid"
-        stat -c %U "$process" | row user "$pid"
-        unit=$(sed -n 's|.*/\([^/]*\.service\)$|\1|p' "$process/cgroup" | head -n 1)
-        if [ -n "$unit" ]; then
-            path=$(systemctl show --property=FragmentPath --value "$unit" 2>/dev/null)
+    [ ! -f "$usual_unit" ] || service "$usual_unit" 2>/dev/null | row service "$usual_unit"
+    for each in $(etcd_processes); do
+        pid=${each#/proc/}
+        show_process "$each" 2>/dev/null | row process "$pid"
+        stat -c %U "$each" | row user "$pid"
+        unit=$(sed -n 's|.*/\([^/]*\.service\)$|\1|p' "$each/cgroup" | head -n 1)
+        path=$([ -z "$unit" ] || systemctl show --property=FragmentPath --value "$unit" 2>/dev/null)
+        # The file of an instance, such as etcd@main.service, is that of all instances.
+        if [ -n "$path" ] && [ "${path##*/}" = "$unit" ]; then
             echo "$path" | row unit "$pid"
-            packages "$path" "$(readlink "$process/exe")" | row package "$pid"
+            service "$path" 2>/dev/null | row service "$path"
+            packages "$path" "$(readlink "$each/exe")" | row package "$pid"
         fi
-        # The program of a container needs its libraries.
-        [ -z "$unit" ] && [ "$(readlink "$process/ns/mnt")" != "$(readlink /proc/self/ns/mnt)" ] ||
-            "$process/exe" --version | row release "$pid"
+        # etcd's own builds need no libraries, so they also run outside their container.
+        "$each/exe" --version 2>/dev/null | row release "$pid"
     done
 }
 # show FILE...: prints files.

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from nornir_etcd.adoption.host_facts import POD, HostFacts
+from nornir_etcd.adoption.limits import limit_notes
 from nornir_etcd.adoption.origin import ROLE, Origin, starting_file, version_and_image
 from nornir_etcd.adoption.variables import address_of, member_variables
 from nornir_etcd.ansible.connection import Connection
@@ -15,7 +16,8 @@ from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.forms.in_place import replaced_by_packages
+from nornir_etcd.model.in_place import replaced_by_packages
+from nornir_etcd.model.manifest import hidden_by
 from nornir_etcd.plan.deployment.origin import REPLACE
 from nornir_etcd.settings.problems import Unwanted
 from nornir_etcd.settings.values import member_name
@@ -155,6 +157,7 @@ def adoption_notes(
     """
     for host, member in members.items():
         yield from _member_notes(host, member, kubeadm=origin.preset == "kubeadm")
+    yield from limit_notes({host: member.host.etcd for host, member in members.items() if member.host.flags})
     yield from replaced_by_packages({host: member.host.etcd.packages for host, member in members.items()})
     tags = sorted({member.version for member in members.values() if member.version}, key=versions.parse_version)
     if len(tags) > 1:
@@ -183,7 +186,12 @@ def _member_notes(host: str, member: ClusterMember, *, kubeadm: bool) -> Iterato
         yield f"{host} also runs {', '.join(names)} on other ports, which this workspace leaves out"
     if data == "":
         yield f"{host}: its data is in no folder of the host, so it is lost with the container; {REPLACE}"
-    elif kubeadm and data and f"--data-dir={data}" not in member.host.texts.get(POD, ""):
+    elif (
+        kubeadm
+        and data
+        and not hidden_by(member.host.etcd.text)
+        and f"--data-dir={data}" not in member.host.texts.get(POD, "")
+    ):
         # It renders the manifest with etcd.local.dataDir for both paths (cmd/kubeadm/app/phases/etcd/local.go).
         remedy = "pass --etcd-upgrade=false to `kubeadm upgrade`, or it starts etcd without this data"
         yield f"{host}: its data is in {data}, which kubeadm does not know; {remedy}"

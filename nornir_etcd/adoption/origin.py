@@ -6,15 +6,15 @@ from typing import Literal, NamedTuple
 
 from nornir_etcd.adoption.host_facts import APISERVER, KUBELET, POD, UNIT, EtcdProcess, HostFacts
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.forms import reader_of
 from nornir_etcd.model import apiserver
-from nornir_etcd.model.manifest import command_flags, image_of, trusted_ca
+from nornir_etcd.model.manifest import image_of, trusted_ca
 from nornir_etcd.settings.defaults import Preset
 
 KUBEADM = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
 """The annotation by which kubeadm finds members (cmd/kubeadm/app/constants)."""
 KUBESPRAY = r"/(member|admin|node)-[^/]+\.pem$"
 """Its certificates have the names of their hosts (roles/etcd/templates/etcd.env.j2)."""
-OURS = "/etcd/etcd.pem"
 PROGRAMS = "quay.io/coreos/etcd"
 """The image with the programs of each release of etcd (https://github.com/etcd-io/etcd/releases)."""
 ROLE = "the Ansible role etcd"
@@ -56,7 +56,7 @@ class Origin(NamedTuple):
     builder: str
     evidence: str
     preset: Preset
-    mode: Literal["manifest", "systemd", "docker"]
+    mode: Literal["manifest", "systemd", "docker", "process"]
 
 
 def recognised(name: str, host: HostFacts) -> Origin:
@@ -75,12 +75,12 @@ def recognised(name: str, host: HostFacts) -> Origin:
         raise InventoryError(f"{name}: {_without_etcd(host)}")
     if not host.flags.get("cert-file"):
         raise InventoryError(f"{name}: expected an etcd that serves TLS, found one without --cert-file")
-    if not starting_file(host):
-        expected = "expected a static Pod or a unit of systemd that starts etcd"
-        remedy = "check it with `nornir-etcd verify --endpoints`"
-        raise InventoryError(f"{name}: {expected}, found a process or container without one; {remedy}")
-    manifest = pod_manifest(host, host.etcd)
-    return _origin_of_pod(manifest, host.flags["cert-file"]) if manifest else _origin_of_service(host.etcd)
+    etcd = host.etcd
+    if not etcd.text:
+        return Origin(BY_HAND, "its process, which no unit or static Pod of its own starts", "found", "process")
+    return (
+        _origin_of_pod(etcd.text, host.flags["cert-file"]) if starting_file(host) == POD else _origin_of_service(etcd)
+    )
 
 
 def _platform(host: HostFacts) -> Platform | None:
@@ -108,15 +108,6 @@ def _without_etcd(host: HostFacts) -> str:
     return "expected a running etcd, found none; pass a host with etcd, usually a control plane host"
 
 
-def pod_manifest(host: HostFacts, etcd: EtcdProcess) -> str:
-    """Return the manifest of the static Pod that runs an etcd; empty if there is none."""
-    manifest = host.texts.get(POD, "")
-    try:
-        return manifest if manifest and command_flags(manifest).get("name") == etcd.flags.get("name") else ""
-    except ValueError:
-        return ""
-
-
 def _origin_of_pod(manifest: str, certificate: str) -> Origin:
     if trusted_ca(manifest):
         return Origin("nornir-etcd", f"its annotation in {POD}", "cfssl", "manifest")
@@ -132,27 +123,26 @@ def _origin_of_pod(manifest: str, certificate: str) -> Origin:
 def _origin_of_service(etcd: EtcdProcess) -> Origin:
     certificate = etcd.flags["cert-file"]
     mode: Literal["systemd", "docker"] = "systemd" if etcd.unit else "docker"
+    if trusted_ca(etcd.text):
+        return Origin("nornir-etcd", f"its section in {etcd.unit}", "cfssl", mode)
     if re.search(KUBESPRAY, certificate):
         name = f"kubespray ({'host' if etcd.unit else 'docker'})"
         return Origin(name, f"ETCD_CERT_FILE={certificate}", "found", mode)
-    if certificate.endswith(OURS):
-        return Origin("nornir-etcd", f"--cert-file={certificate} in {etcd.unit}", "cfssl", mode)
     return Origin(BY_HAND, etcd.unit or UNIT, "found", mode)
 
 
 def starting_file(host: HostFacts) -> str:
     """Return the file that starts a host's etcd: its manifest or its unit; empty if there is none."""
-    if host.flags and pod_manifest(host, host.etcd):
-        return POD
-    return host.etcd.unit or (UNIT if UNIT in host.texts and _docker_image(host) else "")
+    text = host.etcd.text
+    return next(iter(reader_of(text).parts(text, POD))) if text else ""
 
 
 def version_and_image(host: HostFacts) -> tuple[str, str]:
     """Return the version of a host's etcd as a tag, and the image that has it; empty if they are unknown."""
-    if release := host.etcd.release:
-        return f"v{release}", f"{PROGRAMS}:v{release}"
-    manifest = pod_manifest(host, host.etcd) if host.flags else ""
-    image = image_of(manifest) if manifest else _docker_image(host)
+    etcd = host.etcd
+    image = image_of(etcd.text) if starting_file(host) == POD else "" if etcd.unit else _docker_image(host)
+    if not image and etcd.release:
+        return f"v{etcd.release}", f"{PROGRAMS}:v{etcd.release}"
     return image.partition("@")[0].rpartition(":")[2], image
 
 

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.adoption import host_facts as hosts
-from nornir_etcd.adoption.host_facts import UNIT, EtcdProcess, HostFacts
+from nornir_etcd.adoption.host_facts import HostFacts
 from nornir_etcd.adoption.members import ClusterMember
-from nornir_etcd.adoption.origin import PLACES, pod_manifest
+from nornir_etcd.adoption.origin import PLACES
 from nornir_etcd.adoption.session import Sessions
 from nornir_etcd.adoption.variables import apiserver_files, own_client_address
 from nornir_etcd.etcd import database
@@ -23,8 +23,6 @@ from nornir_etcd.etcd_client.access import root_refusal
 from nornir_etcd.etcd_client.connection import Etcd
 from nornir_etcd.etcd_client.membership_rpc import live_members
 from nornir_etcd.exceptions import CommandFailed, NornirEtcdError, PkiError
-from nornir_etcd.model import unit
-from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.paths import key_beside
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.pki import certificate as certificates
@@ -91,39 +89,15 @@ def read_host(sessions: Sessions, name: str) -> HostFacts:
         CommandFailed: etcd's configuration file cannot be read.
     """
     host = hosts.parse_facts(sessions.run(name, hosts.host_script("describe", places=PLACES), "look at the host"))
-    host = host._replace(processes=tuple(_configured(sessions, name, host, process) for process in host.processes))
     if not host.flags:
+        if problem := next((process.problem for process in host.processes if process.problem), ""):
+            raise CommandFailed(problem, host=name, remedy="etcd would not start again: correct the file")
         return host
     flags = ("cert-file", "trusted-ca-file", "peer-cert-file", "peer-trusted-ca-file")
     paths = [*(host.flags.get(flag, "") for flag in flags), *apiserver_files(host).values()]
     folders = dict.fromkeys(posixpath.dirname(path) for path in paths if path)
     rows = sessions.run(name, hosts.host_script("list", *folders), "list the certificates")
     return host._replace(certificates=rows.get("certificate", {}), keys=frozenset(rows.get("key", {})))
-
-
-def _configured(sessions: Sessions, name: str, host: HostFacts, etcd: EtcdProcess) -> EtcdProcess:
-    """Return an etcd with the flags from its configuration file, if it has one, and with the host's paths."""
-    manifest = "" if etcd.unit else pod_manifest(host, etcd) or _unit_of_container(sessions, name, host)
-    flags = host_flags(manifest, etcd.flags) if manifest else etcd.flags
-    if path := flags.get("config-file"):
-        content = _file(sessions, name, path, "read etcd's configuration").decode(errors="replace")
-        try:
-            flags = hosts.config_file_flags(content)
-        except ValueError as error:
-            raise CommandFailed(f"{path}: {error}", host=name) from error
-        flags = host_flags(manifest, flags) if manifest else flags
-    return etcd._replace(flags=flags)
-
-
-def _unit_of_container(sessions: Sessions, name: str, host: HostFacts) -> str:
-    """Return the unit that starts an etcd in a container, with its script; empty if there is none."""
-    text = unit.joined({UNIT: host.texts.get(UNIT, "")})
-    try:
-        program = unit.unit_command(text)[0]
-    except ValueError:
-        return ""
-    script = _file(sessions, name, program, "read how etcd is started")
-    return text + (unit.joined({program: script.decode(errors="replace")}) if script else "")
 
 
 def _file(sessions: Sessions, name: str, path: str, purpose: str) -> bytes:

@@ -8,8 +8,9 @@ from typing import Any
 from nornir_etcd.adoption.host_facts import APISERVER, HostFacts
 from nornir_etcd.adoption.origin import ROLE, Origin, version_and_image
 from nornir_etcd.etcd.urls import CLIENT_PORT
-from nornir_etcd.forms.in_place import FLAGS
 from nornir_etcd.model import apiserver
+from nornir_etcd.model.in_place import FLAGS
+from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.paths import key_beside
 from nornir_etcd.settings.layers import HostVariables
 from nornir_etcd.settings.load import check_hosts
@@ -27,8 +28,9 @@ def member_variables(name: str, host: HostFacts, origin: Origin) -> dict[str, An
     """
     (tag, image), etcd = version_and_image(host), host.etcd
     chosen: dict[str, Any] = {"etcd_preset": origin.preset}
-    if origin.preset == "cfssl" or origin.builder == ROLE:
-        chosen["etcd_version"] = tag  # others change theirs with their own tools, so it is left out
+    # Others change theirs with their own tools, so it is left out, unless no file shows it while etcd is down.
+    if origin.preset == "cfssl" or origin.builder == ROLE or not image_of(etcd.text):
+        chosen["etcd_version"] = tag
     if "@" not in image:
         chosen["etcd_image"] = image.replace(f":{tag}", ":{{ etcd_version }}")
     expected = _files(host, origin)

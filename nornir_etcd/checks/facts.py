@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.etcd.answers import MemberStatus
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.report.model import AuthorityReport
 from nornir_etcd.unknown import Maybe, Unknown
@@ -36,6 +37,7 @@ class ClusterFacts:
     client: bytes | None = None  # PEM of the controller's client certificate for etcd
     concern: Concern = field(default_factory=Concern)  # the planned changes (preflight)
     backups: Maybe[Newest] | None = None  # in the store; None if it was not read
+    uneditable: Mapping[str, Fault] = field(default_factory=dict)  # why deploy could not write a text, by host name
     left_out: Collection[str] = ()  # codes of the checks that do not run, because the hosts were not read
     is_maintained: bool = False  # whether this run has just done all the maintenance that it can
 

@@ -112,14 +112,19 @@ def started_hosts(facts: ClusterFacts, member: str) -> bool:
     return member in facts.concern.started and answering_hosts(facts, member)
 
 
-def by_systemd(facts: ClusterFacts, member: str) -> bool:
-    """Only members that systemd starts."""
-    return facts.state.member(member).paths.is_service
+def with_programs(facts: ClusterFacts, member: str) -> bool:
+    """Only members whose programs are installed on the host."""
+    return facts.state.member(member).form.has_programs
+
+
+def startable(facts: ClusterFacts, member: str) -> bool:
+    """Only members of an inventory that are started in a known way."""
+    return declared(facts, member) and facts.state.member(member).form.can_start
 
 
 def by_kubelet(facts: ClusterFacts, member: str) -> bool:
     """Only members that a kubelet starts."""
-    return not by_systemd(facts, member)
+    return facts.state.member(member).form.is_watched
 
 
 def started_by_kubelet(facts: ClusterFacts, member: str) -> bool:

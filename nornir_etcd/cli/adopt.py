@@ -195,7 +195,10 @@ def _files(adopted: Adopted) -> Iterator[list[str | Text]]:
 
 
 def _commands(adopted: Adopted) -> Iterator[list[str]]:
+    from nornir_etcd.forms import FORMS
+
     yield [f"cd {shlex.quote(str(adopted.directory))}", ""]
     yield ["nornir-etcd verify", "check the cluster"]
-    yield ["nornir-etcd deploy --dry-run", "compare it with the inventory"]
+    if FORMS[adopted.origin.mode].can_start:
+        yield ["nornir-etcd deploy --dry-run", "compare it with the inventory"]
     yield ["nornir-etcd backup create", "save it"]

@@ -188,7 +188,7 @@ def _load(nr: Nornir, members: Mapping[str, Member], chosen: Mapping[str, Chosen
     def work(member: Member) -> str:
         image, runtime = chosen[member.settings.etcd_image], member.settings.container_runtime
         host, begin = nr.inventory.hosts[member.name], partial(transfers.begin, member.name)
-        if member.settings.etcd_deploy_mode == "systemd":
+        if member.form.has_programs:
             loaded = load_programs(host, nr.config, image, begin)
         else:
             loaded = load_image(host, nr.config, runtime, image, begin)

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, ClassVar, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from nornir_etcd.model.cluster import Cluster, Member
-    from nornir_etcd.model.manifest import FirstStart
-    from nornir_etcd.model.paths import Layout
+    from collections.abc import Mapping
+
+    from nornir_etcd.runtimes import Runtime
+    from nornir_etcd.runtimes.container import Container
+    from nornir_etcd.settings import Settings
+    from nornir_etcd.texts.pod import Mount
 
 
 class FormFile(NamedTuple):
@@ -20,51 +22,214 @@ class FormFile(NamedTuple):
 
 
 class Form(Protocol):
-    """A form of deployment: how etcd is configured, started and restarted on a host."""
+    """How etcd is configured, started, stopped and restarted on one host.
 
-    template: str
+    A form has one text, with all that decides how etcd starts. Its static methods read such a text; they raise
+    ValueError with one line if it cannot be read. Scripts are POSIX sh, and empty if the host does the work by itself.
+    """
+
+    mode: ClassVar[str]
+    """The value of etcd_deploy_mode."""
+    other_mode: ClassVar[str]
+    """The mode from which, and to which, a member can be moved."""
+    template: ClassVar[str] = ""
     """The file name of its template, in a workspace and in the package."""
+    template_values: ClassVar[Mapping[str, str]] = {}
+    """The variables that only its template gets."""
+    file_mode: ClassVar[int] = 0o600
+    can_start: ClassVar[bool] = True
+    """Whether this program can stop a member and start it again."""
+    takes_new_members: ClassVar[bool] = True
+    """Whether a member can be given this form, and not only be found in it."""
+    is_watched: ClassVar[bool] = False
+    """Whether a kubelet watches `file`: etcd starts, restarts and stops some seconds after that has changed."""
+    has_programs: ClassVar[bool] = False
+    """Whether a release is a set of programs that are installed on the host, and not an image of its runtime."""
+    is_in_container: ClassVar[bool] = False
+    """Whether etcd runs in a container that `runtime` does not list."""
 
-    def rendered(
-        self, member: Member, cluster: Cluster, *, template: str, trusted: bytes | None, first_start: FirstStart | None
-    ) -> str:
-        """Return the text for a member of a cluster that this program builds. See `expected_text`."""
+    settings: Settings
 
-    def edited(self, text: str, flags: Mapping[str, str | None], image: str) -> str:
+    def __init__(self, settings: Settings) -> None:
+        self.settings = settings
+
+    # Where it is.
+
+    @property
+    def file(self) -> str:
+        """The file that starts etcd; empty if there is none."""
+        return ""
+
+    @property
+    def staging(self) -> str:
+        """A folder on the file system of `file`, in which nothing is started. Replaced texts are kept there."""
+        return self.settings.kube_base_dir
+
+    def kept(self, suffix: str) -> str:
+        """Return the path at which a text is kept while it does not start etcd."""
+        return f"{self.staging}/etcd.yaml.{suffix}"
+
+    @property
+    def unit(self) -> str:
+        """The name of the unit of systemd that runs etcd; empty if there is none."""
+        return ""
+
+    @property
+    def masks(self) -> tuple[str, ...]:
+        """The paths at which a link to /dev/null keeps etcd from starting."""
+        return ()
+
+    @property
+    def folders(self) -> tuple[str, ...]:
+        """The folders that `file` needs, which only root may enter."""
+        return ()
+
+    @property
+    def user(self) -> str:
+        """Who runs etcd, and owns its keys and its data."""
+        return self.settings.etcd_user
+
+    # What runs it.
+
+    @property
+    def title(self) -> str:
+        """The form as a plan names it."""
+
+    @property
+    def starter(self) -> str:
+        """What starts etcd, as a message names it."""
+
+    @property
+    def runtime(self) -> Runtime:
+        """What lists the runs of etcd, and has their logs."""
+
+    def runs(self, listed: tuple[Container, ...], own: Container | None) -> tuple[Container, ...]:  # noqa: ARG002
+        """Return the runs of etcd, newest first, from those that `runtime` lists and the process on its ports."""
+        return listed
+
+    @property
+    def boot_units(self) -> tuple[str, ...]:
+        """The arguments of `boot` in observe/scripts/boot.sh: what must start with the host."""
+        return ()
+
+    @property
+    def start_log(self) -> str:
+        """The command that shows why etcd was not started."""
+        return self.runtime.log_command("")
+
+    def crash_log(self, container: str) -> str:
+        """Return how an operator reads why the run before this one has ended."""
+        return f"`{self.runtime.log_command(container)}`"
+
+    @property
+    def start_remedy(self) -> str:
+        """What to do if etcd was not started."""
+        return f"read why it did not start: {self.start_log}"
+
+    @property
+    def enable_command(self) -> str:
+        """The command with which an operator starts etcd once `file` is there; empty if that is enough."""
+        return ""
+
+    @property
+    def disable_remedy(self) -> str:
+        """How an operator keeps this form from starting etcd."""
+
+    @property
+    def move_remedy(self) -> str:
+        """What the tool that built a cluster in this form does after its members were moved out of it."""
+
+    # How its text is read.
+
+    @staticmethod
+    def recognises(text: str) -> bool:  # noqa: ARG004
+        """Whether a text belongs to this form."""
+        return False
+
+    @staticmethod
+    def flags(text: str) -> dict[str, str]:
+        """Return etcd's flags by name without dashes. Raises `arguments.Hidden` if the text does not show them."""
+
+    @staticmethod
+    def strict_flags(text: str) -> frozenset[str]:
+        """Return the flags that etcd must know to start. It ignores unknown variables and keys, but not arguments."""
+
+    @staticmethod
+    def mounts(text: str) -> tuple[Mount, ...]:
+        """Return what etcd sees of its host."""
+
+    @staticmethod
+    def image(text: str) -> str:
+        """Return the image, or `etcd:` and the release of the program; empty if the text does not show it."""
+
+    @staticmethod
+    def trusted_ca(text: str) -> str:
+        """Return the fingerprint of the CAs, which only the texts of this program have."""
+
+    @staticmethod
+    def content(text: str) -> object:
+        """Return what decides whether etcd has to restart: the text without comments and the like."""
+
+    @staticmethod
+    def parts(text: str, path: str) -> dict[str, str]:
+        """Return the text as a diff shows it, by path. `path` is that of `file`."""
+        return {path: text}
+
+    # How its text is written.
+
+    @staticmethod
+    def flag_word(value: object, name: str) -> str:
+        """Return a flag as its template writes it, quoted."""
+
+    def completed(self, rendered: str) -> str:
+        """Return the text for what its template has rendered."""
+        return rendered
+
+    @staticmethod
+    def with_additions(text: str, present: str) -> str:  # noqa: ARG004
+        """Return a new text with what operators may add to the present one."""
+        return text
+
+    def missing_safeguard(self, text: str, fingerprint: str) -> str:
+        """Return which safeguard the user's own template has removed; empty if none.
+
+        One stops a member from starting empty after it has lost its data, one restarts it after its CAs have changed.
+        """
+
+    @staticmethod
+    def edited(text: str, flags: Mapping[str, str | None], image: str) -> str:
         """Return a text with these flags and this image. Everything else stays as it is.
 
         Args:
             text: the present text.
             flags: values by name without dashes; None removes a flag.
-            image: the image with its tag; for a service, only the release in the tag counts.
+            image: the image with its tag; with `has_programs`, only the release in the tag counts.
 
         Raises:
             ValueError: the text has a form that cannot be edited; the message has one line.
         """
 
-    def files(self, text: str, paths: Layout) -> tuple[FormFile, ...]:
+    def files(self, text: str) -> tuple[FormFile, ...]:
         """Return the files to write for a text. The last one starts etcd."""
+        return (FormFile(self.file, text, self.file_mode),)
 
-    def install(self, text: str, paths: Layout) -> str:  # noqa: ARG002 - only a service needs it
-        """Return the script that installs the programs of a text; empty if the host does it by itself."""
+    # How it is started and stopped.
+
+    def install(self, text: str) -> str:  # noqa: ARG002
+        """Return the script that installs the programs of a text."""
         return ""
 
-    def restart(self, text: str, paths: Layout) -> str:  # noqa: ARG002
-        """Return the script that applies the files of a text; empty if the host does it by itself.
-
-        Args:
-            text: the text; empty if the program stays as it is.
-            paths: the member's paths.
-        """
+    def restart(self, text: str) -> str:  # noqa: ARG002
+        """Return the script that applies the files of a text. With an empty text, the program stays as it is."""
         return ""
 
-    def by_hand(self, text: str, paths: Layout) -> str:
+    def by_hand(self, text: str) -> str:
         """Return the command with which an operator goes back to a former text, which the host has kept."""
 
-    def keep(self, text: str, paths: Layout) -> str:  # noqa: ARG002
-        """Return the script that keeps the programs of a text on the host; empty if the host does it by itself."""
+    def keep(self, text: str) -> str:  # noqa: ARG002
+        """Return the script that keeps the programs of a text on the host."""
         return ""
 
-    def stop(self, paths: Layout) -> str:  # noqa: ARG002
-        """Return the script that stops etcd before its files are removed; empty if the host does it by itself."""
+    def stop(self) -> str:
+        """Return the script that stops etcd before its files are removed."""
         return ""

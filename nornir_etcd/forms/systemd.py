@@ -1,116 +1,186 @@
-"""etcd as a service of systemd."""
+"""etcd as a service of systemd. Its text is described in `nornir_etcd.texts.unit`."""
 
 import posixpath
 from collections.abc import Mapping
-from functools import lru_cache
-
-import jinja2
 
 from nornir_etcd.etcd.versions import parse_version
-from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.forms.base import Form, FormFile
-from nornir_etcd.model import manifest, unit
-from nornir_etcd.model.cluster import Cluster, Member
-from nornir_etcd.model.manifest import FirstStart
-from nornir_etcd.model.paths import UNIT_MODE, Layout, layout
-from nornir_etcd.model.unit_edit import edited_unit
-from nornir_etcd.runtimes.systemd import PROGRAMS
+from nornir_etcd.runtimes import Runtime, runtime
+from nornir_etcd.runtimes.systemd import PROGRAMS, Systemd
 from nornir_etcd.settings.addresses import image_tag
 from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.texts import service
+from nornir_etcd.texts.pod import Mount
+from nornir_etcd.texts.process import ON_THE_HOST
+from nornir_etcd.texts.unit import command_words, has_parts, joined, parts, with_drop_ins, without_comments, word
+from nornir_etcd.texts.unit_edit import edited_unit
 
 PROGRAM = "/usr/local/bin/etcd"
 """The program that new services start. Its tools are beside it."""
+TRUSTED_CA = "TrustedCA"
+IMAGE = "Image"
+"""What the units of this program note, so that a change of either restarts the member."""
 
 
 class Service(Form):
-    """A service."""
+    """A service. `Form` describes the methods."""
 
-    template = manifest.UNIT_TEMPLATE
+    mode = "systemd"
+    other_mode = "manifest"
+    template = "etcd.service.j2"
+    template_values = {"program": PROGRAM}  # noqa: RUF012 - as in Form
+    file_mode = 0o644
+    has_programs = True
 
-    def rendered(
-        self, member: Member, cluster: Cluster, *, template: str, trusted: bytes | None, first_start: FirstStart | None
-    ) -> str:
-        """Return the unit from the template, and the release of its program."""
-        values = manifest.context(member, cluster, trusted=trusted, first_start=first_start)
-        with manifest.template_errors(member, self.template):
-            content = _compiled(template).render(values, program=PROGRAM)
-        text = unit.joined(
-            {
-                values["paths"].unit: content.rstrip("\n") + "\n",
-                PROGRAM: f"etcd Version: {parse_version(member.settings.etcd_version)}\n",
-            }
-        )
-        _require_safeguards(text, member, trusted)
-        return text
+    @property
+    def file(self) -> str:
+        return self.settings.etcd_unit_path
 
-    def edited(self, text: str, flags: Mapping[str, str | None], image: str) -> str:
-        """Return the text with these flags and the image's release."""
+    @property
+    def staging(self) -> str:
+        return posixpath.dirname(posixpath.dirname(self.file))
+
+    def kept(self, suffix: str) -> str:
+        return f"{self.staging}/{self.unit}.{suffix}"
+
+    @property
+    def unit(self) -> str:
+        return posixpath.basename(self.file)
+
+    @property
+    def masks(self) -> tuple[str, ...]:
+        """Its own path, and those that systemd reads before it."""
+        permanent = f"/etc/systemd/system/{self.unit}"
+        return (permanent,) if self.file == permanent else (permanent, f"/run/systemd/system/{self.unit}", self.file)
+
+    @property
+    def title(self) -> str:
+        return f"the service {self.unit}"
+
+    @property
+    def starter(self) -> str:
+        return self.file
+
+    @property
+    def runtime(self) -> Runtime:
+        return Systemd(self.unit, runtime(self.settings.container_runtime))
+
+    @property
+    def boot_units(self) -> tuple[str, ...]:
+        return (self.unit,)
+
+    @property
+    def start_remedy(self) -> str:
+        return f"read why systemd did not start it: {self.start_log}"
+
+    @property
+    def enable_command(self) -> str:
+        return f"systemctl daemon-reload && systemctl enable --now {self.unit}"
+
+    @property
+    def disable_remedy(self) -> str:
+        return f"run `systemctl disable --now {self.unit}` on the host, and remove {self.file}"
+
+    @property
+    def move_remedy(self) -> str:
+        return f"the tool that made {self.unit} may start it again; run kubespray's playbooks with --skip-tags=etcd"
+
+    recognises = staticmethod(has_parts)
+    flags = staticmethod(service.unit_flags)
+    content = staticmethod(without_comments)
+    with_additions = staticmethod(with_drop_ins)
+
+    @staticmethod
+    def strict_flags(text: str) -> frozenset[str]:
+        return frozenset(name for name, _ in service.flag_words(text))
+
+    @staticmethod
+    def mounts(text: str) -> tuple[Mount, ...]:
+        if options := service.docker_options(text):
+            return service.docker_mounts(options)
+        service.etcd_words(text)  # any other program may start it in a container
+        return ON_THE_HOST
+
+    @staticmethod
+    def image(text: str) -> str:
+        release = service.release_of(text)
+        return service.noted(text, IMAGE) or (f"etcd:{release}" if release else "")
+
+    @staticmethod
+    def trusted_ca(text: str) -> str:
+        return service.noted(text, TRUSTED_CA)
+
+    @staticmethod
+    def parts(text: str, path: str) -> dict[str, str]:  # noqa: ARG004 - as in Form
+        return parts(text)
+
+    @staticmethod
+    def flag_word(value: object, name: str) -> str:
+        return word(f"--{name}={value}")
+
+    def completed(self, rendered: str) -> str:
+        """Return the unit, and the release of its program."""
+        release = f"etcd Version: {parse_version(self.settings.etcd_version)}\n"
+        return joined({self.file: rendered.rstrip("\n") + "\n", PROGRAM: release})
+
+    def missing_safeguard(self, text: str, fingerprint: str) -> str:
+        guard = f"AssertPathIsDirectory={self.settings.etcd_data_dir}/member"
+        expected = {
+            "ExecStart={{ program }}": command_words(text)[0].value == PROGRAM,
+            guard: f"\n{guard}\n" in text,
+            f"{TRUSTED_CA}={{{{ trusted_ca }}}}": self.trusted_ca(text) == fingerprint,
+            f"{IMAGE}={{{{ settings.etcd_image }}}}": self.image(text) == self.settings.etcd_image,
+        }
+        missing = next((line for line, holds in expected.items() if not holds), "")
+        return missing and f"expected the line {missing}, found none; copy it from the template of this release"
+
+    @staticmethod
+    def edited(text: str, flags: Mapping[str, str | None], image: str) -> str:
         return edited_unit(text, flags, image.rpartition(":")[2].partition("-")[0].removeprefix("v"))
 
-    def files(self, text: str, paths: Layout) -> tuple[FormFile, ...]:
-        """Return the files with the environment, then the unit. `restart` installs the program."""
-        program = unit.unit_command(text)[0]
-        files = [FormFile(path, content, UNIT_MODE) for path, content in unit.parts(text).items() if path != program]
-        return tuple(sorted(files, key=lambda file: file.path == paths.unit))
+    def files(self, text: str) -> tuple[FormFile, ...]:
+        """Return the files with the settings, then the unit. `restart` installs the program."""
+        program = service.program_of(text)
+        files = [FormFile(path, content, self.file_mode) for path, content in parts(text).items() if path != program]
+        return tuple(sorted(files, key=lambda file: file.path == self.file))
 
-    def install(self, text: str, paths: Layout) -> str:
+    def install(self, text: str) -> str:
         """Return the script that installs the program of the text's release, if that is known."""
-        release = image_tag(manifest.image_of(text))
-        install = (
-            shell_call("install_release", release, posixpath.dirname(unit.unit_command(text)[0])) if release else ""
-        )
-        return f"{_functions(paths)}\n{install}"
+        release = image_tag(self.image(text))
+        install = shell_call("install_release", release, _programs(text)) if release else ""
+        return f"{self._functions}\n{install}"
 
-    def restart(self, text: str, paths: Layout) -> str:
-        """Return the script that installs the program of the text's release, and restarts the service."""
-        return "\n".join([self.install(text, paths) if text else _functions(paths), shell_call("start", paths.data)])
+    def restart(self, text: str) -> str:
+        start = shell_call("start", self.settings.etcd_data_dir)
+        return "\n".join([self.install(text) if text else self._functions, start])
 
-    def by_hand(self, text: str, paths: Layout) -> str:
+    def by_hand(self, text: str) -> str:
         """Write each part of the text to its path, except the program, whose release is installed again."""
-        program, name = unit.unit_command(text)[0], posixpath.basename(paths.unit)
-        write = f"awk '/^### /{{to=$2;next}} to!=\"{program}\"{{print>to}}' {paths.former}"
-        programs = f"{PROGRAMS}/{image_tag(manifest.image_of(text))}/etcd*"
-        copy = f"cp --remove-destination {programs} {posixpath.dirname(program)}"
-        return f"{write} && {copy} && systemctl daemon-reload && systemctl restart {name}"
+        write = f"awk '/^### /{{to=$2;next}} to!=\"{service.program_of(text)}\"{{print>to}}' {self.kept('former')}"
+        copy = f"cp --remove-destination {PROGRAMS}/{image_tag(self.image(text))}/etcd* {_programs(text)}"
+        return f"{write} && {copy} && systemctl daemon-reload && systemctl restart {self.unit}"
 
-    def keep(self, text: str, paths: Layout) -> str:
+    def keep(self, text: str) -> str:
         """Return the script that keeps the programs beside those of other releases."""
-        return "\n".join([_functions(paths), shell_call("keep_release", posixpath.dirname(unit.unit_command(text)[0]))])
+        return "\n".join([self._functions, shell_call("keep_release", _programs(text))])
 
-    def stop(self, paths: Layout) -> str:
+    def stop(self) -> str:
         """Return the script that stops the service and disables it."""
-        return f"{_functions(paths)}\nstop"
+        return f"{self._functions}\nstop"
+
+    @property
+    def _functions(self) -> str:
+        return load_scripts("ssh/failing.sh", "forms/systemd.sh", work="service", unit=self.unit, releases=PROGRAMS)
 
 
-def _functions(paths: Layout) -> str:
-    name = posixpath.basename(paths.unit)
-    return load_scripts("ssh/failing.sh", "forms/systemd.sh", work="service", unit=name, releases=PROGRAMS)
+class DockerService(Service):
+    """A service that starts etcd with `docker run`, as kubespray's may."""
+
+    mode = "docker"
+    takes_new_members = False
+    is_in_container = True
 
 
-@lru_cache(maxsize=8)
-def _compiled(template: str) -> jinja2.Template:
-    environment = manifest.template_environment().overlay()
-    environment.filters = {**environment.filters, "flag": lambda value, name: unit.word(f"--{name}={value}")}
-    return environment.from_string(template)
-
-
-def _require_safeguards(text: str, member: Member, trusted: bytes | None) -> None:
-    """Reject a unit if the user's own template has removed a safeguard: see `manifest.require_safeguards`.
-
-    Raises:
-        InventoryError: one is missing, or the unit does not start etcd.
-    """
-    where, paths = f"{member.name}: template {Service.template}", layout(member.settings)
-    try:
-        started = unit.unit_command(text)[0]
-    except ValueError as error:
-        raise InventoryError(f"{where}: {error}") from error
-    expected = {
-        "ExecStart={{ program }}": started == PROGRAM,
-        f"AssertPathIsDirectory={paths.guard}": f"\nAssertPathIsDirectory={paths.guard}\n" in text,
-        f"{manifest.UNITS_TRUSTED_CA}={{{{ trusted_ca }}}}": manifest.trusted_ca(text) == manifest.fingerprint(trusted),
-        f"{manifest.UNITS_IMAGE}={{{{ settings.etcd_image }}}}": manifest.image_of(text) == member.settings.etcd_image,
-    }
-    if missing := [line for line, holds in expected.items() if not holds]:
-        remedy = "copy it from the template of this release"
-        raise InventoryError(f"{where}: expected the line {missing[0]}, found none; {remedy}")
+def _programs(text: str) -> str:
+    """Return the folder with etcd's programs."""
+    return posixpath.dirname(service.program_of(text))

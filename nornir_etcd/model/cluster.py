@@ -7,6 +7,7 @@ from typing import TypeVar
 
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT, url_host
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.forms import Form, form_of
 from nornir_etcd.settings import HostVariables, Settings
 from nornir_etcd.settings.addresses import initial_cluster_entries, is_loopback
 from nornir_etcd.settings.layers import DEFAULTS
@@ -58,6 +59,11 @@ class Member:
     def etcd_name(self) -> str:
         """Its name in the member list. `name` is that of its host."""
         return self.settings.etcd_name or self.name
+
+    @property
+    def form(self) -> Form:
+        """How it is expected to be started."""
+        return form_of(self.settings)
 
     @property
     def client_url(self) -> str:

@@ -6,7 +6,7 @@ import yaml
 
 from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.versions import version_or_none
-from nornir_etcd.model import yaml_text
+from nornir_etcd.texts import yaml_text
 
 NAME = "kubeadm-config"
 KEY = "ClusterConfiguration"

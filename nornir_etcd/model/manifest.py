@@ -1,14 +1,13 @@
-"""Generates a member's static Pod manifest as text. Pure: the caller reads the template and writes the result."""
+"""Renders and reads the text that starts a member, in any form. Pure: the caller reads the template and writes."""
 
 from __future__ import annotations
 
 import difflib
 import hashlib
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import cache, lru_cache
-from itertools import pairwise
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import urlsplit
 
@@ -19,27 +18,23 @@ from nornir_etcd.etcd.flags import server_flags
 from nornir_etcd.etcd.urls import CLIENT_PORT, METRICS_PORT, PEER_PORT, url_host
 from nornir_etcd.etcd.versions import live_path, ready_path
 from nornir_etcd.exceptions import InventoryError, one_line
-from nornir_etcd.model import unit, yaml_text
+from nornir_etcd.forms import Form, reader_of, static_pod, systemd
+from nornir_etcd.forms.static_pod import StaticPod
+from nornir_etcd.forms.systemd import Service
 from nornir_etcd.model.paths import layout
-from nornir_etcd.model.pod import container, content, mappings_in, pod, words_of
 from nornir_etcd.settings.addresses import initial_cluster_entries, ip
+from nornir_etcd.texts import yaml_text
+from nornir_etcd.texts.arguments import Hidden
 
 if TYPE_CHECKING:
     from nornir_etcd.model.cluster import Cluster, Member
 
-TEMPLATE, UNIT_TEMPLATE = "etcd.yaml.j2", "etcd.service.j2"
+TEMPLATE = StaticPod.template
+UNIT_TEMPLATE = Service.template
 """The templates' file names, in a workspace and in the package."""
 
 METRICS_URL = f"http://127.0.0.1:{METRICS_PORT}"
 """The URL for probes: plain HTTP on loopback, as in kubeadm, because a kubelet has no client certificate."""
-
-TRUSTED_CA = "nornir-etcd/trusted-ca"
-"""The annotation that identifies the CAs with which a Pod was started: the SHA-256 of `ca.pem` in etcd's folder. etcd
-and the API server read their CAs only when they start, so a change must create a new Pod
-(https://etcd.io/docs/v3.5/op-guide/security/)."""
-
-UNITS_TRUSTED_CA, UNITS_IMAGE = "TrustedCA", "Image"
-"""What a unit notes instead."""
 
 _SECRETS = r"(?i)(\b\w*(?:passphrase|password|secret)\w*=)\S+"
 _MOST_LINES = 2000
@@ -71,7 +66,7 @@ def template_environment() -> jinja2.Environment:
         autoescape=False,  # noqa: S701 - the output is YAML; every value is quoted by a filter of our own
     )
     env.filters["quote"] = yaml_text.quoted
-    env.filters["flag"] = _flag
+    env.filters["flag"] = StaticPod.flag_word
     return env
 
 
@@ -112,7 +107,7 @@ def context(
 def render(
     member: Member, cluster: Cluster, *, template: str, trusted: bytes | None, first_start: FirstStart | None = None
 ) -> str:
-    """Return a member's manifest. The same input always gives the same bytes.
+    """Return a member's text. The same input always gives the same bytes.
 
     Args:
         member: the member that the manifest is for.
@@ -125,8 +120,9 @@ def render(
         InventoryError: the template is invalid, or lacks something that `require_safeguards` requires.
     """
     values = context(member, cluster, trusted=trusted, first_start=first_start)
-    with template_errors(member, TEMPLATE):
-        text = _compiled(template).render(values)
+    form = member.form
+    with template_errors(member, form.template):
+        text = form.completed(_compiled(template, type(form)).render(values, **form.template_values))
     require_safeguards(text, member, trusted)
     return text
 
@@ -149,9 +145,7 @@ def fingerprint(trusted: bytes | None) -> str:
 @lru_cache(maxsize=256)
 def trusted_ca(manifest: str) -> str:
     """Return the fingerprint of the CAs in a member's manifest; empty if it has none."""
-    if unit.is_unit(manifest):
-        return unit.noted(manifest, UNITS_TRUSTED_CA)
-    return next((line.partition(":")[2].strip(" '\"") for line in manifest.splitlines() if _is_trusted_ca(line)), "")
+    return reader_of(manifest).trusted_ca(manifest)
 
 
 def but_for_trust(manifest: str) -> str:
@@ -160,48 +154,25 @@ def but_for_trust(manifest: str) -> str:
 
 
 def _is_trusted_ca(line: str) -> bool:
-    return line.strip().startswith((f"{TRUSTED_CA}:", f"{UNITS_TRUSTED_CA}="))
+    return line.strip().startswith((f"{static_pod.TRUSTED_CA}:", f"{systemd.TRUSTED_CA}="))
 
 
 def command_flags(manifest: str) -> dict[str, str]:
     """Return the flags of etcd in the manifest of its static Pod or in the unit of its service, by name without dashes.
 
     Raises:
-        ValueError: it is neither; the message has one line.
+        ValueError: it is neither, or does not show them (`texts.arguments.Hidden`); the message has one line.
     """
-    if unit.is_unit(manifest):
-        return unit.unit_flags(manifest)
-    flags: dict[str, str] = {}
-    for word, following in pairwise([*words_of(container(pod(manifest), "etcd")), "-"]):
-        if word.startswith("--"):
-            name, equals, value = word[2:].partition("=")
-            # Except for booleans, `--name VALUE` means the same as `--name=VALUE`.
-            flags[name] = (value if equals or following.startswith("-") else following).replace("$$", "$")
-    return flags
+    return reader_of(manifest).flags(manifest)
 
 
-def unreadable_flags(manifest: str, names: Collection[str]) -> str:
-    """Return why the values of some flags cannot be read from a manifest; empty if they can.
-
-    Args:
-        manifest: the manifest's text.
-        names: names of the flags, without dashes.
-
-    Raises:
-        ValueError: see `command_flags`.
-    """
-    flags = command_flags(manifest)
-    if "config-file" in flags:  # etcd then ignores all flags (https://etcd.io/docs/v3.5/op-guide/configuration/)
-        return f"they are in the file {flags['config-file']}"
-    if unit.is_unit(manifest):
-        return "" if flags else f"etcd is started by {unit.unit_command(manifest)[0]}"
-    etcd = container(pod(manifest), "etcd")
-    if (words := words_of(etcd)) and not flags:
-        return f"etcd is started by {words[0]}"
-    variables = {f"ETCD_{name.upper().replace('-', '_')}" for name in names if name not in flags}
-    names_in_pod = [str(variable.get("name")) for variable in mappings_in(etcd, "env")]
-    present = [name for name in names_in_pod if name in variables]
-    return f"the environment has {', '.join(present)}" if present else ""
+def hidden_by(manifest: str) -> str:
+    """Return why a valid text does not show the flags of etcd, such as a script in between; otherwise empty."""
+    try:
+        command_flags(manifest)
+    except ValueError as error:
+        return str(error) if isinstance(error, Hidden) else ""
+    return ""
 
 
 def advertised_address(manifest: str) -> str:
@@ -237,14 +208,7 @@ def image_of(manifest: str) -> str:
 
     For a service that others have made, it only has the release as its tag.
     """
-    if unit.is_unit(manifest):
-        release = unit.release_of(manifest)
-        return unit.noted(manifest, UNITS_IMAGE) or (f"etcd:{release}" if release else "")
-    try:
-        image = container(pod(manifest), "etcd").get("image")
-    except ValueError:
-        return ""
-    return image if isinstance(image, str) else ""
+    return reader_of(manifest).image(manifest)
 
 
 def starts_alike(present: str, expected: str) -> bool:
@@ -254,10 +218,8 @@ def starts_alike(present: str, expected: str) -> bool:
     """
     if present == expected:
         return True
-    if unit.is_unit(present) or unit.is_unit(expected):
-        return unit.without_comments(present) == unit.without_comments(expected)
     with suppress(ValueError):
-        return bool(content(present) == content(expected))
+        return reader_of(present).content(present) == reader_of(expected).content(expected)
     return False
 
 
@@ -276,9 +238,11 @@ def manifest_diff(old: str | None, new: str, path: str) -> str:
         new: the expected text.
         path: path on the host, for the header.
     """
-    if old is None or not unit.is_unit(old) or not unit.is_unit(new):
+    form = reader_of(new)
+    if old is None or reader_of(old) is not form:
         return _diff(old, new, path)
-    before, after = unit.parts(old), unit.parts(new)
+    before = form.parts(old, path)
+    after = form.parts(new, path)
     return "".join(_diff(before.get(path), after.get(path, ""), path) for path in before | after)
 
 
@@ -300,8 +264,10 @@ def _without_secrets(text: str) -> str:
 
 
 @lru_cache(maxsize=8)
-def _compiled(template: str) -> jinja2.Template:
-    return template_environment().from_string(template)
+def _compiled(template: str, form: type[Form]) -> jinja2.Template:
+    environment = template_environment().overlay()
+    environment.filters = {**environment.filters, "flag": form.flag_word}
+    return environment.from_string(template)
 
 
 def _listen_urls(address: str) -> tuple[str, str]:
@@ -318,29 +284,15 @@ def _listen_urls(address: str) -> tuple[str, str]:
     return ",".join(clients), f"https://{host}:{PEER_PORT}"
 
 
-def _flag(value: object, name: str) -> str:
-    """Return a quoted command-line flag. `$` is doubled, because the kubelet expands `$(NAME)` in a Pod's command."""
-    return yaml_text.quoted(f"--{name}={value}".replace("$", "$$"))
-
-
 def require_safeguards(manifest: str, member: Member, trusted: bytes | None) -> None:
-    """Reject a manifest if the user's own template has removed a safeguard.
-
-    There are two: the volume that stops a member from starting empty after it has lost its data, and the annotation
-    that restarts a member after its CAs have changed.
+    """Reject a text if the user's own template has removed a safeguard: see `Form.missing_safeguard`.
 
     Raises:
-        InventoryError: one is missing, or the text is not a Pod with a container `etcd`.
+        InventoryError: one is missing, or the text does not start etcd.
     """
-    guard, where = {"path": layout(member.settings).guard, "type": "Directory"}, f"{member.name}: template {TEMPLATE}"
     try:
-        volumes = mappings_in(pod(manifest)["spec"], "volumes")
-        command_flags(manifest)
+        missing = member.form.missing_safeguard(manifest, fingerprint(trusted))
     except ValueError as error:
-        raise InventoryError(f"{where}: {error}") from error
-    if not any(volume.get("hostPath") == guard for volume in volumes):
-        missing = f"expected a hostPath volume of type Directory on {guard['path']}, found none"
-        raise InventoryError(f"{where}: {missing}; without it a member without data would start under its old ID")
-    if trusted_ca(manifest) != fingerprint(trusted):
-        missing = f"expected the annotation {TRUSTED_CA}: " + "{{ trusted_ca | quote }}, found none"
-        raise InventoryError(f"{where}: {missing}; without it a member would keep using CAs that were replaced")
+        missing = str(error)
+    if missing:
+        raise InventoryError(f"{member.name}: template {member.form.template}: {missing}")

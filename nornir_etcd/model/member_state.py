@@ -8,12 +8,13 @@ from typing import TypeVar
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
-from nornir_etcd.model import unit
 from nornir_etcd.model.cluster import Member
-from nornir_etcd.model.host_paths import host_flags
-from nornir_etcd.model.manifest import FirstStart, first_start_of, starts_alike
+from nornir_etcd.model.host_paths import host_flags, known_mounts, with_host_paths
+from nornir_etcd.model.manifest import FirstStart, first_start_of, hidden_by, starts_alike
 from nornir_etcd.model.observation import DataDirectory, EndpointObservation, HostDetails, HostObservation
 from nornir_etcd.model.paths import Layout, layout
+from nornir_etcd.texts.pod import Mount
+from nornir_etcd.texts.service import release_of
 from nornir_etcd.unknown import Maybe, Unknown
 
 KUBELET_DELAY = 60.0
@@ -94,19 +95,51 @@ class MemberState(Member):
 
     @cached_property
     def flags(self) -> Maybe[dict[str, str]]:
-        """The flags with which etcd is started, by name without dashes, with the host's paths: see `host_flags`."""
+        """The flags that etcd has, by name without dashes, with the host's paths: see `host_flags`.
+
+        If others have started it, they are those of its process, whatever lies between it and its files.
+        """
+        process = self.host.process
+        is_ours = not self.paths.foreign and not self.hidden_by
+        if process is None or is_ours or self.is_moving:
+            return self.written_flags
+        if isinstance(process.flags, Unknown):
+            return process.flags
+        return with_host_paths(process.flags, self.mounts)
+
+    @cached_property
+    def mounts(self) -> tuple[Mount, ...]:
+        """What etcd sees of its host; nothing if that is unknown."""
+        return known_mounts(self.present or "", self.host.process.mounts if self.host.process else ())
+
+    @cached_property
+    def written_flags(self) -> Maybe[dict[str, str]]:
+        """The flags that etcd gets at its next start, in the same way: those in its files."""
         if self.host.error is not None:
             return self.host.error
+        if not self.form.can_start:
+            return Unknown("no etcd runs on its ports")
         if self.present is None:
             return Unknown(f"{self.paths.manifest}: not there, or not readable")
         try:
             return host_flags(self.present)
         except ValueError as error:
-            return Unknown(f"{self.paths.manifest}: {error}")
+            return Unknown(f"{self.starting_file if self.is_moving else self.paths.manifest}: {error}")
+
+    @cached_property
+    def hidden_by(self) -> str:
+        """Why only its process shows its flags, such as a script that starts it; empty if its files do."""
+        if not self.form.can_start:
+            return f"etcd is started by {self.form.starter}"
+        return hidden_by(self.present or "")
 
     def flag(self, name: str) -> str:
-        """Return the value of a flag in the manifest on the host; empty if it has none or is unknown."""
+        """Return the value of one of `flags`; empty if it has none or is unknown."""
         return "" if isinstance(self.flags, Unknown) else self.flags.get(name, "")
+
+    def written_flag(self, name: str) -> str:
+        """Return the value of one of `written_flags`, or of `flags` if its files do not show them."""
+        return self.flag(name) if isinstance(self.written_flags, Unknown) else self.written_flags.get(name, "")
 
     @property
     def former_manifest(self) -> str | None:
@@ -126,7 +159,7 @@ class MemberState(Member):
     @property
     def is_taken_out(self) -> bool:
         """Whether a restart has taken its manifest out, and not put it back. A restore or a move takes precedence."""
-        is_stopped = self.host.has(self.paths.stopped) or self.is_moving or self.paths.is_service
+        is_stopped = self.host.has(self.paths.stopped) or self.is_moving or not self.form.is_watched
         return self.lacks_manifest and self.has_data and self.host.has(self.paths.taken_out) and not is_stopped
 
     @property
@@ -209,7 +242,7 @@ class MemberState(Member):
         a changed unit: see `awaits_start`.
         """
         is_recent = self.host.clock - self.written < KUBELET_DELAY
-        return not self.paths.is_service and self.is_older_than_manifest and is_recent
+        return self.form.is_watched and self.is_older_than_manifest and is_recent
 
     @property
     def was_replaced(self) -> bool:
@@ -239,8 +272,8 @@ class MemberState(Member):
     @property
     def other_release(self) -> str:
         """The release that its service still runs, if another one has replaced it on disk; otherwise empty."""
-        container, on_disk = self.host.container, unit.release_of(self.manifest or "")
-        is_running = container is not None and container.running and self.paths.is_service
+        container, on_disk = self.host.container, release_of(self.manifest or "")
+        is_running = container is not None and container.running and self.form.has_programs
         running = container.image.rpartition(":")[2] if container is not None and is_running else ""
         return running if on_disk and on_disk != running else ""
 
@@ -250,7 +283,7 @@ class MemberState(Member):
 
         A kubelet does that by itself.
         """
-        if not self.paths.is_service or not self.has_manifest or isinstance(self.host.containers, Unknown):
+        if self.form.is_watched or not self.has_manifest or isinstance(self.host.containers, Unknown):
             return False
         container = self.host.container
         has_ended = container is None or container.state == "CONTAINER_EXITED"
@@ -262,8 +295,7 @@ _M = TypeVar("_M", bound=Member)
 
 def in_other_form(member: _M) -> _M:
     """Return a member as if it was expected in the other form of deployment: a service, or a static Pod."""
-    mode = "systemd" if member.settings.etcd_deploy_mode == "manifest" else "manifest"
-    return replace(member, settings=member.settings.model_copy(update={"etcd_deploy_mode": mode}))
+    return replace(member, settings=member.settings.model_copy(update={"etcd_deploy_mode": member.form.other_mode}))
 
 
 def _data_directory(manifest: str) -> str | None:

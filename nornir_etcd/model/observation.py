@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from nornir_etcd.model.apiserver import ApiServer
     from nornir_etcd.model.machine import Boot, OtherEtcd
     from nornir_etcd.runtimes.container import Container
+    from nornir_etcd.texts.pod import Mount
 
 
 CLOCK_LIMIT = 1.0
@@ -159,6 +160,14 @@ class Listener(NamedTuple):
     uid: int = -1  # of the process
 
 
+class Process(NamedTuple):
+    """The etcd that listens on a member's ports."""
+
+    pid: int
+    flags: Maybe[Mapping[str, str]]  # from its arguments, its environment or its configuration file; its own paths
+    mounts: tuple[Mount, ...]  # what it sees of its host
+
+
 class Volume(NamedTuple):
     """The file system of a folder, or of its nearest existing parent."""
 
@@ -225,6 +234,7 @@ class HostObservation:
     refuses_ssh: bool = False  # whether nothing listens on its SSH port
     boot: Maybe[Boot] = NOT_READ  # read with the host details
     other_etcds: Maybe[tuple[OtherEtcd, ...]] = NOT_READ  # not in the inventory; only read before the machine stops
+    process: Process | None = field(default=None, repr=False)  # None: no etcd is seen on its ports
 
     @property
     def container(self) -> Container | None:

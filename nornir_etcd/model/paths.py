@@ -12,6 +12,8 @@ from __future__ import annotations
 import posixpath
 from typing import TYPE_CHECKING, NamedTuple
 
+from nornir_etcd.forms import Form, form_of, other_form
+
 if TYPE_CHECKING:
     from nornir_etcd.settings import Settings
 
@@ -58,30 +60,34 @@ class Layout(NamedTuple):
     apiserver_certificate: str  # the API server's client certificate for etcd, whichever tool made it
     apiserver_key: str
     apiserver_manifest: str  # its static Pod
-    user: str = "root"  # who runs etcd, and owns its keys and data
+    form: Form  # how etcd is started
     client_certificates: tuple[str, ...] = ()  # more certificates of etcd's CA, if another tool built the cluster
     foreign: bool = False  # another tool built the cluster, and its files keep their paths
-    is_service: bool = False  # systemd starts etcd, not a kubelet
+
+    @property
+    def user(self) -> str:
+        """Who runs etcd, and owns its keys and data."""
+        return self.form.user
 
     @property
     def manifest(self) -> str:
         """The file that starts etcd: the manifest of its static Pod, or the unit of its service."""
-        return self.unit if self.is_service else self.pod
+        return self.form.file
 
     @property
     def manifest_mode(self) -> int:
         """The expected mode of that file."""
-        return UNIT_MODE if self.is_service else MANIFEST_MODE
+        return self.form.file_mode
 
     @property
     def elsewhere(self) -> str:
         """The file that starts etcd if it was deployed in the other way."""
-        return self.pod if self.is_service else self.unit
+        return self.other.manifest
 
     @property
     def other(self) -> Layout:
         """The paths if etcd was deployed in the other way."""
-        return self._replace(is_service=not self.is_service)
+        return self._replace(form=other_form(self.form))
 
     @property
     def keys(self) -> tuple[str, ...]:
@@ -126,17 +132,17 @@ class Layout(NamedTuple):
     @property
     def staging(self) -> str:
         """A folder on the manifest's file system, but outside the folder that the kubelet watches."""
-        return posixpath.dirname(posixpath.dirname(self.unit)) if self.is_service else self.kube_base_dir
+        return self.form.staging
 
     @property
     def former(self) -> str:
         """The path for the previous manifest after an upgrade: outside the folder that the kubelet watches."""
-        return f"{self.staging}/{self._file}.former"
+        return self.form.kept("former")
 
     @property
     def stopped(self) -> str:
         """The path for the manifest while a restore has stopped the member."""
-        return f"{self.staging}/{self._file}.stopped"
+        return self.form.kept("stopped")
 
     @property
     def taken_out(self) -> str:
@@ -146,24 +152,12 @@ class Layout(NamedTuple):
     @property
     def moving(self) -> str:
         """The path for the file that starts etcd while a member is moved to the other form of deployment."""
-        return f"{self.staging}/{self._file}.moving"
+        return self.form.kept("moving")
 
     @property
     def condition(self) -> str:
         """The unit's drop-in during a move: the service starts only if the static Pod has no manifest."""
         return f"{self.unit}.d/moving.conf"
-
-    @property
-    def masks(self) -> tuple[str, ...]:
-        """The paths at which a link to /dev/null masks the unit: its own, and those that systemd reads before it."""
-        if not self.is_service:
-            return ()
-        permanent, temporary = (f"{root}/systemd/system/{self._file}" for root in ("/etc", "/run"))
-        return (permanent,) if self.unit == permanent else (permanent, temporary, self.unit)
-
-    @property
-    def _file(self) -> str:
-        return posixpath.basename(self.unit) if self.is_service else "etcd.yaml"
 
     @property
     def apiserver_stopped(self) -> str:
@@ -188,7 +182,8 @@ class Layout(NamedTuple):
     @property
     def volumes(self) -> tuple[str, ...]:
         """The folders that are written to. Each may be on its own file system."""
-        return (self.data, self.ca_dir, self.staging, posixpath.dirname(self.manifest))
+        starts = (self.staging, posixpath.dirname(self.manifest)) if self.form.can_start else ()
+        return (self.data, self.ca_dir, *starts)
 
     @property
     def observed(self) -> tuple[str, ...]:
@@ -199,7 +194,7 @@ class Layout(NamedTuple):
         if self.foreign:
             etcd = (self.etcd, *self._etcd_certificates, *self.ca_keys.values(), *self.pairs, *self.pairs.values())
         # In this order, a manifest that is put back meanwhile is seen in one of its places.
-        starts = (self.taken_out, self.pod, self.unit, *self.masks)
+        starts = (self.taken_out, self.pod, self.unit, *self.form.masks)
         paths = (self.ca, *etcd, self.manifests, *starts, self.data, self.guard, *apiserver, *replaced)
         return tuple(dict.fromkeys(paths))
 
@@ -248,6 +243,5 @@ def layout(settings: Settings) -> Layout:
         apiserver_manifest=settings.etcd_apiserver_manifest,
         client_certificates=settings.etcd_client_certificates,
         foreign=settings.etcd_preset != "cfssl",
-        is_service=settings.etcd_deploy_mode != "manifest",
-        user="root" if settings.etcd_deploy_mode == "manifest" else settings.etcd_user,
+        form=form_of(settings),
     )

@@ -84,7 +84,7 @@ def lost_addresses(member: MemberState) -> dict[str, str]:
 
 def _addresses(member: MemberState, *flags: str) -> Iterator[str]:
     """Yield the addresses in some URLs of a member. kubespray may have one for its peers and another one for itself."""
-    for url in ",".join(map(member.flag, flags)).split(","):
+    for url in ",".join(map(member.written_flag, flags)).split(","):
         host = urlsplit(url).hostname
         if host and host not in _ANY and not is_loopback(host):
             yield host

@@ -15,7 +15,6 @@ from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.connect import maybe
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.result import Completed, last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
@@ -97,7 +96,7 @@ def read_container_log(
     container, manifest = observation.container, observation.files.get(layout(member.settings).manifest)
     if container is None or (manifest is not None and container.created_ns / 1e9 < manifest.mtime):
         return None
-    script = runtime_of(member.settings).last_lines(container.id, lines)
+    script = member.form.runtime.last_lines(container.id, lines)
     return run_script(host, config, script, deadline=DEADLINE, check=False, purpose="log of etcd")
 
 

@@ -10,8 +10,8 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.etcd import versions
 from nornir_etcd.exceptions import AuthenticationFailed, HostKeyUnknown, HostRefused, NornirEtcdError
-from nornir_etcd.forms.in_place import as_found, newest_tag
 from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.in_place import as_found, newest_tag
 from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import CLOCK_LIMIT, ClockOffset, HostObservation
@@ -20,7 +20,6 @@ from nornir_etcd.observe.connect import maybe
 from nornir_etcd.observe.scripts.preflight import clock_offset
 from nornir_etcd.observe.scripts.survey import READ_CLOCK, Survey
 from nornir_etcd.report.text import harmless
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
@@ -49,7 +48,7 @@ def observe_host(task: Task, cluster: Cluster, *, host_details: bool = False) ->
     """
     member = cluster.member(task.host.name)
     peers = [peer.address for peer in cluster.members if peer != member]
-    runtime, token = runtime_of(member.settings), secrets.token_hex(8)
+    runtime, token = member.form.runtime, secrets.token_hex(8)
     survey = Survey(layout(member.settings), runtime, token, member.address, peers, host_details)
     try:
         done = _survey(task, survey.script(), "look at the host")
@@ -72,13 +71,13 @@ def with_program(host: HostObservation, member: Member) -> HostObservation:
     If the service was moved to a static Pod, its program was kept.
     """
     paths, container = layout(member.settings), host.container
-    if not (paths.foreign and paths.is_service) or isinstance(host.images, Unknown):
+    if not (paths.foreign and paths.form.has_programs) or isinstance(host.images, Unknown):
         return host
     state = MemberState.of(member, host)
     settings = as_found(member, state.present, newest_tag([state]))
     images = dict(host.images)
     if container and container.image_id and not state.other_release:  # only a program that runs has a digest
-        images[image_of(host.texts.get(paths.unit, ""))] = container.image_id
+        images[image_of(host.texts.get(paths.manifest, "")) or settings.etcd_image] = container.image_id
     release = versions.version_or_none(settings.etcd_version)
     programs = [image for name, image in images.items() if versions.version_or_none(name.rpartition(":")[2]) == release]
     if not programs:

@@ -11,7 +11,6 @@ from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.connect import maybe
 from nornir_etcd.observe.containers import DEADLINE, LINES, lines_of
 from nornir_etcd.observe.host import observe_host
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import Maybe, Unknown
@@ -30,7 +29,7 @@ def observe_milestones(
 
 
 def _read_milestones(task: Task, cluster: Cluster, containers: dict[str, str]) -> tuple[LogEntry, ...]:
-    log = runtime_of(cluster.member(task.host.name).settings).last_lines(containers[task.host.name], SEARCHED)
+    log = cluster.member(task.host.name).form.runtime.last_lines(containers[task.host.name], SEARCHED)
     search = load_scripts("observe/milestones.sh", lost=LOST, reached=REACHED, probed=PROBED, raised=RAISED)
     lines = _lines(task, f"{search}\n{log} | milestones")
     return () if isinstance(lines, Unknown) else tuple(entries(lines))
@@ -47,10 +46,9 @@ def read_last_lines(task: Task, cluster: Cluster) -> Maybe[list[str]]:
     if isinstance(unread := host.error or host.containers, Unknown):
         return unread
     member = cluster.member(task.host.name)
-    runtime = runtime_of(member.settings)
+    runtime = member.form.runtime
     if host.container is None:
-        log = runtime.log_command("") if member.settings.etcd_deploy_mode == "systemd" else "journalctl --unit=kubelet"
-        expected, remedy = "an etcd that runs or has run", f"read `{log}` there"
+        expected, remedy = "an etcd that runs or has run", f"read `{member.form.start_log}` there"
         return Unknown(str(CommandFailed("no log", host=member.name, expected=expected, found="none", remedy=remedy)))
     return _lines(task, runtime.last_lines(host.container.id, LINES))
 

@@ -4,7 +4,6 @@ The controller has no certificate for them, so the host uses those of the etcd i
 """
 
 import json
-import secrets
 from collections.abc import Sequence
 from http import HTTPStatus
 from urllib.parse import urlsplit
@@ -38,9 +37,8 @@ def observe_other_etcds(task: Task, members: Sequence[MemberState]) -> tuple[Oth
     Raises:
         RemoteError: the host could not be read.
     """
-    token = secrets.token_hex(8)
-    done = run_script(task.host, task.nornir.config, processes_script(token), deadline=SURVEY_DEADLINE, purpose=PURPOSE)
-    processes = parse_processes(done.stdout.decode(errors="replace"), token)
+    done = run_script(task.host, task.nornir.config, processes_script(), deadline=SURVEY_DEADLINE, purpose=PURPOSE)
+    processes = parse_processes(done.stdout.decode(errors="replace"))
     addresses = members[0].host.addresses
     remote = set() if isinstance(addresses, Unknown) else {each for each in addresses if not is_loopback(each)}
     return tuple(
@@ -51,7 +49,7 @@ def observe_other_etcds(task: Task, members: Sequence[MemberState]) -> tuple[Oth
 
 
 def _is_of(member: MemberState, process: EtcdProcess) -> bool:
-    """Whether a process is a member's: it has its peer URL or, if its settings are in a file, its peer port."""
+    """Whether a process is a member's: it has its peer URL or, if its settings cannot be read, its peer port."""
     listeners = () if isinstance(member.host.listeners, Unknown) else conflicts(member.host.listeners, member)
     holds_port = any((listener.port, listener.pid) == (PEER_PORT, process.pid) for listener in listeners)
     return holds_port or member.peer_url in process.peer_urls
@@ -59,8 +57,8 @@ def _is_of(member: MemberState, process: EtcdProcess) -> bool:
 
 def _members(task: Task, process: EtcdProcess, addresses: set[str]) -> Maybe[tuple[OtherMember, ...]]:
     """Return the members of a process's cluster. Its peer port lists them (server/etcdserver/api/etcdhttp/peer.go)."""
-    if path := process.flags.get("config-file"):
-        return Unknown(f"its settings are in {path}")
+    if process.problem:
+        return Unknown(process.problem)
     (answer,) = get_on_host(task, [Request(f"{process.peer_urls[0]}/members", process.credentials("peer-"))], PURPOSE)
     listed = _listed(answer)
     if isinstance(listed, Unknown):

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 if TYPE_CHECKING:
     from nornir_etcd.backups.manifest import Manifest
     from nornir_etcd.model.cluster import Cluster
+    from nornir_etcd.model.fault import Fault
     from nornir_etcd.settings import Settings
     from nornir_etcd.unknown import Maybe
 
@@ -137,6 +138,7 @@ class Desired(NamedTuple):
     names_version: bool = False  # whether the operator has named the release for this run, which may then be older
     all_members: bool = False  # whether the operator has asked for this run that API servers get all members
     keeps_servers_in_kubeadm: bool = False  # whether kubeadm's configuration gets them too
+    uneditable: Mapping[str, Fault] = {}  # why a host cannot get the expected text; `manifests` has its present one
     rehearsal: Rehearsal = "first"
     leaders: Mapping[str, str] = {}  # why a host should lead its cluster, by its name
     is_compacted_by_clients: bool = False  # as the API servers of Kubernetes do it; only read if it matters

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from nornir_etcd.exceptions import argument
-from nornir_etcd.forms.in_place import reasons
+from nornir_etcd.model.in_place import reasons
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state, list_disagreement
 from nornir_etcd.pki.trust import CLUSTER
@@ -19,7 +19,16 @@ from nornir_etcd.plan.data.backup import backed_up, plan_backup
 from nornir_etcd.plan.data.maintenance import plan_maintenance
 from nornir_etcd.plan.data.recovery import plan_recovery
 from nornir_etcd.plan.data.restore import plan_restore
-from nornir_etcd.plan.deployment import ansible_role, images, moves, origin, other_tools, releases, rolling_restart
+from nornir_etcd.plan.deployment import (
+    ansible_role,
+    edits,
+    images,
+    moves,
+    origin,
+    other_tools,
+    releases,
+    rolling_restart,
+)
 from nornir_etcd.plan.deployment.diffs import manifest_diffs
 from nornir_etcd.plan.deployment.restart_method import putting_back
 from nornir_etcd.plan.desired import AS_DUE, Desired
@@ -79,8 +88,9 @@ def _refusals(desired: Desired, state: ClusterState) -> list[str]:
     """Return why a cluster must not be changed, if all other unknown values would follow from that."""
     allowed = desired.allowed
     refusals = origin.origin_refusals(
-        state, data=bool(allowed - {"certificates", *BY_RPC}), loopback=bool(allowed - BY_RPC)
+        state, data=bool(allowed - {"certificates", *BY_RPC}), files=bool(allowed - BY_RPC)
     )
+    refusals = refusals or list(edits.edit_refusals(desired, state))
     if unclear := list_disagreement(state):
         refusals.append(f"{state.name}: {unclear}")
     continues = "data" in allowed or ("quorum" in allowed and progress.interrupted_command(state) != "restore")
@@ -116,6 +126,8 @@ def _for_the_others(desired: Desired, state: ClusterState, store: StoreContent) 
 
 def _completed(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     """Refuse a plan whose members could not read their data. In clusters that others built, a backup comes first."""
+    if refusals := tuple(edits.join_refusals(planned, desired, state)):
+        return Plan(refusals=refusals, final=True)
     written = {step.host for step in planned.steps if step.action.touches == "manifest"}
     written -= {step.host for step in planned.steps if step.action in NEW_DATA}
     manifests = {host: desired.manifests[host] for host in written}

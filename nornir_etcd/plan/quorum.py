@@ -9,7 +9,6 @@ from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.unknown import Unknown
 
 HEALTHY_FIRST = "make its members healthy first, see `nornir-etcd verify`"
@@ -45,7 +44,7 @@ def runtime_fault(member: MemberState) -> Fault | None:
 
     The new container could not be distinguished from the old one, so nothing would prove a restart.
     """
-    remedy = f"make sure that {runtime_of(member.settings).client} works there"
+    remedy = f"make sure that {member.form.runtime.client} works there"
     for answer in (member.host.containers, member.host.images):
         if isinstance(answer, Unknown):
             return Fault(f"the runtime does not answer: {answer.reason}", remedy)

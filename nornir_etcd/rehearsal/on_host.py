@@ -19,6 +19,8 @@ from nornir.core.inventory import Host
 from nornir_etcd.backups.manifest import Manifest
 from nornir_etcd.etcd.versions import ETCDUTL, has_feature, parse_version
 from nornir_etcd.exceptions import BackupError
+from nornir_etcd.forms import FORMS
+from nornir_etcd.forms.static_pod import StaticPod
 from nornir_etcd.images.blob import local_file
 from nornir_etcd.images.provide import provide
 from nornir_etcd.rehearsal import temporary_etcd
@@ -84,7 +86,7 @@ def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
 
 def _runtime_on(host: Host, default: str) -> Runtime:
     """Return the runtime of a host, which may not belong to a cluster."""
-    if host.get("etcd_deploy_mode") == "systemd":
+    if FORMS.get(host.get("etcd_deploy_mode"), StaticPod).has_programs:
         return Systemd("etcd.service", runtime(default))
     name = str(host.get("container_runtime", default))
     return runtime(name if name in {"containerd", "docker"} else default)

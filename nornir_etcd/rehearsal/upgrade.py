@@ -19,6 +19,7 @@ from nornir_etcd.etcd.log import exit_reason, quoted_message
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.etcd_client.connection import LOOKAHEAD
 from nornir_etcd.exceptions import StepFailed, argument
+from nornir_etcd.forms import form_of
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState
@@ -28,7 +29,6 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.upgrade.rehearsal import METRICS_PORT, flags_for_copy
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.result import Completed, last_lines
 from nornir_etcd.ssh.run import Reply, run_script
 from nornir_etcd.ssh.script import load_scripts
@@ -147,7 +147,7 @@ def _beginning(chunks: Iterator[Any]) -> tuple[bytes, int]:
 
 def _script(member: MemberState, image: str, manifest: str, size: int) -> str:
     settings, paths, token = member.settings, member.paths, secrets.token_hex(4)
-    runtime, name, copy = runtime_of(settings), f"rehearsal-{token}", f"{paths.data}/{REHEARSAL}{token}"
+    runtime, name, copy = form_of(settings).runtime, f"rehearsal-{token}", f"{paths.data}/{REHEARSAL}{token}"
     flags = flags_for_copy(manifest, parse_version(image.rpartition(":")[2]), copy)
     return load_scripts(
         "ssh/failing.sh",

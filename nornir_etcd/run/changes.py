@@ -201,7 +201,7 @@ def planned_for(look: Look) -> tuple[Plan, list[Finding]]:
     """Return the plan for an observed cluster, and the findings of preflight."""
     planned = Plan(refusals=look.blocked) if look.blocked else plan(look.desired, look.observation, look.content)
     observation = look.observation
-    pods = {member.name for member in look.cluster.members if member.settings.etcd_deploy_mode == "manifest"}
+    pods = {member.name for member in look.cluster.members if not member.form.has_programs}
     if pulling := pods & {step.host for step in planned.steps if step.action is Action.PULL_IMAGE}:
         observation = observe_registry(look.nr, look.cluster, observation, pulling)
     planned, findings = preflighted(look.desired, observation, planned)

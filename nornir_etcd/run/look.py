@@ -13,12 +13,14 @@ from nornir_etcd.backups.catalogue import Newest
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.exceptions import PkiError
-from nornir_etcd.forms import expected_text
-from nornir_etcd.forms.in_place import as_found, newest_tag
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.expected_text import expected_text
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.in_place import as_found, newest_tag
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state
+from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.connect import connection_extras
 from nornir_etcd.observe.peers import observe_handshakes
@@ -83,7 +85,7 @@ class Look:
         cluster = with_present_releases(self.state, upgrades="version" in self.run.runbook.changes)
         content, observation, inventory = self.content, self.observation, self.nr.inventory
         issued = {name: pair.certificate for name, pair in content.leaves.items() if pair.certificate is not None}
-        manifests = manifests_of(cluster, self.run, content, observation, trusting_hosts=True)
+        manifests, uneditable = manifests_of(cluster, self.run, content, observation, trusting_hosts=True)
         authority = authority_report(cluster, content, observation)
         member, client = cluster.members[0], None
         with suppress(PkiError, KeyError):  # errors are reported when the controller connects
@@ -94,7 +96,17 @@ class Look:
             cluster = replace(cluster, ca=content.trusted)  # the CAs with which the controller now verifies its members
         state, now = cluster_state(cluster, observation), datetime.now(tz=timezone.utc)
         left_out = frozenset(self.run.selection.left_out)
-        return ClusterFacts(state, issued, now, manifests, authority, client, backups=self.backups, left_out=left_out)
+        return ClusterFacts(
+            state,
+            issued,
+            now,
+            manifests,
+            authority,
+            client,
+            backups=self.backups,
+            uneditable=uneditable,
+            left_out=left_out,
+        )
 
 
 @dataclass(frozen=True)
@@ -182,9 +194,10 @@ def desired_state(cluster: Cluster, run: Run, content: StoreContent, observation
         InventoryError: the manifest's template cannot be rendered.
     """
     options = run.options
+    manifests, uneditable = manifests_of(cluster, run, content, observation)
     return Desired(
         cluster,
-        manifests_of(cluster, run, content, observation),
+        manifests,
         run.scope,
         run.runbook.changes,
         datetime.now(tz=timezone.utc),
@@ -198,6 +211,7 @@ def desired_state(cluster: Cluster, run: Run, content: StoreContent, observation
         names_version="etcd_version" in (options.overrides or {}),
         all_members=options.all_members,
         keeps_servers_in_kubeadm=options.update_kubeadm_config and "apiservers" in run.runbook.changes,
+        uneditable=uneditable,
         rehearsal=options.rehearsal,
         leaders=options.leaders,
     )
@@ -205,8 +219,10 @@ def desired_state(cluster: Cluster, run: Run, content: StoreContent, observation
 
 def manifests_of(
     cluster: Cluster, run: Run, content: StoreContent, observation: ClusterObservation, *, trusting_hosts: bool = False
-) -> dict[str, str]:
-    """Return the expected manifest of every member, by host. Values for a completed first start stay unchanged.
+) -> tuple[dict[str, str], dict[str, Fault]]:
+    """Return the expected manifest of every member, and why some cannot be written, each by host.
+
+    These keep their present text. Values for a completed first start stay unchanged.
 
     Args:
         cluster: the expected cluster.
@@ -216,13 +232,17 @@ def manifests_of(
         trusting_hosts: if the controller has no CA, for example because it only verifies, use the CA on each host.
     """
     if not run.options.ssh and not run.runbook.changes:  # there are none to compare them with
-        return {}
+        return {}, {}
     members = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
     manifests = {}
+    uneditable = {}
     for member in members:
         ca = member.host.texts.get(member.paths.trusted_ca, "") if trusting_hosts else ""
         trusted = content.trusted or ca.encode() or None
-        manifests[member.name] = expected_text(
-            member, cluster, templates=run.templates, trusted=trusted, members=members
-        )
-    return manifests
+        try:
+            text = expected_text(member, cluster, templates=run.templates, trusted=trusted, members=members)
+        except Uneditable as error:
+            text = member.manifest or ""
+            uneditable[member.name] = error.fault
+        manifests[member.name] = text
+    return manifests, uneditable

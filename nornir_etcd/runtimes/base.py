@@ -18,6 +18,8 @@ PULL_DEADLINE = 600.0
 class Runtime(Protocol):
     """A container runtime. Scripts are POSIX sh. Parsers read their output."""
 
+    name: str
+    """What the runtime calls itself."""
     client: str
     """The runtime's command-line program. It has the subcommands version, images, logs, rmi and stop."""
     tools: tuple[str, ...]
@@ -26,6 +28,11 @@ class Runtime(Protocol):
     """A command that prints the name of the runtime."""
     functions: str
     """The file with the shell functions that await.sh uses."""
+
+    @property
+    def version_command(self) -> str:
+        """The command with which an operator sees whether the runtime answers."""
+        return f"{self.client} version"
 
     def list_containers(self) -> str:
         """Return a script that lists the containers of etcd and of an API server, including exited ones."""

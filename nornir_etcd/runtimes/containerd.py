@@ -20,6 +20,7 @@ _NAME = r"(?m)^RuntimeName: *(\S+)"
 class Containerd(Runtime):
     """The runtime `containerd`."""
 
+    name = "containerd"
     client = "crictl"
     tools = ("crictl",)
     ask_name = "crictl version"

@@ -27,6 +27,7 @@ _NONE = "<none>"
 class Docker(Runtime):
     """The runtime `docker`."""
 
+    name = "docker"
     client = "docker"
     tools = ("docker",)
     ask_name = "docker version --format '{{json .Server}}'"

@@ -29,9 +29,11 @@ class Systemd(Runtime):
         pods: the container runtime.
     """
 
+    name = "systemd"
     client = "systemctl"
     tools = ("systemctl", "systemd-run", "journalctl", "chown", "find", "gzip", "tar", "useradd")
     ask_name = "systemctl --version"
+    version_command = ask_name
     functions = "runtimes/systemd.sh"
 
     def __init__(self, unit: str, pods: Runtime) -> None:

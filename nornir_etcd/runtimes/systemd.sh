@@ -23,6 +23,11 @@ show_run() {
     run=$(TZ=UTC systemctl show --property="$shown" "$unit") || return
     pid=${run##*MainPID=}
     exe=/proc/${pid%%[!0-9]*}/exe
+    # A shell that has started etcd may wait for it.
+    # shellcheck disable=SC2013 # the lines have no spaces
+    case $(readlink "$exe") in */etcd* | '') ;; *) for group in $(grep -lF "/$unit" /proc/[0-9]*/cgroup 2>/dev/null); do
+        case $(readlink "${group%/*}/exe") in */etcd | */etcd\ *) exe=${group%/*}/exe ;; esac
+    done ;; esac
     program=$(sha256sum "$exe" 2>/dev/null)
     release=
     case $(readlink "$exe") in */etcd' (deleted)') release=$("$exe" --version | sed -n 's/^etcd Version: //p') ;; esac

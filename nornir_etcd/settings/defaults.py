@@ -24,9 +24,9 @@ class Settings(BaseModel):
     model_config = ConfigDict(frozen=True, extra="ignore", validate_default=True)
 
     # Variables of the role.
-    etcd_deploy_mode: Literal["manifest", "systemd", "docker"] = "manifest"
-    """How etcd runs: as a static Pod (manifest), as a service (systemd), or in Docker without a kubelet (docker, only
-    for clusters that others built)."""
+    etcd_deploy_mode: Literal["manifest", "systemd", "docker", "process"] = "manifest"
+    """How etcd runs: as a static Pod (manifest), or as a service (systemd). Only in clusters that others built: as a
+    service that runs Docker (docker), or started by something else, so that it is never stopped (process)."""
     etcd_data_dir: NodePath = "/var/lib/etcd"
     """Data directory on the host."""
     etcd_version: Annotated[str, BeforeValidator(values.etcd_version)] = "3.5.16-0"

@@ -97,8 +97,8 @@ def _folders(s: Settings) -> Problems:
 
 
 def _paths_of_deploy(s: Settings) -> Problems:
-    if s.etcd_deploy_mode == "docker":
-        text = "expected manifest or systemd: new members are not started through Docker"
+    if s.etcd_deploy_mode not in {"manifest", "systemd"}:
+        text = f"expected manifest or systemd: {s.etcd_deploy_mode} is only for clusters that others built"
         yield ("etcd_deploy_mode", "etcd_preset"), text
     if not re.fullmatch(r"/(?:etc|usr/local/lib|usr/lib|lib)/systemd/system/[^/]+\.service", s.etcd_unit_path):
         text = f"expected a file such as /etc/systemd/system/etcd.service, found {s.etcd_unit_path!r}"

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.model import unit
 from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.texts import unit
 from tests.lab.conftest import lab_of
 from tests.lab.test_lab_life import index_of, start_pod, traces
 
@@ -134,6 +134,6 @@ def test_units_and_environments_are_read_as_systemd_reads_them(machines: Lab, ne
         words, _, variables = (root / "run/words").read_bytes().decode().partition("=\n")
         machines.run("node-2", f"{functions}\nservice >/run/shown")
         shown = (root / "run/shown").read_bytes().decode()
-        assert unit.unit_command(shown) == words.split("\0")[:-1]
+        assert [word.value for word in unit.command_words(shown)] == words.split("\0")[:-1]
         own = {one.value for one in unit.environment_variables(shown) if one.value.startswith("ETCD_")}
         assert own == {one for one in variables.split("\0") if one.startswith("ETCD_")}

@@ -8,11 +8,10 @@ from nornir_etcd.apply.apiserver.pod import ApiServerPod, read_pod, replace_mani
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state, write_to_host
 from nornir_etcd.etcd.answers import MemberList
 from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.forms.static_pod import TRUSTED_CA
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
-from nornir_etcd.model.manifest import TRUSTED_CA
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
-from nornir_etcd.model.pod_edit import edited_manifest
 from nornir_etcd.model.state import live_list
 from nornir_etcd.observe.member import observe_endpoint
 from nornir_etcd.plan.apiserver.certificates import apiserver_file_differences, client_files, obstacles
@@ -23,6 +22,7 @@ from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import WriteFile
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.texts.pod_edit import edited_manifest
 from nornir_etcd.unknown import Unknown
 
 

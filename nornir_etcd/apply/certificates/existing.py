@@ -11,7 +11,6 @@ from nornir_etcd.apply.task_host import write_to_host
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.host_paths import mounts_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE, KEY_MODE
@@ -122,7 +121,7 @@ def _renewed_files(certificate: ExistingCertificate, copy: Copy) -> Iterator[Wri
         # The IDs of users may differ between hosts, except for root's.
         new_owner = "" if file.owner in {"", "0:0"} else member.paths.user
         # The Ansible role's Pods mount each file by itself.
-        is_mounted = member.manifest is not None and path in {mount.host_path for mount in mounts_of(member.manifest)}
+        is_mounted = path in {mount.host_path for mount in member.mounts}
         owner = file.owner if model is copy else new_owner
         yield WriteFile(path, pem or b"", file.mode or mode, owner=owner, is_mounted=is_mounted)
 

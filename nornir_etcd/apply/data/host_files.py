@@ -13,13 +13,13 @@ from nornir_etcd.exceptions import CommandFailed, RemoteError
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import Layout, layout
-from nornir_etcd.model.pod import on_host
 from nornir_etcd.pki import trust as trusts
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.signers.content import CA_CERTIFICATES, CA_KEYS
 from nornir_etcd.signers.store import TRUST, store_of
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.texts.pod import on_host
 
 DEADLINE = 30.0
 """Seconds to read a host's files, which have a few KB each."""

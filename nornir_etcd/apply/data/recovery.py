@@ -23,7 +23,6 @@ from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.data.recovery import recovery_token
 from nornir_etcd.plan.desired import BUMP
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.result import script_error
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
@@ -125,7 +124,7 @@ def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
 
 def _replay_call(member: Member, copy: str, seconds: int) -> str:
     """Return the line that runs etcd on the copy."""
-    name, runtime = f"replay-{secrets.token_hex(4)}", runtime_of(member.settings)
+    name, runtime = f"replay-{secrets.token_hex(4)}", member.form.runtime
     client_url, peer_url = "http://127.0.0.1:2379", "http://127.0.0.1:2380"
     flags = [f"--name={member.etcd_name}", f"--data-dir={copy}", "--logger=zap", f"--listen-client-urls={client_url}"]
     flags += [f"--listen-peer-urls={peer_url}", f"--advertise-client-urls={client_url}"]

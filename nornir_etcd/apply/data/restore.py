@@ -12,13 +12,11 @@ from nornir_etcd.apply.deployment.await_member import await_stop
 from nornir_etcd.apply.members.change import RETRY_PAUSE, RPC_TIMEOUT
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, StepFailed
-from nornir_etcd.forms import form_of
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import REMOVED, REPLACED, RESTORED, Layout, layout
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.desired import Restoration
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
@@ -40,7 +38,7 @@ def stop_apiserver(task: Task, cluster: Cluster) -> Result:
 def stop_member(task: Task, cluster: Cluster) -> Result:
     """Stop the host's member. Its manifest is kept in the folder above."""
     member, paths = _member_and_paths(task, cluster)
-    stop = _subshell(form_of(member).stop(paths))
+    stop = _subshell(member.form.stop())
     result = _run_functions(task, member, stop, shell_call("take_out_etcd", paths.manifest, paths.stopped))
     _require_stop(task, member, "etcd")
     return result
@@ -49,7 +47,7 @@ def stop_member(task: Task, cluster: Cluster) -> Result:
 def replace_data(task: Task, cluster: Cluster, token: str) -> Result:
     """Put the restored data in place of the present data, which stays beside it. No member may run."""
     member, paths = _member_and_paths(task, cluster)
-    stopped = runtime_of(member.settings).await_stop(0)
+    stopped = member.form.runtime.await_stop(0)
     refuse = shell_call("fail", paths.guard, "an etcd may run on it: nothing was changed")
     return _run_functions(task, member, f"(\n{stopped}\n) >/dev/null 2>&1 || {refuse}", shell_call("exchange", token))
 
@@ -61,7 +59,7 @@ def put_back(task: Task, cluster: Cluster) -> Result:
         task,
         member,
         shell_call("put_back", paths.manifest, paths.stopped),
-        f"[ ! -e {paths.manifest} ] || {_subshell(form_of(member).restart('', paths))}",
+        f"[ ! -e {paths.manifest} ] || {_subshell(member.form.restart(''))}",
         shell_call("put_in", paths.apiserver_stopped, paths.apiserver_manifest),
     )
 
@@ -69,7 +67,7 @@ def put_back(task: Task, cluster: Cluster) -> Result:
 def start_as_before(task: Task, cluster: Cluster) -> Result:
     """Start the member of a cluster that others built with the manifest or unit that `stop_member` has kept."""
     member, paths = _member_and_paths(task, cluster)
-    restart = _subshell(form_of(member).restart("", paths))
+    restart = _subshell(member.form.restart(""))
     return _run_functions(task, member, shell_call("copy_in", paths.stopped, paths.manifest), restart)
 
 

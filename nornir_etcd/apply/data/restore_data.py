@@ -17,11 +17,11 @@ from nornir_etcd.backups.manifest import CONTROLLER, DATABASE
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.etcd.versions import BUMP_REVISION, ETCDUTL, has_feature, parse_version
 from nornir_etcd.exceptions import BackupError
+from nornir_etcd.forms import form_of
 from nornir_etcd.images.blob import local_file
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import RESTORED, layout
 from nornir_etcd.plan.desired import BUMP, Restoration
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.signers import private_files
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.transfer import upload, upload_path, use_upload
@@ -149,7 +149,7 @@ def restore_script(member: Member, new: NewData) -> str:
         flags.append("--skip-hash-check")
     if has_feature(version, BUMP_REVISION):
         flags += [f"--bump-revision={new.bump}", "--mark-compacted"]
-    image, folders, run = settings.etcd_image, (posixpath.dirname(new.snapshot), staging), runtime_of(settings).run
+    image, folders, run = settings.etcd_image, (posixpath.dirname(new.snapshot), staging), form_of(settings).runtime.run
     restore = run(image, name, folders, *tool, "restore", new.snapshot, *flags)
     check = "" if new.checksum else run(image, f"{name}-check", folders, *tool, "status", new.snapshot)
     paths = {"made": restored_folder(member, new.token), "staging": staging, "snapshot": new.snapshot}

@@ -13,6 +13,8 @@ from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state
 from nornir_etcd.etcd.log import unnamed_addresses
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.exceptions import CommandFailed, EtcdUnreachable, NornirEtcdError, StepFailed
+from nornir_etcd.forms import form_of
+from nornir_etcd.forms.static_pod import StaticPod
 from nornir_etcd.images.provide import provide
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import STAYS, MemberState
@@ -23,10 +25,9 @@ from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.scripts.listeners import ask_ports, parse_listeners
 from nornir_etcd.plan.deployment.origin import is_of_a_unit, listening_process
 from nornir_etcd.plan.ports import conflicts
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.runtimes.base import PULL_DEADLINE
 from nornir_etcd.runtimes.container import Container
-from nornir_etcd.runtimes.systemd import ETCD, Systemd
+from nornir_etcd.runtimes.systemd import ETCD
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.tunnel import opened_tunnel
@@ -71,16 +72,18 @@ def pull_image(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> 
         StepFailed: the runtime reports success but does not list the image.
     """
     settings = cluster.member(task.host.name).settings
-    image, runtime = settings.etcd_image, runtime_of(settings)
+    form = form_of(settings)
+    image = settings.etcd_image
+    runtime = form.runtime
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff=f"+ {image}\n", result=frozenset())
     host, config = task.host, task.nornir.config
     try:
-        if isinstance(runtime, Systemd):
+        if form.has_programs:
             provide(host, config, image, settings.etcd_programs)
         pulled = run_script(host, config, runtime.pull(image), deadline=PULL_DEADLINE, purpose=f"pull of {image}")
     except CommandFailed as error:
-        if not isinstance(runtime, Systemd):
+        if not form.has_programs:
             error.remedy = "check that the registry has the image and that the host can reach it"
         raise
     try:
@@ -254,8 +257,8 @@ def await_container(task: Task, member: Member, earlier: Sequence[str], name: st
         StepFailed: no new container appeared in time.
         RemoteError: the host could not be read or changed.
     """
-    seconds, runtime = member.settings.etcd_start_timeout, runtime_of(member.settings)
-    if_none = "exit 1" if isinstance(runtime, Systemd) and name == ETCD else _REQUIRE_KUBELET
+    seconds, runtime = member.settings.etcd_start_timeout, member.form.runtime
+    if_none = "exit 1" if not member.form.is_watched and name == ETCD else _REQUIRE_KUBELET
     script = f"(\n{runtime.await_container(earlier, seconds, name)}\n) || {if_none}"
     deadline, purpose = seconds + LOG_DEADLINE, f"wait for {name}"
     waited = run_script(task.host, task.nornir.config, script, deadline=deadline, check=False, purpose=purpose)
@@ -271,15 +274,13 @@ def await_stop(task: Task, member: Member, name: str = "etcd") -> Completed:
     kubeadm waits for the same time.
     """
     seconds = member.settings.etcd_start_timeout
-    script, deadline = runtime_of(member.settings).await_stop(seconds, name), seconds + LOG_DEADLINE + PUSH_DEADLINE
+    script, deadline = member.form.runtime.await_stop(seconds, name), seconds + LOG_DEADLINE + PUSH_DEADLINE
     return run_script(task.host, task.nornir.config, script, deadline=deadline, check=False, purpose="wait for a stop")
 
 
 def not_started(member: Member, expected: str, actual: str, name: str = "etcd") -> StepFailed:
     """Return the error for a container that the kubelet did not start."""
-    remedy = "check the kubelet's log: the image was not pulled, or a folder that the Pod needs is missing"
-    if isinstance(runtime := runtime_of(member.settings), Systemd) and name == ETCD:
-        remedy = f"read why systemd did not start it: {runtime.log_command('')}"
+    remedy = member.form.start_remedy if name == ETCD else StaticPod.start_remedy
     if actual.endswith(NO_KUBELET):
         remedy = "find out why it stopped (systemctl status kubelet), and start it"
     problem = f"the container {name} did not start"

@@ -19,7 +19,6 @@ from nornir_etcd.apply.deployment.write import completed, path_aside
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.forms import form_of
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.manifest import restart_diff
 from nornir_etcd.model.member_state import MemberState, in_other_form
@@ -28,7 +27,6 @@ from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, UNIT_MODE, La
 from nornir_etcd.observe.connect import ask_again
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.deployment.diffs import move_diff
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.push import Item, MakeDirectory, RunScript, WriteFile, push_items
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
@@ -58,7 +56,7 @@ def move_member(task: Task, cluster: Cluster, observation: ClusterObservation, p
         RemoteError: the host could not be read or changed.
     """
     member = member_state(task, cluster, observation)
-    paths, form, former = member.paths, form_of(member), in_other_form(member)
+    paths, form, former = member.paths, member.form, in_other_form(member)
     text = completed(planned, member, cluster)
     differs = restart_diff(member.manifest, text, paths.manifest) or member.awaits_start
     diff = move_diff(member, text) if differs else ""
@@ -66,13 +64,13 @@ def move_member(task: Task, cluster: Cluster, observation: ClusterObservation, p
         return Result(task.host, changed=True, diff=diff)
     if diff:
         present = member.host.texts.get(former.paths.manifest)
-        items: list[Item] = [] if paths.is_service else [MakeDirectory(paths.manifests, DIRECTORY_MODE)]
+        items: list[Item] = [MakeDirectory(folder, DIRECTORY_MODE) for folder in form.folders]
         if present is not None:
             items.append(WriteFile(former.paths.former, present.encode(), MANIFEST_MODE))
-            items.append(RunScript(form_of(former).keep(present, former.paths)))
-        items += [RunScript(form.install(text, paths)), *_condition(paths)]
+            items.append(RunScript(former.form.keep(present)))
+        items += [RunScript(form.install(text)), *_condition(paths)]
         items.append(_move_function("keep", former.paths.manifest, former.paths.moving))
-        parts = form.files(text, paths)
+        parts = form.files(text)
         files = [WriteFile(part.path, part.content.encode(), part.mode, paths.staging) for part in parts]
         _switch_form(task, member, items, files)
     task.run(task=await_member, cluster=cluster, observation=observation, restarted=bool(diff))
@@ -120,13 +118,12 @@ def _switch_form(task: Task, member: MemberState, items: Sequence[Item], files: 
     """Stop a member's other form, and start the expected one with these files. `items` come before that."""
     paths, seconds = member.paths, member.settings.etcd_start_timeout
     unit = posixpath.basename(paths.unit)
-    if paths.is_service:
-        await_stop = runtime_of(in_other_form(member).settings).await_stop(seconds)
-        steps = [*files, _move_function("leave_pod", paths.pod, unit, await_stop)]
-    else:
+    if member.form.is_watched:  # it starts as soon as its file is there
         steps = [_move_function("leave_service", unit), *files]
+    else:
+        steps = [*files, _move_function("leave_pod", paths.pod, unit, paths.other.form.runtime.await_stop(seconds))]
     own_keys = [] if paths.foreign else [shell_call("chown", "-hR", f"{paths.user}:", paths.etcd)]
-    start = RunScript("\n".join([*own_keys, form_of(member).restart("", paths)]))
+    start = RunScript("\n".join([*own_keys, member.form.restart("")]))
     push_items(task.host, task.nornir.config, [*items, *steps, start], deadline=PUSH_DEADLINE + seconds)
     ask_again(task.host, member.address)
 
@@ -143,7 +140,8 @@ def _finish_move(task: Task, member: MemberState) -> None:
     The text that started the former form is kept.
     """
     paths = member.paths
-    stop = "" if paths.is_service else f"(\n{form_of(in_other_form(member)).stop(paths)}\n) || exit"
-    unit = [] if paths.is_service else [paths.unit]
+    former = paths.other.form
+    stop = f"(\n{former.stop()}\n) || exit" if former.stop() else ""
+    unit = [] if former.is_watched else [former.file]  # a watched file was removed to stop its etcd
     finish = _move_function("finish", paths.condition, paths.moving, paths.other.moving, *unit).script
     run_script(task.host, task.nornir.config, f"{stop}\n{finish}", deadline=PUSH_DEADLINE, purpose="end of a move")

@@ -4,11 +4,11 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import await_container, await_member
 from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.forms import form_of
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import Layout, layout
 from nornir_etcd.model.state import live_list
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
 
@@ -32,7 +32,7 @@ def restart_taken_out(task: Task, member: Member) -> None:
     """
     settings, files = member.settings, _files(member)
     seconds, pause = min(STOP_SECONDS, settings.etcd_start_timeout), settings.etcd_restart_pause_ms / 1000
-    scripts = {"await_stop": runtime_of(settings).await_stop(seconds), "put_back": _put_back_script(member)}
+    scripts = {"await_stop": form_of(settings).runtime.await_stop(seconds), "put_back": _put_back_script(member)}
     parts = ("ssh/failing.sh", "ssh/finally.sh", "apply/deployment/take_out.sh")
     script = load_scripts(*parts, work="restart", pause=f"{pause:g}", port=member.client_port, **files, **scripts)
     deadline = seconds + pause + PUSH_DEADLINE

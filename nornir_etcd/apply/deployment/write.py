@@ -11,11 +11,11 @@ from nornir_etcd.apply.deployment.take_out import next_manifest, restart_taken_o
 from nornir_etcd.apply.task_host import member_state, remaining_problem, write_to_host
 from nornir_etcd.earlier_names import accepts_earlier_keywords
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.forms import expected_text, form_of
-from nornir_etcd.forms.foreign import started_text
 from nornir_etcd.model import manifest as manifests
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.expected_text import expected_text
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.new_texts import started_text
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, Layout
 from nornir_etcd.model.state import is_healthy
@@ -82,7 +82,7 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
     changed = bool(diff) or member.awaits_start
     if changed and not task.is_dry_run(dry_run):
         if diff:
-            folder = [] if paths.is_service else [MakeDirectory(paths.manifests, 0o700)]
+            folder = [MakeDirectory(path, DIRECTORY_MODE) for path in member.form.folders]
             kept = [*_role_files(member), *_kept_manifests(member, observation)]
             files = [_next_manifest(member, text)] if take_out else _changed_files(member, text)
             write_to_host(task, [*folder, *kept, *files])
@@ -106,9 +106,9 @@ def _changed_files(member: MemberState, text: str) -> list[Item]:
 
     In clusters that others built, they keep their modes and owners.
     """
-    paths, form = member.paths, form_of(member)
-    *parts, starting_file = form.files(text, paths)
-    present = form.files(member.manifest, paths) if paths.foreign and member.manifest else ()
+    paths, form = member.paths, member.form
+    *parts, starting_file = form.files(text)
+    present = form.files(member.manifest) if paths.foreign and member.manifest else ()
     return [
         WriteFile(part.path, part.content.encode(), part.mode, paths.staging, keeps_access=paths.foreign)
         for part in (*(part for part in parts if part not in present), starting_file)
@@ -117,7 +117,7 @@ def _changed_files(member: MemberState, text: str) -> list[Item]:
 
 def _restart(task: Task, member: MemberState, text: str) -> None:
     """Restart the member with its new files, unless its host does it by itself."""
-    if script := form_of(member).restart(text, member.paths):
+    if script := member.form.restart(text):
         run_script(task.host, task.nornir.config, script, deadline=RESTART_DEADLINE, purpose="start of etcd")
 
 
@@ -127,9 +127,7 @@ def completed(
     """Return a planned text with what is only known when its step runs: a new CA, and the members of a first start."""
     if (placeholder := manifests.fingerprint(None)) in planned:
         planned = planned.replace(placeholder, manifests.fingerprint(store_of(cluster).read().trusted))
-    return (
-        started_text(planned, member, form_of(member), first_start) if first_start and not member.has_data else planned
-    )
+    return started_text(planned, member, first_start) if first_start and not member.has_data else planned
 
 
 def _expected_text(
@@ -141,7 +139,7 @@ def _expected_text(
 ) -> str:
     """Return the member's expected text. Nornir renders the template of a static Pod that this program builds."""
     trusted, texts = store_of(cluster).read().trusted, templates(workspace_folder(task.host.defaults.data))
-    if member.paths.is_service or member.paths.foreign:
+    if member.form.template != manifests.TEMPLATE or member.paths.foreign:
         return expected_text(member, cluster, templates=texts, trusted=trusted, first_start=first_start, members=states)
     rendered = task.run(
         task=template_string,

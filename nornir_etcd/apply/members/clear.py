@@ -13,13 +13,11 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.deployment.await_member import await_stop
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state, write_to_host
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.forms import form_of
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import CA, CERTIFICATE, KEY, MANIFEST_MODE, PURGED, REMOVED, Layout
 from nornir_etcd.plan.deployment.other_tools import former_files
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.ssh.push import WriteFile
 from nornir_etcd.ssh.result import last_lines, script_error
 from nornir_etcd.ssh.run import run_script
@@ -93,7 +91,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
         RemoteError: the host could not be read, or a path could not be removed; the error names it.
     """
     member, is_dry_run = member_state(task, cluster, observation), task.is_dry_run(dry_run)
-    paths, form = member.paths, form_of(member)
+    paths, form = member.paths, member.form
     clearance = Clearance(
         certificates=_removable_files(member) if certificates and not paths.foreign else (),
         purge=purge,
@@ -104,12 +102,12 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     if not is_dry_run:
         if paths.foreign and member.manifest is not None:
             write_to_host(task, [WriteFile(paths.former, member.manifest.encode(), MANIFEST_MODE)])
-        if stop := form.stop(paths):
+        if stop := form.stop():
             _run_removal(task, stop, PUSH_DEADLINE)
     diff = _run_removal(task, stop_script(paths, dry_run=is_dry_run), PUSH_DEADLINE)
     if not is_dry_run:
         _require_stop(task, member)
-    stopped = runtime_of(member.settings).await_stop(0)
+    stopped = member.form.runtime.await_stop(0)
     diff += _run_removal(task, clear_script(paths, clearance, stopped=stopped, dry_run=is_dry_run), PURGE_DEADLINE)
     return Result(task.host, changed=bool(diff), diff=diff)
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd.checks.hosts import kubelet
 from nornir_etcd.checks.kinds import HOST, Check, Checks, ClusterState, Finding, MemberState, declared, managed
 from nornir_etcd.checks.members.membership import MEMBERS
-from nornir_etcd.model.manifest import image_of, trusted_ca, unreadable_flags
+from nornir_etcd.model.manifest import image_of, trusted_ca
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE
 from nornir_etcd.plan.data.progress import interruption
@@ -81,6 +81,8 @@ def _manifest(check: Check, member: MemberState) -> Finding:
     """
     if check.require(_text(member)) is None:
         return check.critical(*_without_manifest(member, check.state))
+    if fault := check.facts.uneditable.get(member.name):
+        return check.warning(*fault)
     if member.name not in check.facts.manifests:
         return check.unknown("the manifest that deploy would write was not rendered")
     path = member.paths.manifest
@@ -136,7 +138,7 @@ def _summary(diff: str) -> str:
 
 @check.cluster("flags.unequal", HOST, "warning", rule="https://etcd.io/docs/v3.5/tuning/")
 def _flags(check: Check) -> Finding:
-    """Do the manifests on the hosts have the same values for the flags that all members must share?"""
+    """Do the members have the same values for the flags that all members must share?"""
     read = {member.name: _shared_flags(member) for member in check.state.members}
     readable = {name: flags for name, flags in read.items() if not isinstance(flags, Unknown)}
     if unequal := _unequal(readable):
@@ -156,15 +158,9 @@ def _flags(check: Check) -> Finding:
 
 def _shared_flags(member: MemberState) -> Maybe[dict[str, str]]:
     """Return the flags that must be the same on all members, by their names in the newest release."""
-    text, flags = _text(member), member.flags
-    if isinstance(text, Unknown):
-        return text
-    if text is None:
-        return Unknown("there is no manifest on the host")
+    flags = member.flags
     if isinstance(flags, Unknown):
-        return flags
-    if problem := unreadable_flags(text, EQUAL_FLAGS):
-        return Unknown(f"{member.paths.manifest}: {problem}")
+        return Unknown("there is no manifest on the host") if member.lacks_manifest else flags
     # A boolean flag may have no value.
     renamed = {GATES.get(name, name.removeprefix("experimental-")): value or "true" for name, value in flags.items()}
     defaults = EQUAL_FLAGS | dict.fromkeys(GATES.values(), "false")
@@ -201,8 +197,8 @@ def _modes(check: Check, member: MemberState) -> Finding:
     modes = {
         **paths.modes,
         paths.ca: CERTIFICATE_MODE,
-        **({} if paths.is_service else {paths.manifests: DIRECTORY_MODE}),
-        paths.manifest: paths.manifest_mode,
+        **dict.fromkeys(paths.form.folders, DIRECTORY_MODE),
+        **({paths.manifest: paths.manifest_mode} if paths.manifest else {}),
         paths.data: DIRECTORY_MODE,
         paths.guard: DIRECTORY_MODE,
     }

@@ -1,22 +1,22 @@
 """Does etcd run, from the expected image, without constant restarts, and does it answer its probes? If not, why?"""
 
-import posixpath
 import re
 from collections import defaultdict
 from datetime import datetime, timezone
 from http import HTTPStatus
 
-from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState, Finding, MemberState, declared
+from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState, Finding, MemberState, startable
 from nornir_etcd.etcd.log import damage, exit_reason
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path, version_or_none
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy, short_digest
 from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY, masking, missing_manifest_remedy
 from nornir_etcd.plan.members.data_directory import returning
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.report.figures import DAY, moment
-from nornir_etcd.runtimes import runtime_of
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 
@@ -38,24 +38,21 @@ def _container(check: Check, member: MemberState) -> Container | None:
 
 
 def _see_runtime(member: MemberState) -> str:
-    return f"see that {runtime_of(member.settings).client} works on the host"
+    return f"see that {member.form.runtime.client} works on the host"
 
 
 @check.member("container.down", HOST, "critical")
 def _running(check: Check, member: MemberState) -> Finding:
     """Does the etcd container run?"""
-    container, runtime = _container(check, member), runtime_of(member.settings)
+    container, runtime = _container(check, member), member.form.runtime
     if member.is_moving and member.host.listens_on(CLIENT_PORT):
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
         return check.warning(f"{member.starting_file} starts etcd, expected {member.paths.manifest}", remedy)
     runs = container is not None and container.running
-    if not runs and (masked := masking(member)):
-        return check.critical(*masked)
-    if not runs and not member.has_manifest:
-        remedy = missing_manifest_remedy(member, check.state)
-        return check.critical(f"there is no {member.paths.manifest}, so nothing starts etcd", remedy)
+    if not runs and (fault := _nothing_starts(member, check.state)):
+        return check.critical(*fault)
     if container is None:
-        log = runtime.log_command("") if member.paths.is_service else "journalctl --unit=kubelet"
+        log = member.form.start_log
         return check.critical("nothing has started etcd yet", f"{DEPLOY}; if it does not start, read `{log}` there")
     check = check.showing(container=container.id[:13], state=container.state, restarts=container.attempt)
     if container.running:
@@ -63,6 +60,17 @@ def _running(check: Check, member: MemberState) -> Finding:
     reason, remedy = explain_crash(member, check.state)
     remedy = remedy or f"{DEPLOY}; if it does not start, read `{runtime.log_command(container.id)}` there"
     return check.critical(f"etcd does not run{reason and f': {reason}'}", remedy)
+
+
+def _nothing_starts(member: MemberState, state: ClusterState) -> Fault | None:
+    """Return that nothing known will start a member that does not run; None if something should."""
+    if not member.form.can_start:
+        return Fault("no etcd listens on its ports", "start it in the way in which it was started before")
+    if masked := masking(member):
+        return masked
+    if member.has_manifest:
+        return None
+    return Fault(f"there is no {member.paths.manifest}, so nothing starts etcd", missing_manifest_remedy(member, state))
 
 
 def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
@@ -91,15 +99,12 @@ def _second(check: Check, member: MemberState) -> Finding:
         return check.unknown(member.host.error.reason)
     if not member.starts_twice:
         return check.ok("no second etcd starts on this data")
-    unit = posixpath.basename(member.paths.unit)
-    remedy = f"run `systemctl disable --now {unit}` on the host, and remove {member.paths.unit}"
-    if member.paths.is_service:
-        remedy = f"move {member.paths.pod} out of its folder"
+    remedy = member.paths.other.form.disable_remedy
     fault = f"{member.paths.manifest} and {member.paths.elsewhere} start etcd on the same data"
     return check.critical(f"{fault}: after a restart of the host, either may win", remedy)
 
 
-@check.member("container.image", HOST, "warning", only=declared, settings=("etcd_image",))
+@check.member("container.image", HOST, "warning", only=startable, settings=("etcd_image",))
 def _image(check: Check, member: MemberState) -> Finding:
     """Does the container run the image that the inventory expects?"""
     host, expected = member.host, member.settings.etcd_image
@@ -116,7 +121,7 @@ def _image(check: Check, member: MemberState) -> Finding:
     return check.warning(fault, remedy_for(member, check.state), expected=expected, found=image)
 
 
-@check.member("container.restarts", HOST, "warning", settings=("etcd_restarts_warning",))
+@check.member("container.restarts", HOST, "warning", only=startable, settings=("etcd_restarts_warning",))
 def _restarts(check: Check, member: MemberState) -> Finding:
     """Has the container restarted only a few times?
 
@@ -125,10 +130,7 @@ def _restarts(check: Check, member: MemberState) -> Finding:
     container = _container(check, member)
     if container is None:
         return check.unknown("there is no container to look at")
-    runtime = runtime_of(member.settings)
-    log = f"`{runtime.client} ps -a`, and `{runtime.client} logs` of the container before {container.id[:13]}"
-    if member.paths.is_service:
-        log = f"`{runtime.log_command(container.id)}`"
+    log = member.form.crash_log(container.id)
     limit, is_recent = member.settings.etcd_restarts_warning, member.host.clock - container.created_ns / 1e9 < DAY
     check = check.showing(restarts=container.attempt, accepted=limit)
     if not container.attempt:
@@ -175,7 +177,12 @@ def _probes(check: Check, member: MemberState) -> Finding:
     return report(message, "see the findings member.unhealthy and cluster.alarm, and the reason in the member's log")
 
 
-@check.cluster("image.digest", HOST, "warning", settings=("etcd_image",))
+def _has_images(facts: ClusterFacts, _cluster: str) -> bool:
+    """Only clusters with a member whose image or program is listed."""
+    return any(member.form.can_start for member in facts.state.members)
+
+
+@check.cluster("image.digest", HOST, "warning", only=_has_images, settings=("etcd_image",))
 def _digest(check: Check) -> Finding:
     """Is the expected tag the same image on every host, and do members with the same version run the same image?
 

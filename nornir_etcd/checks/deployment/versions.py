@@ -1,10 +1,10 @@
 """Does every member run the expected version, and is that version safe to run?"""
 
-from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, Finding, MemberState, by_systemd, declared
+from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, Finding, MemberState, declared, with_programs
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.versions import Version, parse_version, version_or_none
-from nornir_etcd.model.unit import release_of
 from nornir_etcd.plan.deployment.releases import former_release, has_older_program, remedy_for, tag_of
+from nornir_etcd.texts.service import release_of
 from nornir_etcd.unknown import Unknown
 
 SECURITY = "etcd's CHANGELOG-3.x.md: denial of service in the TLS handshake"
@@ -65,7 +65,7 @@ def _bad(check: Check, member: MemberState) -> Finding:
     return report(fault, f"upgrade to {bad.use} or later", source=bad.source)
 
 
-@check.member("version.program", HOST, "critical", rule=DOWNGRADE, only=by_systemd)
+@check.member("version.program", HOST, "critical", rule=DOWNGRADE, only=with_programs)
 def _program(check: Check, member: MemberState) -> Finding:
     """Does the service start again with the release that it runs?"""
     check.require(member.host.error or member.host.containers)

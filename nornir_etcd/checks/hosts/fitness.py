@@ -3,7 +3,6 @@
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
-from nornir_etcd import runtimes
 from nornir_etcd.checks.kinds import (
     HOST,
     Check,
@@ -125,12 +124,12 @@ def _tools(check: Check, member: MemberState) -> Finding:
 @check.member("preflight.runtime", HOST, "critical", only=started_hosts)
 def _runtime(check: Check, member: MemberState) -> Finding:
     """Does the container runtime answer, and is it the expected one?"""
-    read, is_service = member.host_details, member.paths.is_service
-    expected = "systemd" if is_service else member.settings.container_runtime
-    command = "`systemctl --version`" if is_service else f"`{runtimes.runtime(expected).client} version`"
+    read = member.host_details
+    expected = member.form.runtime.name
+    command = f"`{member.form.runtime.version_command}`"
     sockets = "" if isinstance(read.sockets, Unknown) else ", ".join(read.sockets)
     check = check.showing(sockets=sockets or "none", expected=expected)
-    for kubelet in () if is_service or isinstance(read.kubelets, Unknown) else read.kubelets:
+    for kubelet in () if not member.form.is_watched or isinstance(read.kubelets, Unknown) else read.kubelets:
         used = _named(kubelet.runtime)
         if kubelet.verdict == "same" and used not in {"", expected}:
             fault = f"expected {expected}, found a kubelet that runs its Pods with {used} ({kubelet.runtime})"

@@ -1,24 +1,17 @@
 """The part of the script that reads what starts at boot, and the parser for its output. Pure: no I/O."""
 
-import posixpath
 import re
 
 from nornir_etcd.model.machine import Boot, Starter
 from nornir_etcd.model.paths import Layout
-from nornir_etcd.runtimes import Runtime
 from nornir_etcd.ssh.script import load_scripts, shell_call
 
 FUNCTIONS = "observe/scripts/boot.sh"
-_DAEMONS = {"docker": ("dockerd", "docker.service"), "crictl": ("containerd", "containerd.service")}
-"""The process and the usual unit of a container runtime, by its client."""
 
 
-def boot_script(paths: Layout, runtime: Runtime) -> str:
+def boot_script(paths: Layout) -> str:
     """Return the shell function `read_boot`."""
-    starters: tuple[str, ...] = (posixpath.basename(paths.unit),)
-    if not paths.is_service:
-        starters = ("kubelet.service", *_DAEMONS[runtime.client])
-    return f"{load_scripts(FUNCTIONS)}\nread_boot() {{ {shell_call('boot', paths.data, *starters)}; }}"
+    return f"{load_scripts(FUNCTIONS)}\nread_boot() {{ {shell_call('boot', paths.data, *paths.form.boot_units)}; }}"
 
 
 def parse_boot(text: str) -> Boot:

@@ -35,10 +35,10 @@ starter_of() {
     starter "${running:-$2}"
 }
 
-# boot DATA UNIT [DAEMON DAEMON_UNIT]: for a member in a service, or with the daemon of a runtime, in a static Pod.
+# boot DATA [UNIT [DAEMON DAEMON_UNIT]]: for a member in a service, or with the daemon of a runtime, in a static Pod.
 boot() {
     [ ! -d "$1" ] || stat -f -c 'data %T' "$1"
-    [ -d /run/systemd/system ] || return 0
+    [ -d /run/systemd/system ] && [ $# -gt 1 ] || return 0
     echo systemd
     if [ $# -eq 2 ]; then starter "$2"; return; fi
     starter_of kubelet "$2"

@@ -1,12 +1,21 @@
 """The script that lists a host's etcd processes, and the parser for its output. Pure: no I/O."""
 
-from itertools import pairwise
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.model.machine import Starter
+from nornir_etcd.model.observation import Listener, Process
 from nornir_etcd.observe.scripts import boot
+from nornir_etcd.settings.addresses import ip
 from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.texts.pod import Mount
+from nornir_etcd.texts.process import process_flags, process_mounts
+from nornir_etcd.unknown import Unknown
 
+FUNCTIONS = "observe/scripts/processes.sh"
 OF_A_MEMBER = frozenset({"initial-advertise-peer-urls", "listen-peer-urls"})
 """With one of these flags, a program such as etcd-events or etcd3 is an etcd, and not a tool for it."""
 
@@ -15,8 +24,10 @@ class EtcdProcess(NamedTuple):
     """An etcd that is a member of some cluster."""
 
     pid: int
-    flags: dict[str, str]  # by name without dashes, also those from its environment
+    flags: Mapping[str, str]  # by name without dashes, also those from its environment or its configuration file
     starter: Starter | None  # None if no service runs it
+    mounts: tuple[Mount, ...]
+    problem: str  # why its configuration file cannot be read, so that it has no flags
 
     @property
     def label(self) -> str:
@@ -39,36 +50,59 @@ class EtcdProcess(NamedTuple):
         return f"/proc/{self.pid}/root{path}" if path.startswith("/") else f"/proc/{self.pid}/cwd/{path}"
 
 
-def processes_script(token: str) -> str:
-    """Return the script. `token` is random letters and digits."""
-    return load_scripts(boot.FUNCTIONS, "observe/scripts/processes.sh", token=token)
+def processes_script() -> str:
+    """Return the script that shows the processes with their services."""
+    return f"{load_scripts(boot.FUNCTIONS, FUNCTIONS)}\nshow_starters"
 
 
-def parse_processes(text: str, token: str) -> list[EtcdProcess]:
+def parse_processes(text: str) -> list[EtcdProcess]:
     """Return the processes, without proxies and gateways, which have no vote and no data."""
-    processes = []
-    for block in text.split(f"{token} ")[1:]:
-        pid, program, *lines = block.splitlines()
-        words = [line.removeprefix("word ") for line in lines if line.startswith("word ")][1:]
-        variables = [line.removeprefix("variable ETCD_") for line in lines if line.startswith("variable ")]
-        flags = _variable_flags(variables) | _argument_flags(words)
-        is_proxy = words[:1] in (["gateway"], ["grpc-proxy"]) or flags.get("proxy", "off") != "off"
-        is_etcd = program.removesuffix(" (deleted)") == "etcd" or not OF_A_MEMBER.isdisjoint(flags)
-        if is_etcd and not is_proxy and "version" not in flags and not program.startswith(("etcdctl", "etcdutl")):
-            processes.append(EtcdProcess(int(pid), flags, next(iter(boot.parse_starters(block)), None)))
-    return processes
+    _, *pieces = re.split(r"(?m)^process (\d{1,10})\n", text)
+    processes = (_process(int(pid), block) for pid, block in zip(pieces[::2], pieces[1::2], strict=True))
+    return [process for process in processes if process is not None]
 
 
-def _variable_flags(variables: list[str]) -> dict[str, str]:
-    assignments = (variable.partition("=") for variable in variables)
-    return {name.lower().replace("_", "-"): value for name, _, value in assignments}
+def _process(pid: int, block: str) -> EtcdProcess | None:
+    lines = defaultdict[str, list[str]](list)
+    for line in block.split("\n"):
+        kind, _, value = line.partition(" ")
+        lines[kind].append(value)
+    program = "".join(lines["program"]).removesuffix(" (deleted)")
+    arguments = lines["word"][1:]
+    flags: dict[str, str] = {}
+    problem = ""
+    try:
+        flags = process_flags(arguments, lines["variable"], "\n".join(lines["config"]), "".join(lines["directory"]))
+    except ValueError as error:
+        problem = str(error)
+    is_proxy = arguments[:1] in (["gateway"], ["grpc-proxy"]) or flags.get("proxy", "off") != "off"
+    is_etcd = program == "etcd" or not OF_A_MEMBER.isdisjoint(flags)
+    if not is_etcd or is_proxy or "version" in flags or program.startswith(("etcdctl", "etcdutl")):
+        return None
+    starter = next(iter(boot.parse_starters(block)), None)
+    return EtcdProcess(pid, flags, starter, process_mounts(lines["own"], lines["host"]), problem)
 
 
-def _argument_flags(words: list[str]) -> dict[str, str]:
-    """Return the flags in arguments. Go accepts one dash or two, and the value after = or as the next word."""
-    flags = {}
-    for word, following in pairwise([*words, "-"]):
-        if word.startswith("-"):
-            name, equals, value = word.lstrip("-").partition("=")
-            flags[name] = value if equals or following.startswith("-") else following
-    return flags
+def process_at(address: str, processes: Iterable[EtcdProcess], listeners: Iterable[Listener]) -> Process | None:
+    """Return the etcd that listens at a member's address; None if there is none, or it is unclear which one does.
+
+    Members of other clusters may use the same ports at other addresses of the host, and on loopback.
+    """
+    holders = {
+        listener.pid
+        for listener in listeners
+        if listener.port in {CLIENT_PORT, PEER_PORT} and _answers_at(address, listener)
+    }
+    candidates = [process for process in processes if process.pid in holders]
+    if len(candidates) != 1:
+        return None
+    (process,) = candidates
+    return Process(process.pid, Unknown(process.problem) if process.problem else process.flags, process.mounts)
+
+
+def _answers_at(address: str, listener: Listener) -> bool:
+    bound = ip(listener.address)
+    bound = getattr(bound, "ipv4_mapped", None) or bound
+    if bound is None:
+        return False
+    return bound.is_unspecified or (bound == ip(address) if ip(address) else not bound.is_loopback)

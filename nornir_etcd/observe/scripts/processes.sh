@@ -1,18 +1,54 @@
 # shellcheck shell=sh
-# Lists the etcd processes in the host's own network, with their arguments, their environment and their service. A
-# container with a network of its own counts as another host. boot.sh provides `unit_of` and `starter`.
-: "${token?}"
+# Shows what the etcd processes of a host really have: their arguments, their environment, and the file that they name.
 
-network=$(readlink /proc/self/ns/net)
-# The program's own file counts: a script that starts etcd may have the same name.
-# shellcheck disable=SC2012,SC2013 # one process for all links; the lines have no spaces
-for process in $(ls -l /proc/[0-9]*/exe 2>/dev/null | sed -nE 's|.* (/proc/[0-9]+)/exe -> .*/etcd[^/]*$|\1|p'); do
-    [ "$(readlink "$process/ns/net")" = "$network" ] || continue
-    program=$(readlink "$process/exe")
-    printf '%s %s\n%s\n' "$token" "${process#/proc/}" "${program##*/}"
-    tr '\000' '\n' <"$process/cmdline" | sed 's/^/word /'
-    tr '\000' '\n' <"$process/environ" | grep -E '^ETCD_(NAME|PROXY|[A-Z_]*(URLS|FILE))=' | sed 's/^/variable /'
-    unit=$(unit_of "$process")
-    [ -z "$unit" ] || [ ! -d /run/systemd/system ] || starter "$unit"
-done 2>/dev/null
-exit 0
+# etcd_processes: prints their folders in /proc. A container with a network of its own counts as another host. The
+# program's own file counts: a script that starts etcd may have the same name.
+etcd_processes() {
+    # shellcheck disable=SC2012,SC2013 # one process for all links; the lines have no spaces
+    for process in $(ls -l /proc/[0-9]*/exe 2>/dev/null | sed -nE 's|.* (/proc/[0-9]+)/exe -> .*/etcd[^/]*$|\1|p'); do
+        # shellcheck disable=SC3013 # dash and busybox have -ef
+        [ ! "$process/ns/net" -ef /proc/self/ns/net ] || echo "$process"
+    done
+}
+# variables_of PROCESS: prints its variables for etcd. Scripts keep passwords for etcd's clients among them.
+variables_of() { tr '\000' '\n' <"$1/environ" | sed -nE '/^[^=]*(PASS|SECRET)/d; /^ETCD_/p'; }
+# config_path PROCESS: prints the path of its --config-file, as the process sees it.
+config_path() {
+    cat "$1/environ" "$1/cmdline" | tr '\000' '\n' |
+        sed -nE 's/^(ETCD_CONFIG_FILE|--?config-file)=//p; /^--?config-file$/{n;p;}' | tail -n 1
+}
+# config_of PROCESS: prints this file.
+config_of() {
+    named=$(config_path "$1")
+    case $named in '') return 0 ;; /*) named=$1/root$named ;; *) named=$1/cwd/$named ;; esac
+    [ ! -f "$named" ] || head -c 262144 "$named"
+}
+# mounts_of PROCESS: if it runs in a container, prints its mounts, and those of the host on the same devices.
+mounts_of() {
+    # shellcheck disable=SC3013 # as above
+    [ "$1/root" -ef / ] ||
+        awk 'NR == FNR { print "own " $0; used[$3]; next } $3 in used { print "host " $0 }' "$1/mountinfo" /proc/self/mountinfo
+}
+# show_process PROCESS: prints all of that, each line after a word for its kind.
+show_process() {
+    printf 'process %s\n' "${1#/proc/}"
+    readlink "$1/exe" | sed 's,.*/,program ,'
+    readlink "$1/cwd" | sed 's/^/directory /'
+    tr '\000' '\n' <"$1/cmdline" | sed 's/^/word /'
+    variables_of "$1" | sed 's/^/variable /'
+    config_of "$1" | awk '{ print "config " $0 }'
+    mounts_of "$1"
+}
+show_processes() {
+    for each in $(etcd_processes); do show_process "$each"; done 2>/dev/null
+    return 0
+}
+# show_starters: the same, each with its service. boot.sh provides `unit_of` and `starter`.
+show_starters() {
+    for each in $(etcd_processes); do
+        show_process "$each"
+        unit=$(unit_of "$each")
+        [ -z "$unit" ] || [ ! -d /run/systemd/system ] || starter "$unit"
+    done 2>/dev/null
+    return 0
+}

@@ -11,16 +11,17 @@ from typing import Literal, NamedTuple
 
 from nornir_etcd.etcd.wal import HEAD_BYTES, identify
 from nornir_etcd.model import apiserver
-from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState, HostObservation, Listener
+from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState, HostObservation, Listener, Process
 from nornir_etcd.model.paths import PURGED, REMOVED, REPLACED, RESTORED, Layout
-from nornir_etcd.model.pod import SIZE_LIMIT
-from nornir_etcd.observe.scripts import listeners
+from nornir_etcd.observe.scripts import listeners, processes
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput, split
 from nornir_etcd.observe.scripts.boot import boot_script, parse_boot
 from nornir_etcd.observe.scripts.preflight import clock_bounds, host_details_script, parse_host_details
 from nornir_etcd.runtimes import Runtime
+from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings.addresses import ip
 from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.texts.pod import SIZE_LIMIT
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 READ_CLOCK = "date +%s.%N"
@@ -70,6 +71,8 @@ class Survey(NamedTuple):
         paths, runtime = self.paths, self.runtime
         functions = load_scripts(
             "observe/scripts/packages.sh",
+            "observe/scripts/service.sh",
+            processes.FUNCTIONS,
             "observe/scripts/survey.sh",
             token=self.token,
             observed=" ".join(paths.observed),
@@ -82,6 +85,8 @@ class Survey(NamedTuple):
             removed=REMOVED,
             replaced=REPLACED,
             wal_head=HEAD_BYTES,
+            # Our own manifests have all flags, and a kubelet applies them by itself.
+            processes="yes" if paths.foreign or not paths.form.is_watched else "",
             fifths=5 * min(len(self.peers) + 1, 10),
             peers=" ".join(self.peers),
             address=self.address if ip(self.address) else "",
@@ -90,7 +95,7 @@ class Survey(NamedTuple):
         list_images = f"list_images() {{ {runtime.list_images()}; }}"
         survey = "survey"
         if self.host_details:
-            survey = f"{boot_script(paths, runtime)}\n{host_details_script(paths, runtime)}\npreflight"
+            survey = f"{boot_script(paths)}\n{host_details_script(paths, runtime)}\npreflight"
         script = f"{listeners.functions()}\n{functions}\n{list_containers}\n{list_images}\n{survey}"
         # Otherwise, each of some hundred lines is a packet, which sshd encrypts and paramiko decrypts.
         return f"{{\n{script}\n}} | {{ dd obs=65536 2>/dev/null || cat; }}"
@@ -110,6 +115,13 @@ class Survey(NamedTuple):
         text_parts = {path: output[f"text:{path}"] for path in (*paths.texts, paths.unit)}
         files, texts = _files(output, paths), {path: part.stdout for path, part in text_parts.items() if not part.code}
         uid = output["uid"].stdout.strip()
+        sockets = _listeners(output)
+        process = None
+        if not isinstance(sockets, Unknown):
+            process = processes.process_at(self.address, processes.parse_processes(output["processes"].stdout), sockets)
+        containers = output.read("containers", runtime.parse_containers, "containers of the runtime")
+        if not isinstance(containers, Unknown):
+            containers = paths.form.runs(containers, _run_of(process, sockets))
         return HostObservation(
             host=host,
             uid=int(uid) if re.fullmatch("[0-9]{1,10}", uid) else -1,
@@ -118,13 +130,14 @@ class Survey(NamedTuple):
             clock=(clock_bounds(output["clock"].stdout) or (0.0,))[0],
             files=files,
             texts=texts,
-            containers=output.read("containers", runtime.parse_containers, "containers of the runtime"),
+            containers=containers,
             images=output.read("images", runtime.parse_images, "images of the runtime"),
             data=_data(output, files.get(paths.data), paths),
             data_owners=output.read("owned", lambda text: frozenset(map(int, text.split())), "owners of the data"),
             beside={name: text.rpartition(" ")[2] for name, text in _pairs(output, "beside", "|")},
             packages=dict(_pairs(output, "packages", "|")),
-            listeners=_listeners(output),
+            listeners=sockets,
+            process=process,
             sources=_sources(output, peers),
             has_address=_has_address(output),
             addresses=output.read("addresses", lambda text: frozenset(re.findall(_ADDRESS, text)), "addresses"),
@@ -140,6 +153,14 @@ def _listeners(output: HostOutput) -> Maybe[tuple[Listener, ...]]:
     if isinstance(sockets, Unknown) or "etcds" not in output:
         return sockets
     return listeners.still_there(sockets, output["etcds"].stdout)
+
+
+def _run_of(process: Process | None, sockets: Maybe[tuple[Listener, ...]]) -> Container | None:
+    """Return a process in the form of a container, for a host on which nothing else lists it."""
+    if process is None or isinstance(sockets, Unknown):
+        return None
+    cgroup = next(socket.cgroup for socket in sockets if socket.pid == process.pid)
+    return Container(str(process.pid), "CONTAINER_RUNNING", pod="", attempt=0, image_id="", created_ns=0, cgroup=cgroup)
 
 
 def _sources(output: HostOutput, peers: Sequence[str]) -> Maybe[tuple[str, ...]]:

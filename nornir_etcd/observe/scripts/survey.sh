@@ -1,8 +1,9 @@
 # shellcheck shell=sh
 # Reads a host: `survey` prints parts between marker lines with a random token. The runtime's script provides
-# `list_containers` and `list_images`; listeners.sh provides `ports` and `etcds`, packages.sh `packages`.
+# `list_containers` and `list_images`; listeners.sh provides `ports` and `etcds`, packages.sh `packages`,
+# service.sh `service` and `program`, and processes.sh `show_processes`.
 : "${token?}" "${observed?}" "${texts?}" "${limit?}" "${data?}" "${guard?}" "${wal_head?}" "${fifths?}" "${peers?}"
-: "${address?}" "${unit?}" "${user?}" "${removed?}" "${replaced?}"
+: "${address?}" "${unit?}" "${user?}" "${removed?}" "${replaced?}" "${processes?}"
 
 exec 3>&1
 # part NAME COMMAND...: prints a command's stdout, then its exit code and stderr.
@@ -69,44 +70,6 @@ former() {
         done
     done
 }
-# heading PATH COMMAND...: prints a part of the service's text: its path, then the command's output as whole lines.
-heading() { printf '### %s\n' "$1"; shift; "$@" | head -c "$limit" | awk 1; }
-release() { "$1" --version | head -n 1; }
-# settings NAME FILE...: prints the values of a setting in units.
-settings() {
-    setting=$1
-    shift
-    sed -n "s/^[[:space:]]*${setting}[[:space:]]*=[[:space:]]*//p" "$@" | tr -d '\r'
-}
-# program FILE...: prints the path of the program that units start.
-program() { settings ExecStart "$@" | sed -n 's/^"\{0,1\}[-@:+!|]*\(\/[^ "]*\).*/\1/p' | tail -n 1; }
-# specifiers FILE...: prints what systemd puts in place of %H and similar words, if units have them.
-specifiers() {
-    cat "$@" | grep -q '%[Hlm]' || return 0
-    host=$(uname -n)
-    echo "# specifiers H=$host l=${host%%.*} m=$(cat /etc/machine-id)"
-}
-# Prints the unit with its drop-ins, except that of a move, the files with its environment, and the release of its
-# program. A script is shown, and never run.
-service() {
-    name=${unit##*/}
-    for file in "/etc/systemd/system/$name.d"/*.conf; do
-        [ ! -f "$file" ] || [ "${file##*/}" = moving.conf ] || set -- "$@" "$file"
-    done
-    for file in "$unit" "$@"; do heading "$file" cat "$file"; done
-    # An empty setting drops the files before it.
-    settings EnvironmentFile "$unit" "$@" | sed "s/^-//; s/%[pN]/${name%.service}/g; s/%n/$name/g; s/%E/\/etc/g" |
-        awk '!$0 { split("", files); last = 0; next } { files[++last] = $0 }
-            END { for (at = 1; at <= last; at++) if (!seen[files[at]]++) print files[at] }' |
-        while read -r file; do [ ! -f "$file" ] || heading "$file" cat "$file"; done
-    program=$(program "$unit" "$@")
-    [ -n "$program" ] || return
-    case $(head -c 4 "$program" | od -An -c) in
-        *E*L*F*) heading "$program" release "$program" ;;
-        *) heading "$program" cat "$program" ;;
-    esac
-    specifiers "$unit" "$@"
-}
 # Prints the other services that start the unit's program, as kubespray's etcd-events does, each with what it runs now.
 beside() {
     program=$(program "$unit")
@@ -145,7 +108,7 @@ survey() {
     part sums sums
     part links links
     for path in $texts; do [ ! -f "$path" ] || part "text:$path" head -c "$limit" "$path"; done
-    [ ! -f "$unit" ] || { part "text:$unit" service; part beside beside; part packages packages "$unit" "$(program "$unit")"; }
+    [ ! -f "$unit" ] || { part "text:$unit" service "$unit"; part beside beside; part packages packages "$unit" "$(program "$unit")"; }
     begun
     [ ! -d "$data" ] || part data ls -A1 "$data"
     [ ! -d "$guard" ] || part guard ls -A1 "$guard"
@@ -156,6 +119,7 @@ survey() {
     [ -z "$address" ] || part own ip -o route get "$address"
     part addresses ip -o address show
     part ports ports
+    [ -z "$processes" ] || part processes show_processes
     part containers list_containers
     # Read this after the runtime: if an etcd has ended by now, its container may already be removed.
     part etcds etcds

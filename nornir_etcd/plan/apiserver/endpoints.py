@@ -31,7 +31,6 @@ from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.manifest import manifest_diff
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState
-from nornir_etcd.model.pod_edit import edited_manifest
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.owners import Owners, Sorted, by_owner, endpoint_owners, place_of
@@ -39,6 +38,7 @@ from nornir_etcd.plan.apiserver.reliance import apiserver_on
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Step, Waves
 from nornir_etcd.settings.addresses import is_loopback
+from nornir_etcd.texts.pod_edit import edited_manifest
 from nornir_etcd.unknown import Maybe, Unknown
 
 FLAG = "etcd-servers"

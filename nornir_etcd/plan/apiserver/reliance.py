@@ -147,5 +147,5 @@ def stopping(state: ClusterState, sole: Mapping[str, str]) -> str:
 
 def pause(state: ClusterState, sole: Mapping[str, str]) -> str:
     """Return the end of that sentence: how long they stop. Empty if no kubelet waits for them."""
-    waits = any(host == name and not state.member(name).paths.is_service for host, name in sole.items())
+    waits = any(host == name and state.member(name).form.is_watched for host, name in sole.items())
     return f", for about {ENDED_FIRST} s in each restart ({LEFT_RUNNING} s with `kubeadm upgrade`)" if waits else ""

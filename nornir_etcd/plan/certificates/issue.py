@@ -143,7 +143,7 @@ def certificate_differences(member: MemberState, store: StoreContent) -> list[st
             continue  # its state is unknown, but the files in it were read
         if difference := certificates.path_difference(host, path, contents.get(path), mode):
             lines.append(f"{path} {difference}")
-        elif member.is_moving and not paths.is_service:
+        elif member.is_moving and paths.form.is_watched:
             continue  # the service still reads them; the move gives them to root
         elif (owner := host.files[path].owner.partition(":")[0]) and owner != host.etcd_uid:
             lines.append(f"{path} belongs to user ID {owner}, expected {paths.user}")

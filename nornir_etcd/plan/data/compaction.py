@@ -9,9 +9,7 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from nornir_etcd.etcd.answers import HashKv
-from nornir_etcd.model import unit
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.pod import container, mappings_in, pod
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.data import space
 from nornir_etcd.unknown import Unknown
@@ -90,9 +88,9 @@ def judge_compaction(state: ClusterState, scope: Collection[str], *, by_clients:
 
 def _own_promise(member: MemberState, state: ClusterState, history: int) -> _Promise | None:
     """Return how a member compacts by itself; None if it does not (parseCompactionRetention in embed/etcd.go)."""
-    retention = _setting(member, RETENTION)
+    retention = member.flag(RETENTION)
     number = int(retention) if re.fullmatch(r"\+?[0-9]{1,18}", retention) else None
-    if _setting(member, "auto-compaction-mode") == "revision":
+    if member.flag("auto-compaction-mode") == "revision":
         # In this mode, etcd keeps one revision for each nanosecond of a duration, so it never compacts.
         if not number:
             return None
@@ -103,7 +101,7 @@ def _own_promise(member: MemberState, state: ClusterState, history: int) -> _Pro
             return None
         patience = seconds + min(seconds, HOUR) + PATIENCE  # the first compaction, and one interval
     flag = f"--{RETENTION}={retention}"
-    if member.name == state.leader or not state.leader or _setting(state.member(state.leader), RETENTION) == retention:
+    if member.name == state.leader or not state.leader or state.member(state.leader).flag(RETENTION) == retention:
         return _Promise(patience, f"that is left to etcd's {flag}: lower it to keep less")
     return _Promise(patience, f"{member.name} has {flag}, but only that of the leader counts: set it on every member")
 
@@ -113,17 +111,6 @@ def _seconds(text: str) -> float:
     units = sorted(_UNITS, key=len, reverse=True)
     parts = re.findall(rf"([0-9]+\.?[0-9]*|\.[0-9]+)({'|'.join(units)})", text)
     return sum(float(number) * _UNITS[name] for number, name in parts)
-
-
-def _setting(member: MemberState, flag: str) -> str:
-    """Return the value of a flag, or of its variable in a Pod. The flags of a service include its environment."""
-    if value := member.flag(flag):
-        return value
-    if member.present is None or isinstance(member.flags, Unknown) or unit.is_unit(member.present):
-        return ""
-    variables = mappings_in(container(pod(member.present), "etcd"), "env")
-    values = {str(variable.get("name")): str(variable.get("value") or "") for variable in variables}
-    return values.get(f"ETCD_{flag.upper().replace('-', '_')}", "")
 
 
 def _seconds_without_compaction(state: ClusterState) -> float | None:

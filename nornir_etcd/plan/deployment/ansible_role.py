@@ -12,8 +12,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from nornir_etcd.forms.in_place import FLAGS
 from nornir_etcd.model.host_paths import FILES
+from nornir_etcd.model.in_place import FLAGS
 from nornir_etcd.model.manifest import command_flags, image_of, trusted_ca
 from nornir_etcd.model.paths import Layout
 from nornir_etcd.unknown import Unknown

@@ -1,11 +1,9 @@
 """Shows what a member's next start changes on its host. Pure: no I/O."""
 
-import posixpath
 from collections.abc import Mapping
 
 from nornir_etcd.model.manifest import manifest_diff, restart_diff
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.paths import Layout
 from nornir_etcd.model.state import ClusterState
 
 
@@ -27,12 +25,7 @@ def move_diff(member: MemberState, expected: str) -> str:
     """Return what a move changes on the host: what is stopped, whose files change their owner, and the new text."""
     paths = member.paths
     other = member.paths.other
-    text = f"# {form_name(other)} is stopped and disabled; {other.manifest} is kept as {other.former}\n"
+    text = f"# {other.form.title} is stopped and disabled; {other.manifest} is kept as {other.former}\n"
     if paths.user != "root":  # root in the Pod reads the files of all users
         text += f"# {paths.data} and the keys belong to the user {paths.user} after that\n"
     return text + manifest_diff(member.manifest, expected, paths.manifest)
-
-
-def form_name(paths: Layout) -> str:
-    """Return a form of deployment as a plan names it."""
-    return f"the service {posixpath.basename(paths.unit)}" if paths.is_service else "a static Pod"

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.model.unit import is_unit, release_of
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Step
+from nornir_etcd.texts.service import release_of
 from nornir_etcd.unknown import Unknown
 
 REMEDY = (
@@ -35,7 +35,9 @@ def _has_programs(member: MemberState) -> bool:
     """Whether a service that others have made has the programs of the expected release."""
     text = member.manifest or ""
     return (
-        is_unit(text) and member.paths.foreign and release_of(text) == str(parse_version(member.settings.etcd_version))
+        member.form.has_programs
+        and member.paths.foreign
+        and release_of(text) == str(parse_version(member.settings.etcd_version))
     )
 
 

@@ -3,34 +3,32 @@
 A member keeps its data, its certificates, its name and its flags. Only what starts it changes.
 """
 
-import posixpath
 from collections.abc import Collection, Iterator
 
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.paths import Layout
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.ansible_role import is_roles
-from nornir_etcd.plan.deployment.diffs import form_name
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.quorum import margin_without
 from nornir_etcd.plan.step import Step
+from nornir_etcd.texts.service import docker_options
 from nornir_etcd.unknown import Unknown
 
 
 def move_refusals(state: ClusterState, scope: Collection[str]) -> Iterator[str]:
     """Yield why members in `scope` cannot be moved to their expected form of deployment, one line each."""
     for member in _moving(state, scope):
-        if member.settings.etcd_deploy_mode == "docker":
+        if not member.form.takes_new_members:
             fault = "etcd_deploy_mode: docker is only for clusters that run in Docker already; use manifest or systemd"
         elif member.paths.foreign and "etcd_deploy_mode" not in member.set_variables:
-            fault = f"{_expected_mode(member)}, found none; set it, or {_mode(member.paths)} to move the member"
+            fault = f"{_expected_mode(member)}, found none; set it, or {member.form.mode} to move the member"
         elif is_roles(member):
             remedy = "set etcd_deploy_mode to manifest, and run `nornir-etcd deploy` first"
             fault = f"deployed by the Ansible role; {remedy}"
-        elif isinstance(member.flags, Unknown):
-            fault = f"not moved, since its flags are unknown: {member.flags.reason}"
-        elif not member.paths.is_service and "config-file" in member.flags:
+        elif isinstance(member.written_flags, Unknown):
+            fault = f"not moved, since its flags are unknown: {member.written_flags.reason}"
+        elif "config-file" in member.written_flags:
             why = "its flags are in a file, and a move keeps only those of the command and its environment"
             fault = f"not moved, since it has --config-file: {why}"
         else:
@@ -41,7 +39,7 @@ def move_refusals(state: ClusterState, scope: Collection[str]) -> Iterator[str]:
 def before_upgrade(state: ClusterState, scope: Collection[str]) -> Iterator[str]:
     """Yield which members in `scope` must be moved to their expected form of deployment before an upgrade."""
     for member in _moving(state, scope):
-        fault = f"{_expected_mode(member)}, found {member.settings.etcd_deploy_mode}"
+        fault = f"{_expected_mode(member)}, found {member.form.mode}"
         yield f"{member.name}: {fault}; correct it, or run `nornir-etcd deploy` first"
 
 
@@ -50,7 +48,7 @@ def _moving(state: ClusterState, scope: Collection[str]) -> list[MemberState]:
 
 
 def _expected_mode(member: MemberState) -> str:
-    return f"etcd_deploy_mode: expected {_mode(member.paths.other)}, since {member.starting_file} starts etcd"
+    return f"etcd_deploy_mode: expected {member.form.other_mode}, since {member.starting_file} starts etcd"
 
 
 def move_has_begun(member: MemberState) -> bool:
@@ -60,11 +58,7 @@ def move_has_begun(member: MemberState) -> bool:
 
 def move_reason(member: MemberState) -> str:
     """Return what a move does, in a few words."""
-    return f"moves from {form_name(member.paths.other)} to {form_name(member.paths)}, on its own data"
-
-
-def _mode(paths: Layout) -> str:
-    return "systemd" if paths.is_service else "manifest"
+    return f"moves from {member.paths.other.form.title} to {member.form.title}, on its own data"
 
 
 def undo_move(state: ClusterState, host: str) -> Step | str:
@@ -79,20 +73,15 @@ def undo_move(state: ClusterState, host: str) -> Step | str:
     if len(state.members) > 1 and (refused := stop_refusal(member, state)):
         return f"not moved back: {refused}"
     margin = str(margin_without(member, state)) if state.live else ""
-    return Step(host, Action.MOVE_BACK, f"it did not come up: back to {form_name(member.paths.other)}", margin=margin)
+    return Step(host, Action.MOVE_BACK, f"it did not come up: back to {member.paths.other.form.title}", margin=margin)
 
 
 def move_notes(state: ClusterState, scope: Collection[str]) -> Iterator[str]:
     """Yield how to undo the moves of members in `scope`, and what the tool that built the cluster would do."""
     for member in _moving(state, scope)[:1]:
-        unit = posixpath.basename(member.paths.unit)
-        undo = f"to go back: set etcd_deploy_mode to {_mode(member.paths.other)} and run `nornir-etcd deploy`"
-        if "docker run " in (member.present or ""):  # kubespray's script
+        undo = f"to go back: set etcd_deploy_mode to {member.form.other_mode} and run `nornir-etcd deploy`"
+        if docker_options(member.present or ""):  # kubespray's script
             undo = "deploy cannot move it back to Docker"
         yield f"{state.name}: {undo}"
-        if member.paths.foreign and member.paths.is_service:
-            remedy = "pass --etcd-upgrade=false to `kubeadm upgrade`, and move etcd back before"
-            yield f"{state.name}: kubeadm still expects a static Pod: {remedy} `kubeadm join --control-plane`"
-        elif member.paths.foreign:
-            remedy = "run kubespray's playbooks with --skip-tags=etcd"
-            yield f"{state.name}: the tool that made {unit} may start it again; {remedy}"
+        if member.paths.foreign:
+            yield f"{state.name}: {member.paths.other.form.move_remedy}"

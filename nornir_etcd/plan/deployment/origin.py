@@ -43,21 +43,22 @@ REPLACE = "run `nornir-etcd backup create` now, then replace the members one at 
 _UNIT = r"(?<![\w@:.\\-])([\w@:\\-][\w@:.\\-]{0,255}\.service)"
 
 
-def origin_refusals(state: ClusterState, *, data: bool = True, loopback: bool = True) -> list[str]:
+def origin_refusals(state: ClusterState, *, data: bool = True, files: bool = True) -> list[str]:
     """Return why a cluster must not be changed: others run it, or it does not match the inventory.
 
     Args:
         state: the cluster's state.
         data: whether members may be stopped and started, and not only get certificates.
-        loopback: whether it matters who listens on loopback. It may be a member of another cluster on the same host.
+        files: whether files on the hosts may change. Otherwise it only matters that the right etcd answers: not what
+            its files say, nor who listens on loopback, which may be a member of another cluster.
     """
     return [
         f"{member.name}: {reason}"
         for member in state.hosts
         if member.host.error is None
         and (
-            reason := _process(member, loopback=loopback)
-            or _text(member)
+            reason := _process(member, loopback=files)
+            or (_text(member) if files or not member.paths.foreign else _other_address(member))
             or (data and (data_elsewhere(member) or log_elsewhere(member)))
             or _address(member)
         )
@@ -77,8 +78,7 @@ def _process(member: MemberState, *, loopback: bool) -> str:
         unlisted = f"a container that {runtime(expected).client} does not list (pid {listener.pid})"
         remedy = "set container_runtime to the runtime of the kubelet"
         return f"etcd runs here in {unlisted}: expected one of {expected}; {remedy}"
-    starter = member.paths.unit if member.paths.is_service else "the kubelet"
-    return f"etcd runs here outside {starter}: {_process_details(listener)}; {_adopting(member)}"
+    return f"etcd runs here outside {member.form.starter}: {_process_details(listener)}; {_adopting(member)}"
 
 
 def _is_foreign(listener: Listener, member: MemberState) -> bool:
@@ -93,16 +93,16 @@ def _is_foreign(listener: Listener, member: MemberState) -> bool:
     if isinstance(containers, Unknown):
         return not member.has_manifest  # otherwise the runtime just does not answer
     runs = any(container.running for container in containers)
-    in_another = member.settings.etcd_deploy_mode != "docker" and re.search(_CONTAINER, listener.cgroup)
+    in_another = not member.form.is_in_container and re.search(_CONTAINER, listener.cgroup)
     return not runs or bool(in_another) or is_of_a_unit(listener, member)
 
 
 def is_of_a_unit(listener: Listener, member: Member) -> bool:
     """Whether a process certainly belongs to a systemd unit, which is not the member's, and not to a container."""
-    unit, settings = re.search(_UNIT, listener.cgroup), member.settings
+    unit = re.search(_UNIT, listener.cgroup)
     if unit is None or re.search(_CONTAINER, listener.cgroup):
         return False
-    return settings.etcd_deploy_mode == "manifest" or unit[1] != posixpath.basename(settings.etcd_unit_path)
+    return member.form.can_start and unit[1] != member.form.unit
 
 
 def _is_moved(listener: Listener, member: MemberState) -> bool:
@@ -129,10 +129,10 @@ def _text(member: MemberState) -> str:
     Empty if the manifest or unit is ours, the Ansible role's, missing, or the one that the inventory describes.
     """
     path, text, certificate = member.starting_file, member.present, member.flag("cert-file")
-    if not text or (not member.paths.foreign and (trusted_ca(text) or is_roles(member))):
+    if member.form.can_start and (not text or (not member.paths.foreign and (trusted_ca(text) or is_roles(member)))):
         return ""
-    if isinstance(member.flags, Unknown):
-        return f"{member.flags.reason}; correct it"
+    if isinstance(member.written_flags, Unknown) and not member.hidden_by:
+        return f"{member.written_flags.reason}; correct it"
     if member.paths.foreign:
         return mismatch(member)
     if certificate.endswith("/etcd/server.crt"):
@@ -148,25 +148,45 @@ def _adopting(member: Member) -> str:
 
 
 def mismatch(member: MemberState) -> str:
-    """Return the first variable that does not match a member that others built; empty if all do."""
-    flags = {} if isinstance(member.flags, Unknown) else member.flags
-    urls = flags.get("initial-advertise-peer-urls", "").split(",")
-    if member.peer_url not in urls and not lost_addresses(member):
-        addresses = " or ".join(filter(None, (urlsplit(url).hostname for url in urls))) or "none"
-        return f"etcd_address: expected {addresses}, from its peer URL, found {member.address}; correct it"
-    compared = [(name, flags.get(flag, ""), str(getattr(member.settings, name))) for flag, name in _FILES.items()]
-    compared.append(("etcd_name", flags.get("name", "default"), member.etcd_name))
-    for variable, expected, present in compared:
-        if expected != present:
-            source = f"as in {member.starting_file}"
-            return f"{variable}: expected {expected or 'none'}, {source}, found {present}; correct it"
+    """Return the first variable that does not match a member that others built; empty if all do.
+
+    Both count: what it runs with, and what it gets at its next start.
+    """
+    if address := _other_address(member):
+        return address
+    sources = {f"as in {member.starting_file}": member.written_flags, "as its etcd runs": member.flags}
+    variables = {flag: (name, str(getattr(member.settings, name))) for flag, name in _FILES.items()}
+    variables["name"] = ("etcd_name", member.etcd_name)
+    for source, flags in sources.items():
+        if isinstance(flags, Unknown):
+            continue
+        for flag, (variable, present) in variables.items():
+            expected = flags.get(flag, "default" if flag == "name" else "")
+            if expected != present and not _is_set_at_start(member, flag):
+                return f"{variable}: expected {expected or 'none'}, {source}, found {present}; correct it"
     return ""
+
+
+def _is_set_at_start(member: MemberState, flag: str) -> bool:
+    """Whether a flag's value is not in the files, as the process shows: a kubelet has put in that of a variable."""
+    return member.flag(flag) != member.written_flag(flag) and "$(" in member.written_flag(flag)
+
+
+def _other_address(member: MemberState) -> str:
+    """Return that a member has another peer URL than the inventory, now and after its next start; empty if not."""
+    known = [flags for flags in (member.written_flags, member.flags) if not isinstance(flags, Unknown)]
+    urls = [url for flags in known for url in flags.get("initial-advertise-peer-urls", "").split(",")]
+    if not known or member.peer_url in urls or lost_addresses(member):
+        return ""
+    addresses = " or ".join(dict.fromkeys(filter(None, (urlsplit(url).hostname for url in urls)))) or "none"
+    return f"etcd_address: expected {addresses}, from its peer URL, found {member.address}; correct it"
 
 
 def data_elsewhere(member: MemberState) -> Fault | None:
     """Return that inventory and manifest have different data directories; None if they are the same."""
-    expected, flags = member.paths.data, {} if isinstance(member.flags, Unknown) else member.flags
-    directory = flags.get("data-dir", expected)
+    expected = member.paths.data
+    known = (flags for flags in (member.flags, member.written_flags) if not isinstance(flags, Unknown))
+    directory = next((flags["data-dir"] for flags in known if flags.get("data-dir", expected) != expected), expected)
     if directory == expected:
         return None
     if not directory:
@@ -178,7 +198,7 @@ def data_elsewhere(member: MemberState) -> Fault | None:
 
 def log_elsewhere(member: MemberState) -> Fault | None:
     """Return that a member's log is outside its data directory; None if it is not."""
-    if not (directory := member.flag("wal-dir")):
+    if not (directory := member.flag("wal-dir") or member.written_flag("wal-dir")):
         return None
     expected = f"{member.paths.guard}/wal"
     remedy = f"stop etcd, move the log to {expected}, and remove --wal-dir or the log's own volume"

@@ -6,18 +6,19 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.exceptions import argument
-from nornir_etcd.forms.in_place import replaced_by_packages
+from nornir_etcd.model.in_place import replaced_by_packages
 from nornir_etcd.model.kubeadm_config import NAME, with_image_tag
 from nornir_etcd.model.manifest import command_flags, image_of, manifest_diff
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.paths import REMOVED
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.model.unit import is_unit, parts, release_of, variable_name
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.planner import config_host
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.texts.arguments import variable_name
+from nornir_etcd.texts.service import release_of
 from nornir_etcd.unknown import Unknown
 
 KUBESPRAYS = "/etc/etcd.env"
@@ -33,7 +34,7 @@ def tool_notes(members: Sequence[MemberState], desired: Desired) -> tuple[str, .
         members: the members whose manifest or service changes.
         desired: the expected state.
     """
-    if not members or isinstance(members[0].flags, Unknown):
+    if not members or isinstance(members[0].written_flags, Unknown):
         return ()
     first, text = members[0], desired.manifests[members[0].name]
     old, new = command_flags(first.present or ""), command_flags(text)
@@ -41,7 +42,7 @@ def tool_notes(members: Sequence[MemberState], desired: Desired) -> tuple[str, .
     if first.settings.etcd_preset == "kubeadm":
         updates_config = "version" in desired.allowed and desired.kubeadm_config is not None
         return tuple(_of_kubeadm(first, flags, text, updates_config=updates_config))
-    is_kubesprays = is_unit(first.manifest or "") and KUBESPRAYS in parts(first.manifest or "")
+    is_kubesprays = KUBESPRAYS in first.form.parts(first.manifest or "", first.paths.manifest)
     lines = _of_kubespray(first, flags, text) if is_kubesprays else ()
     return (*lines, *_on_services(members, desired), *replaced_by_packages(_packaged(members, desired)))
 
@@ -51,7 +52,7 @@ def _packaged(members: Iterable[MemberState], desired: Desired) -> dict[str, dic
     packages = {}
     for member in members:
         texts = member.manifest or "", desired.manifests[member.name]
-        old, new = (parts(text) if is_unit(text) else {} for text in texts)
+        old, new = (member.form.parts(text, member.paths.manifest) for text in texts)
         changed = {path: name for path, name in member.host.packages.items() if old.get(path) != new.get(path)}
         packages[member.name] = changed
     return packages

@@ -9,7 +9,7 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState, known_status
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.model.unit import release_of
+from nornir_etcd.texts.service import release_of
 from nornir_etcd.unknown import Maybe, Unknown
 
 
@@ -57,7 +57,7 @@ def with_present_releases(state: ClusterState, *, upgrades: bool) -> Cluster:
         is_open = upgrades or not (state.cluster.managed or "etcd_version" in member.given)
         is_other = version_or_none(tag) not in {None, parse_version(settings.etcd_version)}
         if is_open and is_other and not has_older_program(present):
-            name = settings.etcd_image.rpartition(":")[0] if present.paths.is_service else name
+            name = settings.etcd_image.rpartition(":")[0] if present.form.has_programs else name
             settings = settings.model_copy(update={"etcd_version": tag, "etcd_image": f"{name}:{tag}"})
         members.append(replace(member, settings=settings))
     return replace(state.cluster, members=tuple(members))
@@ -74,7 +74,7 @@ def former_release(member: MemberState) -> Version | None:
 
     Its programs are still beside those that it starts with.
     """
-    if not (member.paths.foreign and member.paths.is_service) or isinstance(images := member.host.images, Unknown):
+    if not (member.paths.foreign and member.form.has_programs) or isinstance(images := member.host.images, Unknown):
         return None
     newest = max(filter(None, (version_or_none(image.rpartition(":")[2]) for image in images)), default=None)
     return newest if newest and newest > (version_or_none(release_of(member.manifest or "")) or newest) else None

@@ -27,7 +27,7 @@ BACK_OFF_ENDS = 600
 def restart_method(member: MemberState, state: ClusterState) -> RestartMethod:
     """Return how to restart a member. If something is not known, its manifest is only replaced."""
     is_serving = member.name in state.healthy - state.restarting
-    if member.paths.is_service or not member.has_manifest or not is_serving:
+    if not member.form.is_watched or not member.has_manifest or not is_serving:
         return "replace"
     failing = failing_without(state, {member.name})
     if member.name in failing:

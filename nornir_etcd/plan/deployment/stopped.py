@@ -1,6 +1,5 @@
 """What starts members that people have stopped: by moving a manifest out, or by masking a unit. Pure: no I/O."""
 
-import posixpath
 from collections.abc import Iterator
 
 from nornir_etcd.model.fault import Fault
@@ -16,8 +15,8 @@ def missing_manifest_remedy(member: MemberState, state: ClusterState) -> str:
     if not member.paths.foreign or not member.has_data or member.is_moving:
         return DEPLOY
     back = f"put the file back at {member.paths.manifest}"
-    if member.paths.is_service:
-        back += f", and run `systemctl daemon-reload && systemctl enable --now {_unit(member)}` there"
+    if command := member.form.enable_command:
+        back += f", and run `{command}` there"
     if _has_sibling(state):
         return f"{back}; if the file is lost, {DEPLOY}, which writes one like the other members'"
     return f"{back}; if the file is lost, let the tool that built the cluster write it again"
@@ -37,11 +36,12 @@ def _has_sibling(state: ClusterState) -> bool:
 
 def masking(member: MemberState) -> Fault | None:
     """Return that a member's unit is masked; None if it is not. That is done on purpose, so only people undo it."""
-    masks = [path for path in member.paths.masks if path in member.host.files]
+    masks = [path for path in member.form.masks if path in member.host.files]
     mask = next((path for path in masks if member.host.files[path].target == "/dev/null"), None)
     if mask is None:
         return None
-    unit, runtime = _unit(member), " --runtime" * mask.startswith("/run/")
+    unit = member.form.unit
+    runtime = " --runtime" * mask.startswith("/run/")
     remedy = f"on {member.name}, run `systemctl unmask{runtime} {unit}`"
     if mask == member.paths.unit:  # the link has taken the unit's place
         remedy += f", and put the unit back at {mask} if you have it"
@@ -57,7 +57,3 @@ def start_refusals(state: ClusterState, planned: Plan) -> Iterator[str]:
     is_restoring = any(member.host.has(member.paths.stopped) for member in state.members)  # it keeps the manifests
     if started and not is_restoring:
         yield from unwritable_manifests(state)
-
-
-def _unit(member: MemberState) -> str:
-    return posixpath.basename(member.paths.unit)

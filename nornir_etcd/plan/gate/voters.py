@@ -124,7 +124,7 @@ def _is_being_stopped(member: MemberState) -> bool:
     """Whether somebody has taken the manifest of a running Pod away, and its kubelet has yet to act."""
     container = member.host.container
     is_running = container is not None and container.running
-    return is_running and not member.paths.is_service and member.lacks_manifest and member.present is None
+    return is_running and member.form.is_watched and member.lacks_manifest and member.present is None
 
 
 def margin(question: Question) -> Margin:

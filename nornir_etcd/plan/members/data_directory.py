@@ -12,13 +12,13 @@ from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.manifest import TEMPLATE, advertised_address
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory
-from nornir_etcd.model.pod import container, pod, user_of
 from nornir_etcd.model.sibling import lost_addresses as new_addresses
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.origin import data_elsewhere, log_elsewhere, unclaimed
 from nornir_etcd.plan.deployment.stopped import unwritable_manifests
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.plan.unlisted import never_started, unlisted
+from nornir_etcd.texts.pod import container, pod, user_of
 from nornir_etcd.unknown import Unknown
 
 MOVE_AWAY = "if nobody needs it and no etcd runs on it, move it away"
@@ -253,7 +253,7 @@ def ownership_refusals(state: ClusterState, manifests: Mapping[str, str]) -> Ite
     """
     for member in state.on(manifests):
         owners = member.host.data_owners
-        if member.paths.is_service or isinstance(owners, Unknown):  # a service's data gets its owner before each start
+        if not member.form.is_watched or isinstance(owners, Unknown):  # otherwise, each start sets the data's owner
             continue
         user, reads_all = _user(manifests[member.name])
         if not reads_all and (other_users := sorted(owners - {user})):

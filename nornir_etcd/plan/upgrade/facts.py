@@ -12,7 +12,7 @@ from typing import Literal, NamedTuple, TypeVar
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.etcd.versions import Version, version_or_none
-from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.manifest import command_flags, hidden_by
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.releases import reported_release
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
@@ -169,12 +169,12 @@ def facts(state: ClusterState, manifests: Mapping[str, str]) -> Facts:
         name: reported_release(name, "cluster version", endpoint.cluster_version) for name, endpoint in endpoints
     }
     return Facts(
-        expected_flags={name: command_flags(text) for name, text in manifests.items()},
+        expected_flags={name: command_flags(text) for name, text in manifests.items() if not hidden_by(text)},
         auth=_agreed({name: endpoint.auth for name, endpoint in endpoints}),
         cluster_version=_agreed(reported),
         downgrade=_agreed({name: _downgrade(name, endpoint.status) for name, endpoint in endpoints}),
         storage={name: _storage(name, endpoint.status) for name, endpoint in endpoints},
-        present_flags={member.name: member.flags for member in state.members},
+        present_flags={member.name: member.written_flags for member in state.members},
         v2_clean=state.observation.v2_clean,
     )
 

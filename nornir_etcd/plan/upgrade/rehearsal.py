@@ -8,9 +8,9 @@ from collections.abc import Iterator, Sequence
 
 from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, value_form
 from nornir_etcd.etcd.versions import Version
+from nornir_etcd.forms import reader_of
 from nornir_etcd.model.manifest import command_flags
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.model.unit import is_unit
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment import images, releases
 from nornir_etcd.plan.desired import Desired
@@ -70,8 +70,8 @@ def flags_for_copy(manifest: str, version: Version, folder: str) -> list[str]:
         folder: the data directory of the copy.
     """
     flags = {name: value or "true" * (value_form(name) is BOOLEAN) for name, value in command_flags(manifest).items()}
-    if is_unit(manifest):  # etcd ignores an unknown variable in its environment, but not an unknown flag
-        flags = {name: value for name, value in flags.items() if knows_flag(version, name)}
+    strict = reader_of(manifest).strict_flags(manifest)
+    flags = {name: value for name, value in flags.items() if name in strict or knows_flag(version, name)}
     is_plain = r"[^/$][^$]*"  # neither empty, nor a path, nor with a variable
     kept = {name: value for name, value in flags.items() if re.fullmatch(is_plain, value)}
     kept = {name: value for name, value in kept.items() if not re.search(_OF_THE_HOST, name)}

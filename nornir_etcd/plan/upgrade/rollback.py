@@ -3,12 +3,9 @@
 from collections.abc import Collection, Mapping
 
 from nornir_etcd.etcd.versions import Version, version_or_none
-from nornir_etcd.forms import form_of
-from nornir_etcd.model.manifest import but_for_trust, command_flags, image_of, manifest_diff
+from nornir_etcd.model.manifest import but_for_trust, command_flags, image_of, manifest_diff, starts_alike
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.pod import pod
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.model.unit import is_unit
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.quorum import margin_without
@@ -62,7 +59,7 @@ def by_hand(state: ClusterState, hosts: Collection[str]) -> str:
         return ""
     first = members[0]
     turn = f"on {', '.join(member.name for member in members)}, one at a time and each healthy before the next"
-    return f"to go back: {turn}: {form_of(first).by_hand(first.former_manifest or '', first.paths)}"
+    return f"to go back: {turn}: {first.form.by_hand(first.former_manifest or '')}"
 
 
 def _left_alone(member: MemberState, state: ClusterState, expected: str) -> str:
@@ -81,7 +78,7 @@ def _differs(former: str, present: str) -> bool:
     """Whether etcd may start with the previous manifest although it does not start with the current one."""
     image = image_of(former)
     is_usable = bool(image) and (image == image_of(present) or _release_in(former) is not None)
-    return is_usable and (former != present if is_unit(former) else pod(former) != pod(present))
+    return is_usable and not starts_alike(former, present)
 
 
 def _outdated(member: MemberState, state: ClusterState) -> str:

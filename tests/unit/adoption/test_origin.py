@@ -13,13 +13,12 @@ from nornir_etcd.adoption.host_facts import (
     POD,
     UNIT,
     HostFacts,
-    config_file_flags,
     parse_facts,
     parse_rows,
 )
 from nornir_etcd.adoption.origin import PLATFORMS, recognised, starting_file, version_and_image
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.model.manifest import TRUSTED_CA
+from nornir_etcd.forms.static_pod import TRUSTED_CA
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -44,7 +43,12 @@ spec:
 
 
 def host(
-    command: str = "", environment: str = "", texts: Mapping[str, str] | None = None, places: str = "", **facts: str
+    command: str = "",
+    environment: str = "",
+    texts: Mapping[str, str] | None = None,
+    places: str = "",
+    services: Mapping[str, str] | None = None,
+    **facts: str,
 ) -> HostFacts:
     """Return a host as its script shows it: a process of etcd, files, and places that exist."""
     printed = [("fact", name, value) for name, value in {"hostname": "node-1", "addresses": "10.0.0.1"}.items()]
@@ -52,9 +56,16 @@ def host(
     printed += [("place", place, "") for place in places.split()]
     if "docker" in facts:
         printed.append(("fact", "docker", facts.pop("docker")))
+    printed += [("service", path, text) for path, text in (services or {}).items()]
     if command:
-        printed += [("command", "7", command.replace(" ", "\0")), ("environment", "7", environment)]
+        shown = ["process 7", "program etcd", *(f"word {word}" for word in command.split())]
+        shown += [f"variable {line}" for line in environment.splitlines()]
+        if not facts.get("unit") and (texts or services):
+            shown.append("own 1 1 0:50 / / rw - overlay overlay rw")
+        printed.append(("process", "7", "\n".join(shown) + "\n"))
         printed += [(kind, "7", value) for kind, value in facts.items()]
+        if unit := facts.get("unit"):
+            printed.insert(0, ("service", unit, f"### {unit}\n[Service]\nExecStart={command}\n"))
     lines = (f"{kind} {name} {base64.b64encode(value.encode()).decode()}\n" for kind, name, value in printed)
     return parse_facts(parse_rows("".join(lines).encode()))
 
@@ -68,6 +79,10 @@ KUBESPRAY = (
     "ETCD_NAME=etcd1\nETCD_LISTEN_CLIENT_URLS=https://10.0.0.1:2379,https://127.0.0.1:2379\n"
     "ETCD_CERT_FILE=/etc/ssl/etcd/ssl/member-node1.pem\n"
 )
+IN_DOCKER = {UNIT: f"### {UNIT}\n[Service]\nExecStart=/opt/etcd\n### /opt/etcd\ndocker run -v /etc/ssl:/etc/ssl etcd\n"}
+GUIDE = f"/usr/local/bin/etcd {LISTEN} --cert-file=/etc/kubernetes/pki/etcd/etcd.pem"
+OURS = {UNIT: f"### {UNIT}\n[Service]\nExecStart={GUIDE}\n[X-nornir-etcd]\nTrustedCA=ab\n"}
+BY_HAND = "hand, or by another tool"
 
 
 @pytest.mark.parametrize(
@@ -77,10 +92,16 @@ KUBESPRAY = (
         (of_a_pod("/etc/kubernetes/ssl/etcd/server.crt", ANNOTATION), "kubespray with kubeadm", "kubeadm", "manifest"),
         (of_a_pod("/etc/kubernetes/pki/etcd.pem"), "the Ansible role etcd", "found", "manifest"),
         (of_a_pod("/etc/kubernetes/pki/etcd/etcd.pem", f"{TRUSTED_CA}: ab"), "nornir-etcd", "cfssl", "manifest"),
+        (host(GUIDE, unit=UNIT, services=OURS), "nornir-etcd", "cfssl", "systemd"),
+        (host(GUIDE, unit=UNIT), BY_HAND, "found", "systemd"),
+        (host(GUIDE), BY_HAND, "found", "process"),
+        (host(GUIDE, texts={UNIT: "left from before"}), BY_HAND, "found", "process"),
+        (host(GUIDE, unit="/lib/systemd/system/supervisor.service"), BY_HAND, "found", "process"),
+        (host(GUIDE, unit="/run/systemd/transient/etcd.service"), BY_HAND, "found", "process"),
         (of_a_pod("/srv/tls.crt"), "hand, or by another tool", "found", "manifest"),
         (host("/usr/local/bin/etcd", KUBESPRAY, unit=UNIT), "kubespray (host)", "found", "systemd"),
         (
-            host("/usr/local/bin/etcd", KUBESPRAY, {UNIT: "x"}, docker="etcd1 quay.io/coreos/etcd:v3.5.16"),
+            host("/usr/local/bin/etcd", KUBESPRAY, services=IN_DOCKER, docker="etcd1 quay.io/coreos/etcd:v3.5.16"),
             "kubespray (docker)",
             "found",
             "docker",
@@ -128,7 +149,6 @@ spec:
         (host(places="/etc/haproxy/haproxy.cfg"), "found a load balancer; pass a control plane host"),
         (host(), "expected a running etcd, found none"),
         (host(f"etcd {LISTEN}", unit=UNIT), "expected an etcd that serves TLS"),
-        (host(f"etcd {LISTEN} --cert-file=/a.crt"), "found a process or container without one"),
         (host("etcd --listen-client-urls=https://10.0.0.1:2383", unit=UNIT), "expected a running etcd, found none"),
     ],
 )
@@ -151,18 +171,5 @@ def test_the_version_is_that_of_what_starts_etcd() -> None:
     service = host(f"etcd {LISTEN}", unit=UNIT, release="etcd Version: 3.5.16\nGit SHA: a")
     assert (version_and_image(service), starting_file(service)) == (("v3.5.16", "quay.io/coreos/etcd:v3.5.16"), UNIT)
     image = "quay.io/coreos/etcd:v3.5.16"
-    docker = host("/usr/local/bin/etcd", KUBESPRAY, {UNIT: "x"}, docker=f"etcd1 {image}\nother nginx:1")
+    docker = host("/usr/local/bin/etcd", KUBESPRAY, services=IN_DOCKER, docker=f"etcd1 {image}\nother nginx:1")
     assert (version_and_image(docker), starting_file(docker)) == (("v3.5.16", image), UNIT)
-
-
-def test_a_configuration_file_has_the_same_flags_as_a_command() -> None:
-    text = """
-name: a
-client-transport-security: {cert-file: /s.crt, client-cert-auth: true}
-peer-transport-security: {cert-file: /p.crt}
-"""
-    found = {"name": "a", "cert-file": "/s.crt", "client-cert-auth": "true", "peer-cert-file": "/p.crt"}
-    assert config_file_flags(text) == found
-    for other in ("", "- a", "a: [", "7"):
-        with pytest.raises(ValueError, match="expected etcd's configuration as YAML"):
-            config_file_flags(other)

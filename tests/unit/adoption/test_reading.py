@@ -11,6 +11,7 @@ from nornir_etcd.adoption.host_facts import POD, UNIT, EtcdProcess, HostFacts, R
 from nornir_etcd.adoption.reading import Credentials, read_credentials, read_host
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.leaf import client_request, issue
+from nornir_etcd.texts.unit import joined
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -33,16 +34,20 @@ SCRIPT = "#!/bin/bash\ndocker run -v /data/etcd:/var/lib/etcd:rw -v /etc/tls:/tl
 class Files:
     """A host with an etcd in a container, and files."""
 
-    def __init__(self, command: str, texts: Mapping[str, str]) -> None:
+    def __init__(self, command: str, texts: Mapping[str, str], *mounts: str) -> None:
+        self.mounts = mounts
         self.command, self.texts = command, texts
         self.listed: list[str] = []
 
     def run(self, _name: str, script: str, _purpose: str) -> Rows:
         function, *arguments = shlex.split(script.splitlines()[-1])
         if function == "describe":
-            command = self.command.replace(" ", "\0").encode()
+            shown = ["process 7", "program etcd", *(f"word {word}" for word in self.command.split())]
+            shown += [f"config {line}" for line in self.texts.get("/etc/tls/etcd.yml", "").splitlines()]
+            shown += ["own 1 1 0:50 / / rw - overlay overlay rw", *self.mounts]
             there = {path: text.encode() for path, text in self.texts.items() if re.match("/etc/(kube|systemd)", path)}
-            return {"command": {"7": command}, "text": there}
+            services = {UNIT: joined(self.texts).encode()} if UNIT in self.texts else {}
+            return {"process": {"7": "\n".join(shown).encode()}, "text": there, "service": services}
         if function == "show":
             return {"text": {path: self.texts[path].encode() for path in arguments}}
         self.listed += arguments
@@ -63,6 +68,13 @@ def test_the_files_of_a_container_of_docker_are_found_through_its_script() -> No
     command = f"etcd --name=etcd1 {LISTEN} --data-dir=/var/lib/etcd --cert-file=/tls/server.crt"
     texts = {UNIT: "[Service]\nExecStart=/opt/bin/etcd\n", "/opt/bin/etcd": SCRIPT}
     assert seen(Files(command, texts)) == ("/data/etcd", "/etc/tls/server.crt", ["/etc/tls"])
+
+
+def test_the_files_of_any_other_container_are_found_through_its_mounts() -> None:
+    command = f"etcd --name=etcd1 {LISTEN} --data-dir=/var/lib/etcd --cert-file=/tls/server.crt"
+    own = ("own 2 1 8:2 /etcd /var/lib/etcd rw - ext4 /dev/sda2 rw", "own 3 1 8:1 /etc/tls /tls ro - ext4 /dev/sda1 rw")
+    of_host = ("host 4 1 8:1 / / rw - ext4 /dev/sda1 rw", "host 5 1 8:2 / /data rw - ext4 /dev/sda2 rw")
+    assert seen(Files(command, {}, *own, *of_host)) == ("/data/etcd", "/etc/tls/server.crt", ["/etc/tls"])
 
 
 def test_certificates_and_keys_are_copied_without_what_surrounds_them() -> None:

@@ -12,10 +12,8 @@ import pytest
 from nornir_etcd.etcd.flags import flag_faults, translate_flags
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.forms.in_place import as_found, kept, newest_tag, reasons, replaced_by_packages
-from nornir_etcd.forms.static_pod import StaticPod
-from nornir_etcd.forms.systemd import Service
 from nornir_etcd.model.cluster import load_clusters
+from nornir_etcd.model.in_place import as_found, kept, newest_tag, reasons, replaced_by_packages
 from nornir_etcd.model.kubeadm_config import with_image_tag
 from nornir_etcd.model.manifest import command_flags
 from nornir_etcd.model.member_state import MemberState
@@ -23,8 +21,8 @@ from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.model.sibling import lost_addresses
 from nornir_etcd.plan.deployment import origin
 from nornir_etcd.settings import HostVariables
-from tests.unit.model.test_unit import KUBESPRAY
 from tests.unit.program import ROOT
+from tests.unit.texts.test_unit import KUBESPRAY
 
 PKI = "/etc/kubernetes/pki/etcd"
 KUBEADM = f"""\
@@ -76,15 +74,15 @@ def changes(before: str, after: str) -> list[str]:
 
 def test_a_member_stays_as_it_is_if_the_inventory_sets_nothing() -> None:
     found = member(KUBEADM)
-    assert kept(found, StaticPod()) == KUBEADM
+    assert kept(found) == KUBEADM
     assert (found.settings.etcd_version, found.settings.etcd_image) == ("3.5.21-0", "registry.k8s.io/etcd:3.5.21-0")
     service = {"etcd_preset": "found", "etcd_deploy_mode": "systemd"}
-    assert kept(member(KUBESPRAY, **service), Service()) == KUBESPRAY
+    assert kept(member(KUBESPRAY, **service)) == KUBESPRAY
 
 
 def test_another_minor_release_gets_flags_that_it_knows_and_the_image_keeps_its_registry() -> None:
     found = member(KUBEADM, etcd_version="3.6.17-0", etcd_snapshot_count=5000)
-    after = kept(found, StaticPod())
+    after = kept(found)
     assert [line.replace("    - ", "") for line in changes(KUBEADM, after) if not line.startswith("?")] == [
         "- --experimental-initial-corrupt-check=true",
         "- --experimental-watch-progress-notify-interval=5s",
@@ -120,7 +118,7 @@ def test_the_release_of_the_newest_member_is_expected_on_all() -> None:
 def test_a_registry_in_the_inventory_names_the_image() -> None:
     found = member(KUBEADM, registry="registry.example.com", registry_project="mirror")
     assert found.settings.etcd_image == "registry.example.com/mirror/etcd:3.5.21-0"
-    assert f"image: {found.settings.etcd_image}\n" in kept(found, StaticPod())
+    assert f"image: {found.settings.etcd_image}\n" in kept(found)
 
 
 def test_flags_of_the_v2_api_and_its_proxy_are_dropped_for_3_6() -> None:
@@ -140,7 +138,7 @@ def test_flags_of_the_v2_api_and_its_proxy_are_dropped_for_3_6() -> None:
 def test_settings_in_a_file_of_etcds_own_are_not_changed_here() -> None:
     text = KUBEADM.replace("--snapshot-count=10000", "--config-file=/etc/etcd.yaml")
     with pytest.raises(InventoryError, match=r"cp1: expected etcd's settings as flags, found them in /etc/etcd\.yaml"):
-        kept(member(text, etcd_snapshot_count=5000), StaticPod())
+        kept(member(text, etcd_snapshot_count=5000))
 
 
 @pytest.mark.parametrize(
@@ -164,12 +162,12 @@ def test_an_inventory_that_does_not_match_is_refused_with_the_variable(data: dic
 def test_flags_that_etcd_refuses_with_tls_1_3_alone_are_removed_with_the_reason() -> None:
     text = KUBEADM.replace("--snapshot-count=10000", "--cipher-suites=TLS_AES_128_GCM_SHA256")
     found = member(text, etcd_tls_min_version="TLS1.3")
-    assert "cipher-suites" not in command_flags(kept(found, StaticPod()))
+    assert "cipher-suites" not in command_flags(kept(found))
     (reason,) = reasons([found])
     assert reason.startswith("cp1: --cipher-suites is removed: etcd does not start with --cipher-suites together with")
     text = KUBEADM.replace("--snapshot-count=10000", "--tls-min-version=TLS1.3")
     with pytest.raises(InventoryError, match="found --tls-max-version together with --tls-min-version"):
-        kept(member(text, etcd_extra_args={"tls-max-version": "TLS1.2"}), StaticPod())
+        kept(member(text, etcd_extra_args={"tls-max-version": "TLS1.2"}))
 
 
 REGISTRY = "registry.k8s.io/etcd"
@@ -223,7 +221,7 @@ def test_a_member_whose_host_has_another_address_gets_it_everywhere() -> None:
         ({"10.90.0.99", "10.90.0.11"}, text),
     ):
         seen = replace(found, host=replace(found.host, addresses=frozenset(held)))
-        assert kept(seen, StaticPod()) == result
+        assert kept(seen) == result
         assert ("etcd_address" in origin.mismatch(seen)) == (result == text)
 
 
@@ -235,7 +233,7 @@ def test_a_further_address_that_the_host_does_not_have_stays(flag: str) -> None:
     found = member(text, etcd_address="10.90.0.11")
     found = replace(found, host=replace(found.host, addresses=frozenset({"10.90.0.11", "127.0.0.1"})))
     assert not lost_addresses(found)
-    assert kept(found, StaticPod()) == text
+    assert kept(found) == text
 
 
 def test_files_of_packages_are_named_once_for_all_hosts_with_a_remedy() -> None:

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from nornir_etcd.forms.foreign import in_expected_form
-from nornir_etcd.forms.static_pod import StaticPod
-from nornir_etcd.model import unit
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.manifest import command_flags
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.new_texts import in_expected_form
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.settings import HostVariables
+from nornir_etcd.texts import unit
 
 POD = """\
 kind: Pod
@@ -40,5 +39,5 @@ def test_a_static_pod_gets_the_data_of_the_service(former: str, container: str) 
     member.host.texts[UNIT] = unit.joined({UNIT: service, program: "etcd Version: 3.5.24\n"})
     member.host.texts[member.paths.former] = POD.replace("FOLDER", former)
     new = POD.replace("FOLDER", "/data/etcd").replace("/var/lib/etcd", "/data/etcd")
-    text = in_expected_form(member, StaticPod(), new).manifest or ""
+    text = in_expected_form(member, new).manifest or ""
     assert (host_flags(text)["data-dir"], command_flags(text)["data-dir"]) == ("/data/etcd", container)

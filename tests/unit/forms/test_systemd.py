@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.forms.systemd import PROGRAM, Service
-from nornir_etcd.model import unit
-from nornir_etcd.model.manifest import UNIT_TEMPLATE, command_flags, image_of, trusted_ca
+from nornir_etcd.forms.systemd import PROGRAM
+from nornir_etcd.model.manifest import UNIT_TEMPLATE, command_flags, image_of, render, trusted_ca
 from nornir_etcd.model.paths import layout
+from nornir_etcd.texts import unit
 from nornir_etcd.workspace import templates
 from tests.unit.builders import authority, make_cluster, manifests
 
@@ -25,7 +25,7 @@ UNIT = "/etc/systemd/system/etcd.service"
 def rendered(template: str = TEMPLATE, **data: object) -> str:
     """Return the text of the first member of a cluster of services."""
     cluster = make_cluster(etcd_deploy_mode="systemd", **data)
-    return Service().rendered(cluster.members[0], cluster, template=template, trusted=authority().pem, first_start=None)
+    return render(cluster.members[0], cluster, template=template, trusted=authority().pem, first_start=None)
 
 
 @pytest.mark.parametrize("version", ["3.4.30-0", "3.5.16-0", "3.6.5-0"])
@@ -52,7 +52,7 @@ def test_a_template_without_a_safeguard_is_refused(line: str) -> None:
 
 def test_the_files_of_a_text_are_the_unit_alone() -> None:
     text, paths = rendered(), layout(make_cluster(etcd_deploy_mode="systemd").members[0].settings)
-    (part,) = Service().files(text, paths)
+    (part,) = paths.form.files(text)
     assert (part.path, part.mode) == (UNIT, 0o644)
     assert text == f"### {UNIT}\n{part.content}### {PROGRAM}\netcd Version: 3.5.16\n"
 

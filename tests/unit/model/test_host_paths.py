@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from nornir_etcd.model.host_paths import host_flags, mounts_of
-from nornir_etcd.model.unit import joined
+from nornir_etcd.texts.unit import joined
 
 UNIT, SCRIPT = "/etc/systemd/system/etcd.service", "/usr/local/bin/etcd"
 

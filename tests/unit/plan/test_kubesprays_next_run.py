@@ -8,18 +8,17 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.forms.in_place import kept
-from nornir_etcd.forms.systemd import Service
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.in_place import kept
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.plan.deployment.other_tools import former_files, notes_on_keys, program_refusals, tool_notes
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW
 from tests.unit.forms.test_in_place import member
-from tests.unit.model.test_unit import KUBESPRAY
 from tests.unit.plan.others import PKI, Others, kubeadms, kubesprays
+from tests.unit.texts.test_unit import KUBESPRAY
 
 if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
@@ -29,7 +28,7 @@ def change(**data: object) -> tuple[MemberState, Desired]:
     """A member with kubespray's service, and what these variables change."""
     one = member(KUBESPRAY, etcd_preset="found", etcd_deploy_mode="systemd", **data)
     cluster, names = Cluster("example", (one,)), frozenset({one.name})
-    return one, Desired(cluster, {one.name: kept(one, Service())}, names, frozenset({"version"}), NOW)
+    return one, Desired(cluster, {one.name: kept(one)}, names, frozenset({"version"}), NOW)
 
 
 def told(**data: object) -> str:

@@ -6,8 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from nornir_etcd.forms.systemd import Service
-from nornir_etcd.model.manifest import UNIT_TEMPLATE
+from nornir_etcd.model.manifest import UNIT_TEMPLATE, render
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState, HostObservation
 from nornir_etcd.runtimes.container import Container
@@ -23,9 +22,7 @@ def seen(started: float | None, state: str = "RUNNING", *, former: str = "", wri
     """Return a member whose service started, and whose unit was written, so many seconds ago."""
     cluster = make_cluster(etcd_deploy_mode="systemd")
     member = cluster.members[0]
-    text = Service().rendered(
-        member, cluster, template=templates()[UNIT_TEMPLATE], trusted=authority().pem, first_start=None
-    )
+    text = render(member, cluster, template=templates()[UNIT_TEMPLATE], trusted=authority().pem, first_start=None)
     files = {UNIT: FileState("file", 0o644, "0:0", mtime=NOW - written)}
     texts = {UNIT: text}
     if former:

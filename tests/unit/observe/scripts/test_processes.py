@@ -14,7 +14,11 @@ URL = "https://192.0.2.11:2382"
 
 
 def listing(*words: str, more: str = "", program: str = "etcd") -> str:
-    return f"f00d 41\n{program}\n" + "".join(f"word {word}\n" for word in ("/usr/local/bin/etcd", *words)) + more
+    return (
+        f"process 41\nprogram {program}\n"
+        + "".join(f"word {word}\n" for word in ("/usr/local/bin/etcd", *words))
+        + more
+    )
 
 
 @pytest.mark.parametrize(
@@ -28,30 +32,30 @@ def listing(*words: str, more: str = "", program: str = "etcd") -> str:
     ],
 )
 def test_a_flag_is_read_in_every_form(text: str) -> None:
-    (process,) = parse_processes(text, "f00d")
+    (process,) = parse_processes(text)
     assert (process.pid, process.peer_urls) == (41, [URL])
 
 
 def test_files_are_those_that_the_process_sees() -> None:
     text = listing("--cert-file=/pki/a.crt", "--key-file=a.key", more="starter events.service|enabled|yes\n")
-    (process,) = parse_processes(text, "f00d")
+    (process,) = parse_processes(text)
     assert process.credentials("", "peer-") == [("/proc/41/root/pki/a.crt", "/proc/41/cwd/a.key")]
     assert process.label == "events.service (pid 41)"
 
 
 @pytest.mark.parametrize("words", [("gateway", "start"), ("grpc-proxy", "start"), ("--proxy", "on"), ("--version",)])
 def test_a_proxy_is_no_member(words: tuple[str, ...]) -> None:
-    assert parse_processes(listing(*words), "f00d") == []
+    assert parse_processes(listing(*words)) == []
 
 
 def test_a_tool_is_no_member() -> None:
-    assert parse_processes(listing("--peer-urls", URL, program="etcd-manager"), "f00d") == []
-    assert parse_processes(listing("restore", f"--initial-advertise-peer-urls={URL}", program="etcdutl"), "f00d") == []
+    assert parse_processes(listing("--peer-urls", URL, program="etcd-manager")) == []
+    assert parse_processes(listing("restore", f"--initial-advertise-peer-urls={URL}", program="etcdutl")) == []
 
 
 @given(st.lists(st.text(max_size=30)))
 def test_any_arguments_are_read(words: list[str]) -> None:
-    assert [process.pid for process in parse_processes(listing(*words), "f00d")] in ([41], [])
+    assert [process.pid for process in parse_processes(listing(*words))] in ([41], [])
 
 
 def test_a_member_is_connected_to_its_active_peers() -> None:

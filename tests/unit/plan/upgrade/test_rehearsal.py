@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.manifest import command_flags
-from nornir_etcd.model.unit import joined
 from nornir_etcd.plan.upgrade.rehearsal import flags_for_copy
+from nornir_etcd.texts.unit import joined
 from tests.unit.builders import deployed, manifests
 from tests.unit.plan.rollout import planned
 from tests.unit.plan.test_restarts import OWN, with_apiservers

@@ -6,9 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.model import unit
-from nornir_etcd.model.unit_edit import edited_unit
-from tests.unit.model.test_pod_edit import changes
+from nornir_etcd.texts import unit
+from nornir_etcd.texts.service import unit_flags
+from nornir_etcd.texts.unit_edit import edited_unit
+from tests.unit.texts.test_pod_edit import changes
 
 KUBESPRAY = """\
 ### /etc/systemd/system/etcd.service
@@ -65,7 +66,7 @@ ARGS=--name x --pre-vote
 
 
 def test_flags_come_from_the_command_its_environment_and_drop_ins() -> None:
-    assert unit.unit_flags(KUBESPRAY) == {
+    assert unit_flags(KUBESPRAY) == {
         "data-dir": "/var/lib/etcd",
         "election-timeout": "5000",
         "name": "etcd1",
@@ -74,7 +75,7 @@ def test_flags_come_from_the_command_its_environment_and_drop_ins() -> None:
         "enable-v2": "true",
         "experimental-initial-corrupt-check": "True",
     }
-    assert unit.unit_flags(BY_HAND) == {
+    assert unit_flags(BY_HAND) == {
         "enable-v2": "true",
         "max-wals": "5",
         "quota-backend-bytes": "100",
@@ -83,13 +84,13 @@ def test_flags_come_from_the_command_its_environment_and_drop_ins() -> None:
         "auto-tls": "",
         "snapshot-count": "10000",
     }
-    assert unit.unit_command(BY_HAND)[:3] == ["/usr/bin/etcd", "--name", "db1"]
+    assert [word.value for word in unit.command_words(BY_HAND)][:3] == ["/usr/bin/etcd", "--name", "db1"]
 
 
 def test_a_drop_in_replaces_the_command() -> None:
-    assert unit.unit_command(DROP_IN)[0] == "/usr/local/bin/etcd"
-    assert unit.unit_flags(DROP_IN)["max-wals"] == "7"
-    assert unit.unit_flags(DROP_IN)["name"] == "x"
+    assert unit.command_words(DROP_IN)[0].value == "/usr/local/bin/etcd"
+    assert unit_flags(DROP_IN)["max-wals"] == "7"
+    assert unit_flags(DROP_IN)["name"] == "x"
     with pytest.raises(ValueError, match="expected --name in the command itself"):
         edited_unit(DROP_IN, {"name": "y"}, "3.5.16")
     assert "etcd --max-wals=8 $ARGS" in edited_unit(DROP_IN, {"max-wals": "8"}, "3.5.16")
@@ -98,7 +99,7 @@ def test_a_drop_in_replaces_the_command() -> None:
 def test_windows_line_ends_do_not_matter_and_stay() -> None:
     before = BY_HAND.partition("### /usr/bin")[0].replace("\n", "\r\n").replace(".service\r", ".service")
     text = before.replace(".conf\r", ".conf") + "### /usr/bin/etcd\netcd Version: 3.5.16\n"
-    assert unit.unit_flags(text) == unit.unit_flags(BY_HAND)
+    assert unit_flags(text) == unit_flags(BY_HAND)
     after = edited_unit(text, {"auto-tls": None, "snapshot-count": "5", "pre-vote": "true"}, "3.5.16")
     assert after.count("\r\n") == text.count("\r\n")
     assert "  --snapshot-count 5 \\\r\n  --pre-vote=true\r\n" in after
@@ -108,16 +109,16 @@ def test_a_value_in_a_file_may_continue_on_the_next_line() -> None:
     text = KUBESPRAY.replace(
         "ETCD_NAME=etcd1\n", "ETCD_INITIAL_CLUSTER=m1=https://192.0.2.1:2380,\\\nm2=https://192.0.2.2:2380\n"
     )
-    assert unit.unit_flags(text)["initial-cluster"] == "m1=https://192.0.2.1:2380,m2=https://192.0.2.2:2380"
+    assert unit_flags(text)["initial-cluster"] == "m1=https://192.0.2.1:2380,m2=https://192.0.2.2:2380"
     assert "m2=https" not in edited_unit(text, {"initial-cluster": None}, "3.5.16")
 
 
 def test_specifiers_have_their_value_or_are_named() -> None:
     """As in Debian's own unit. `observe/scripts/survey.sh` notes the values."""
     text = BY_HAND.replace("HOST=db1", "HOST=%H")
-    assert unit.unit_flags(f"{text}# specifiers H=db1.example l=db1\n")["name"] == "db1.example"
+    assert unit_flags(f"{text}# specifiers H=db1.example l=db1\n")["name"] == "db1.example"
     with pytest.raises(ValueError, match="systemd's specifier %H, which is not known here"):
-        unit.unit_flags(text)
+        unit_flags(text)
 
 
 def test_flags_change_in_place_and_new_ones_are_added_to_the_others() -> None:
@@ -163,8 +164,8 @@ def test_an_edit_comes_to_what_was_asked_for_or_to_nothing(text: str, wanted: di
     except ValueError as error:
         assert len(str(error).splitlines()) == 1  # noqa: PT017 - either way is right
         return
-    expected = {name: value for name, value in (unit.unit_flags(text) | wanted).items() if value is not None}
-    assert unit.unit_flags(after) == expected
+    expected = {name: value for name, value in (unit_flags(text) | wanted).items() if value is not None}
+    assert unit_flags(after) == expected
     assert edited_unit(after, wanted, "3.5.16") == after
     assert len(changes(text, after)) <= 3 * len(wanted) * 2
 
@@ -172,13 +173,13 @@ def test_an_edit_comes_to_what_was_asked_for_or_to_nothing(text: str, wanted: di
 @given(names, st.from_regex(r"[a-z0-9:/=.,-]{1,12}", fullmatch=True))
 def test_usual_values_are_never_refused(name: str, value: str) -> None:
     for text in (KUBESPRAY, BY_HAND):
-        assert unit.unit_flags(edited_unit(text, {name: value}, "3.5.16"))[name] == value
-        assert name not in unit.unit_flags(edited_unit(text, {name: None}, "3.5.16"))
+        assert unit_flags(edited_unit(text, {name: value}, "3.5.16"))[name] == value
+        assert name not in unit_flags(edited_unit(text, {name: None}, "3.5.16"))
 
 
 @given(st.text(), st.sampled_from(["{}", f"{KUBESPRAY}{{}}", KUBESPRAY.replace("Restart=always", "{}")]))
 def test_any_text_is_read_or_refused_in_one_line(text: str, around: str) -> None:
     try:
-        unit.unit_flags(around.format(text))
+        unit_flags(around.format(text))
     except ValueError as error:
         assert len(str(error).splitlines()) == 1  # noqa: PT017 - either way is right

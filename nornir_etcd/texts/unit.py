@@ -1,7 +1,8 @@
-"""Reads how a systemd service starts etcd. Pure: no I/O.
+"""Reads the files of a service as systemd reads them. Pure: no I/O.
 
-An observation shows it as one text: the unit with its drop-ins, the files with its environment, and the release of its
-program. Each part begins with a line `### PATH`, so one diff shows every change.
+An observation shows them as one text: the unit with its drop-ins, the files with its environment, etcd's configuration
+file, and its program or that program's release. Each part begins with a line `### PATH`, so one diff shows every
+change.
 """
 
 import re
@@ -10,18 +11,7 @@ from itertools import chain
 from typing import NamedTuple
 
 _HEAD = r"(?m)^### (/\S+)\n"
-_RELEASE = r"etcd Version: (\S+)\n"
-"""The first line of `etcd --version`."""
-_DOCKER_IMAGE = r"/[\w.-]+:v?(\d+\.\d+\.\d+)"
-"""The image in kubespray's unit or script (roles/etcd/templates/etcd.j2)."""
-_DROP_IN = r"/[^/]+\.d/[^/]+\.conf"
-_PREFIX = "ETCD_"
-"""The environment variable of a flag is its name in capitals after this prefix
-(https://etcd.io/docs/v3.5/op-guide/configuration/)."""
-_NOTES = "[X-nornir-etcd]"
-"""The section with what this program notes in its own units. systemd ignores it (systemd.unit(5))."""
-_NO_FLAGS = ("unsupported-arch",)
-"""Variables of etcd that are no flags."""
+_DROP_IN = r"\.service\.d/[^/]+\.conf$"
 
 # systemd.syntax(7): a backslash continues a line, and comments in between do not end it.
 _CONTINUED = r"\\\r?\n(?:[ \t]*[#;].*\n)*"
@@ -52,8 +42,8 @@ class Word(NamedTuple):
     is_line: bool = False  # a variable in a file, which has a line of its own
 
 
-def is_unit(text: str) -> bool:
-    """Whether a text describes a service, and not a static Pod."""
+def has_parts(text: str) -> bool:
+    """Whether a text begins with the heading of a part."""
     return re.match(_HEAD, text) is not None
 
 
@@ -73,45 +63,11 @@ def without_comments(text: str) -> str:
     return re.sub(r"(?m)^[ \t]*(?:(?!### /)[#;].*)?\n", "", text)
 
 
-def unit_flags(text: str) -> dict[str, str]:
-    """Return etcd's flags by name without dashes. Those of its command line override those of its environment.
-
-    Raises:
-        ValueError: the unit cannot be read; the message has one line.
-    """
-    values = {flag_name(variable): variable.value.partition("=")[2] for variable in environment_variables(text)}
-    for name, (word, *value) in flag_words(text):
-        values[name] = value[0].value if value else word.value.partition("=")[2]
-    values.pop("", None)
-    return values
-
-
-def unit_command(text: str) -> list[str]:
-    """Return the words of the unit's command: the program's path, then its arguments.
-
-    Raises:
-        ValueError: the unit has no command that can be read; the message has one line.
-    """
-    return [word.value for word in command_words(text)]
-
-
 def with_drop_ins(text: str, present: str) -> str:
     """Return a text with the drop-ins of the present one, with which operators change a unit."""
     (path, content), *files = parts(text).items()
     drop_ins = {path: content for path, content in parts(present).items() if re.search(_DROP_IN, path)}
     return joined({path: content, **drop_ins, **dict(files)})
-
-
-def release_of(text: str) -> str:
-    """Return the release of the unit's program, or of the image that it runs with Docker; empty if it is unknown."""
-    match = re.search(_RELEASE, text) or re.search(_DOCKER_IMAGE, text.partition("docker run ")[2])
-    return match[1] if match else ""
-
-
-def noted(text: str, name: str) -> str:
-    """Return a value that this program has noted in its own unit; empty for units of others."""
-    match = re.search(rf"(?m)^{name}=(.*)$", text.partition(f"\n{_NOTES}\n")[2])
-    return match[1].strip() if match else ""
 
 
 def word(text: str) -> str:
@@ -126,29 +82,6 @@ def assigned(value: str) -> str:
     return f'"{escaped}"'
 
 
-def with_release(text: str, release: str) -> str:
-    """Return the text with another release of the unit's program.
-
-    Raises:
-        ValueError: its release is unknown, as that of a script; the message has one line.
-    """
-    if not re.search(_RELEASE, text):
-        raise ValueError("expected the program of etcd, found a script that starts it in a container")
-    return re.sub(_RELEASE, f"etcd Version: {release}\n", text, count=1)
-
-
-def flag_name(variable: Word) -> str:
-    """Return the name of a variable's flag; empty if it is not for a flag."""
-    name = variable.value.partition("=")[0]
-    flag = name.removeprefix(_PREFIX).lower().replace("_", "-")
-    return flag if name.startswith(_PREFIX) and flag not in _NO_FLAGS else ""
-
-
-def variable_name(flag: str) -> str:
-    """Return the name of a flag's variable."""
-    return _PREFIX + flag.upper().replace("-", "_")
-
-
 def environment_variables(text: str) -> list[Word]:
     """Return the variables of the service's environment, each as NAME=VALUE. The last one of a name counts."""
     contents, program = parts(text), _commands(text)[-1][0].value
@@ -159,18 +92,12 @@ def environment_variables(text: str) -> list[Word]:
     ]
 
 
-def flag_words(text: str) -> Iterator[tuple[str, list[Word]]]:
-    """Yield the name of each flag of the command, with its one or two words."""
-    words = command_words(text)
-    for position, argument in enumerate(words[1:], 1):
-        if argument.value.startswith("-"):
-            name, equals, _ = argument.value.lstrip("-").partition("=")
-            value = [] if equals else words[position + 1 : position + 2]
-            yield name, [argument, *(following for following in value if not following.value.startswith("-"))]
-
-
 def command_words(text: str) -> list[Word]:
-    """Return the words of the command with their positions. Raises ValueError as `command` does."""
+    """Return the words of the command with their positions: the program, then its arguments.
+
+    Raises:
+        ValueError: the unit has no command that can be read; the message has one line.
+    """
     program, *operands = _commands(text)[-1]
     values = dict(variable.value.partition("=")[::2] for variable in environment_variables(text))
     words = [program._replace(value=_without_prefix(program.value))]

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import yaml
 
 from nornir_etcd.exceptions import one_line
-from nornir_etcd.model import yaml_text
+from nornir_etcd.texts import yaml_text
 
 SIZE_LIMIT = 256 * 1024
 """Maximum bytes to read of a manifest or certificate file. They have a few KB."""
@@ -222,3 +222,12 @@ def _first_flag(words: Sequence[str], program: str) -> int:
     if words and words[0].startswith("--"):  # the image's entrypoint starts the program
         return 0
     raise ValueError(f"expected a command that starts {program} itself, found {' '.join(words[:2])[:60]!r}")
+
+
+def wrapper_of(words: Sequence[str], program: str) -> str:
+    """Return the shell or script that a container's command runs instead of a program; empty if it runs that."""
+    try:
+        _first_flag(words, program)
+    except ValueError:
+        return words[0] if words else ""
+    return ""

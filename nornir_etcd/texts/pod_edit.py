@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 import yaml
 
-from nornir_etcd.model import yaml_text
-from nornir_etcd.model.pod import container, flags_of, pod, words_of
+from nornir_etcd.texts import yaml_text
+from nornir_etcd.texts.pod import container, flags_of, pod, words_of
 
 Flags = Mapping[str, str | None]
 """Values by flag, without dashes. None removes a flag, with its line."""

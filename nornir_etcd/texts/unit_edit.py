@@ -7,20 +7,11 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
-from nornir_etcd.model import unit, yaml_text
-from nornir_etcd.model.unit import (
-    Word,
-    command_words,
-    environment_variables,
-    flag_name,
-    flag_words,
-    joined,
-    parts,
-    unit_flags,
-    variable_name,
-    with_release,
-)
-from nornir_etcd.model.yaml_text import Edit
+from nornir_etcd.texts import config_file, unit, yaml_text
+from nornir_etcd.texts.arguments import flag_name, variable_name
+from nornir_etcd.texts.service import etcd_words, flag_words, unit_flags, with_release
+from nornir_etcd.texts.unit import Word, environment_variables, joined, parts
+from nornir_etcd.texts.yaml_text import Edit
 
 _SIMPLE = r"[^\s\"'\\#;$%]+"
 """A value that needs no quotes, and has the same meaning in a unit and in a file with variables."""
@@ -30,7 +21,7 @@ def edited_unit(text: str, changes: Mapping[str, str | None], release: str) -> s
     """Return the text with these flags and this release. Every other byte stays the same.
 
     A flag is changed where it is now: in the command, or as a variable. etcd does not start if it is in both. A new one
-    goes where the last of the others is.
+    goes where the last of the others is. With a --config-file, only that file counts.
 
     Args:
         text: the unit and all that belongs to it.
@@ -41,6 +32,9 @@ def edited_unit(text: str, changes: Mapping[str, str | None], release: str) -> s
         ValueError: it has a form that cannot be edited; the message has one line.
     """
     present = unit_flags(text)
+    if path := present.get(config_file.FLAG):
+        contents = parts(text)
+        return with_release(joined(contents | {path: config_file.edited_config(contents[path], changes)}), release)
     expected = {name: value for name, value in {**present, **changes}.items() if value is not None}
     added = {name: value for name, value in expected.items() if name not in present}
     edits: dict[str, list[Edit]] = defaultdict(list)
@@ -58,11 +52,12 @@ def edited_unit(text: str, changes: Mapping[str, str | None], release: str) -> s
 
 def _edits(text: str, name: str, value: str | None) -> Iterator[tuple[str, Edit]]:
     """Yield the edits for a flag that the text has, each with the path of its part."""
-    contents, command = parts(text), command_words(text)
+    contents, command = parts(text), etcd_words(text)
     in_command = [words for flag, words in flag_words(text) if flag == name]
-    as_variable = [variable for variable in environment_variables(text) if flag_name(variable) == name]
+    as_variable = [variable for variable in environment_variables(text) if flag_name(variable.value) == name]
     if any(not word.path for words in in_command for word in words):
-        raise ValueError(f"expected --{name} in the command itself, found it in one of its variables")
+        place = "one of its variables" if command[0].path else "the command line of a shell"
+        raise ValueError(f"expected --{name} in the command itself, found it in {place}")
     if value is None:
         for words in in_command:
             before = command[command.index(words[0]) - 1]
@@ -101,13 +96,15 @@ def _assignment(content: str, variable: Word, value: str) -> str:
 
 def _addition(text: str, added: Mapping[str, str]) -> tuple[str, Edit]:
     """Return the edit that adds flags, with the path of its part."""
-    contents, command = parts(text), command_words(text)
-    in_files = [variable for variable in environment_variables(text) if flag_name(variable) and variable.is_line]
+    contents, command = parts(text), etcd_words(text)
+    in_files = [variable for variable in environment_variables(text) if flag_name(variable.value) and variable.is_line]
     if in_files:
         path = in_files[-1].path
         end = contents[path].index("\n", in_files[-1].end) + 1
         lines = "".join(f"{variable_name(name)}={_in_file(value)}\n" for name, value in added.items())
         return path, Edit(end, end, lines)
+    if not command[0].path:
+        raise ValueError("expected an EnvironmentFile with variables of etcd, found only the command line of a shell")
     last = [word for word in command if word.path][-1]
     first = next((words[0] for _, words in flag_words(text) if words[-1] == last), last)
     before = command[max(0, command.index(first) - 1)]

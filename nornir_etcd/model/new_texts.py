@@ -11,10 +11,10 @@ from urllib.parse import urlsplit
 from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.urls import METRICS_PORT
 from nornir_etcd.etcd.versions import parse_version
-from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.forms.in_place import as_found
-from nornir_etcd.model import unit
+from nornir_etcd.forms import reader_of
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.host_paths import FILES, host_flags
+from nornir_etcd.model.in_place import as_found
 from nornir_etcd.model.manifest import (
     METRICS_URL,
     FirstStart,
@@ -24,18 +24,22 @@ from nornir_etcd.model.manifest import (
     image_of,
 )
 from nornir_etcd.model.sibling import URLS, exchange, sibling_places
+from nornir_etcd.model.uneditable import Uneditable
+from nornir_etcd.texts.service import docker_options
+from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
-    from nornir_etcd.forms.base import Form
     from nornir_etcd.model.member_state import MemberState
 
 _STARTUP = r"(?m)^(( *)startupProbe:\n(?:\2 .*\n)*?\2 +path: )/readyz$"
 """kubeadm's startup probe. It fails for learners, so the kubelet would restart one that takes minutes to catch up."""
+JOIN = "add the member by hand, with `etcdctl member add` and the flags that it prints"
+_STAYS = "it cannot be moved"
 _METRICS = "listen-metrics-urls"
 _ANSWER_ON_LOOPBACK = ("127.0.0.1", "localhost", "0.0.0.0", "::")  # noqa: S104 - compared, not bound
 
 
-def joining(member: MemberState, members: Iterable[MemberState], form: Form, start: FirstStart | None) -> str | None:
+def joining(member: MemberState, members: Iterable[MemberState], start: FirstStart | None) -> str | None:
     """Return the text for a host that joins the cluster, made after that of another member; None if no other has one.
 
     If it was a member at this address before, with the image that the others have, it gets its own former text again.
@@ -43,11 +47,10 @@ def joining(member: MemberState, members: Iterable[MemberState], form: Form, sta
     Args:
         member: the new member.
         members: all members, with the known state of their hosts.
-        form: the form of deployment.
         start: the member list that it joins; None as long as it is only planned.
 
     Raises:
-        InventoryError: the text cannot be edited.
+        Uneditable: the text cannot be edited.
     """
     sibling = next((other for other in members if other.manifest and other.name != member.name), None)
     text = member.former_manifest
@@ -61,61 +64,62 @@ def joining(member: MemberState, members: Iterable[MemberState], form: Form, sta
     ):
         if sibling is None:
             return None
+        if isinstance(sibling.written_flags, Unknown):
+            fault = Fault(f"its files are made after those of {sibling.name}: {sibling.written_flags.reason}", JOIN)
+            raise Uneditable(member.name, fault)
         text = exchange(sibling.manifest or "", sibling_places(sibling, member))
         text = re.sub(_STARTUP, r"\g<1>/livez", text)
-    return text if start is None else started_text(text, member, form, start)
+    return text if start is None else started_text(text, member, start)
 
 
-def started_text(text: str, member: MemberState, form: Form, start: FirstStart) -> str:
+def started_text(text: str, member: MemberState, start: FirstStart) -> str:
     """Return the text of a new member with the member list that it joins.
 
     Raises:
-        InventoryError: the text cannot be edited.
+        Uneditable: the text cannot be edited.
     """
     state = "existing" if start.joining else "new"
     flags = {"name": member.etcd_name, "initial-cluster": start.initial_cluster, "initial-cluster-state": state}
     try:
         present = command_flags(text)
         flags |= {name: ",".join(dict.fromkeys(present[name].split(","))) for name in URLS if name in present}
-        edited = form.edited(text, flags, as_found(member, text, member.settings.etcd_version).etcd_image)
+        return member.form.edited(text, flags, as_found(member, text, member.settings.etcd_version).etcd_image)
     except ValueError as error:
-        raise InventoryError(f"{member.name}: {member.paths.manifest}: {error}; write it by hand") from error
-    if file := present.get("config-file"):  # etcd then ignores all flags
-        raise InventoryError(f"{member.name}: expected the other members' settings as flags, found them in {file}")
-    return edited
+        raise Uneditable(member.name, Fault(f"{member.paths.manifest}: {error}", JOIN)) from error
 
 
-def in_expected_form(member: MemberState, form: Form, text: str) -> MemberState:
+def in_expected_form(member: MemberState, text: str) -> MemberState:
     """Return a member as if it had its expected form already, with the flags and the release of its present one.
 
     Args:
         member: a member that is to be moved, or whose move was interrupted.
-        form: its expected form.
         text: the text of a new member in this form. If the host has kept a text of this form, that one is used instead.
 
     Raises:
-        InventoryError: the text cannot be edited.
+        Uneditable: the text cannot be edited.
     """
     former, present = member.former_manifest, member.present or ""
+    if isinstance(member.written_flags, Unknown):
+        raise Uneditable(member.name, Fault(member.written_flags.reason, _STAYS))
     text = f"{but_for_trust(text)}\n"  # its note about the CAs is only for clusters that this program builds
-    if former is not None and unit.is_unit(former) == member.paths.is_service and "docker run " not in former:
+    if former is not None and isinstance(member.form, reader_of(former)) and not docker_options(former):
         text = text if member.has_other_data(former) else former
     if former != present:
         flags, expected = host_flags(text), _known_flags(present, member)
-        if not member.paths.is_service:
+        if member.form.is_watched:
             expected[_METRICS] = _with_probes(expected.get(_METRICS, ""))
         elif text == former and _METRICS not in flags and expected.get(_METRICS) == METRICS_URL:
             del expected[_METRICS]  # it was only for the probes of the static Pod
         changes: dict[str, str | None] = {name: None for name in flags if name not in expected}
         changes |= {name: value for name, value in expected.items() if flags.get(name) != value}
         try:
-            text = form.edited(text, changes, member.settings.etcd_image)
+            text = member.form.edited(text, changes, member.settings.etcd_image)
         except ValueError as error:
-            raise InventoryError(f"{member.name}: {member.starting_file}: {error}; it cannot be moved") from error
+            raise Uneditable(member.name, Fault(f"{member.starting_file}: {error}", _STAYS)) from error
         flags = host_flags(text)
         if wrong := [name for name in ("data-dir", *FILES) if flags.get(name, "") != expected.get(name, "")]:
             problem = f"expected --{wrong[0]} in its volumes: {expected.get(wrong[0])}, found none"
-            raise InventoryError(f"{member.name}: {member.paths.manifest}: {problem}; it cannot be moved")
+            raise Uneditable(member.name, Fault(f"{member.paths.manifest}: {problem}", _STAYS))
     host = replace(member.host, texts={**member.host.texts, member.paths.manifest: text})
     return replace(member, host=host)
 
@@ -126,8 +130,7 @@ def _known_flags(present: str, member: MemberState) -> dict[str, str]:
     etcd ignores variables that it does not know, but not flags.
     """
     release, flags = parse_version(member.settings.etcd_version), host_flags(present)
-    words = unit.unit_command(present) if unit.is_unit(present) else [f"--{name}" for name in flags]
-    in_command = {word.lstrip("-").partition("=")[0] for word in words if word.startswith("-")}
+    in_command = reader_of(present).strict_flags(present)
     # A flag without a value is true; a variable without one is not set.
     return {
         name: value or "true"

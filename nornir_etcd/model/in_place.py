@@ -9,16 +9,17 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.etcd.flags import refused_with_tls_min, translate_flags
 from nornir_etcd.etcd.versions import parse_version, version_or_none
-from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.forms import reader_of
 from nornir_etcd.model.cluster import Member
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.manifest import command_flags, image_of
 from nornir_etcd.model.sibling import exchange, lost_addresses
-from nornir_etcd.model.unit import is_unit
+from nornir_etcd.model.uneditable import Uneditable, by_hand
 from nornir_etcd.settings import Settings
 from nornir_etcd.settings.addresses import image_tag
+from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
-    from nornir_etcd.forms.base import Form
     from nornir_etcd.model.member_state import MemberState
 
 FLAGS = {
@@ -41,30 +42,42 @@ class _Changes(NamedTuple):
     reasons: list[str]  # for those that the inventory does not set
 
 
-def kept(member: MemberState, form: Form) -> str:
+def kept(member: MemberState) -> str:
     """Return the present text of a member with the flags and the release that the inventory sets.
 
     Raises:
-        InventoryError: the text cannot be edited.
+        Uneditable: the text cannot be edited.
     """
-    text, settings = exchange(member.manifest or "", lost_addresses(member)), member.settings
+    text = exchange(member.manifest or "", lost_addresses(member))
+    differing: dict[str, str | None] = {}
+    release = ""
     try:
-        changes, present = _changes(member), command_flags(text)
-        if all(present.get(name) == value for name, value in changes.flags.items()) and _has_release(text, settings):
+        present = _present_flags(member, text)
+        if present is None:  # it starts as it did before
             return text
-        edited = form.edited(text, changes.flags, settings.etcd_image)
+        differing = {
+            name: value for name, value in _changes(member, present).flags.items() if present.get(name) != value
+        }
+        release = "" if _has_release(member, text) else member.settings.etcd_version
+        return member.form.edited(text, differing, member.settings.etcd_image) if differing or release else text
     except ValueError as error:
-        raise InventoryError(f"{member.name}: {member.paths.manifest}: {error}; change it there by hand") from error
-    if file := present.get("config-file"):  # etcd then ignores all flags
-        raise InventoryError(f"{member.name}: expected etcd's settings as flags, found them in {file}; change it there")
-    return edited
+        fault = Fault(f"{member.paths.manifest}: {error}", by_hand(member, differing, release))
+        raise Uneditable(member.name, fault) from error
+
+
+def _present_flags(member: MemberState, text: str) -> Mapping[str, str] | None:
+    """Return the flags in a text, or those of the process if the text hides them; None if that does not run."""
+    if not member.hidden_by:
+        return command_flags(text)
+    return None if isinstance(member.flags, Unknown) else member.flags
 
 
 def reasons(members: Iterable[MemberState]) -> tuple[str, ...]:
     """Return why flags of these members change that the inventory does not set, one line each."""
     hosts = defaultdict[str, list[str]](list)
     for member in members:
-        for reason in _changes(member).reasons if member.manifest else ():
+        flags = _present_flags(member, member.manifest) if member.manifest else None
+        for reason in _changes(member, flags).reasons if flags else ():
             hosts[reason].append(member.name)
     return tuple(f"{', '.join(names)}: {reason}" for reason, names in hosts.items())
 
@@ -100,7 +113,7 @@ def as_found(member: Member, text: str | None, newest: str = "") -> Settings:
         return settings
     version = settings.etcd_version if "etcd_version" in member.set_variables else max(tag, newest, key=_release)
     # A service's programs are from the inventory's image.
-    is_named = is_unit(text or "") or not SOURCES.isdisjoint(member.set_variables)
+    is_named = reader_of(text or "").has_programs or not SOURCES.isdisjoint(member.set_variables)
     if is_named:
         name = settings.etcd_image.rpartition(":")[0]
     else:
@@ -132,7 +145,7 @@ def _as_tag(version: str, present: str) -> str:
     return f"{'v' * present.startswith('v')}{version}{'-0' * ('-' in present)}"
 
 
-def _changes(member: MemberState) -> _Changes:
+def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:
     """Return the flags to change. Those that the next minor release does not know are translated."""
     settings, text = member.settings, member.manifest or ""
     inventory_flags = {
@@ -140,7 +153,7 @@ def _changes(member: MemberState) -> _Changes:
     }
     inventory_flags |= settings.etcd_extra_args
     former, expected = version_or_none(image_tag(image_of(text))), parse_version(settings.etcd_version)
-    flags, changes, reasons = {**command_flags(text), **inventory_flags}, dict[str, str | None](), list[str]()
+    flags, changes, reasons = {**present, **inventory_flags}, dict[str, str | None](), list[str]()
     if former is not None and former.line != expected.line:
         changes, reasons = translate_flags(flags, expected)
     for name in refused_with_tls_min(flags):
@@ -152,8 +165,11 @@ def _changes(member: MemberState) -> _Changes:
     return _Changes({**inventory_flags, **changes}, reasons)
 
 
-def _has_release(text: str, settings: Settings) -> bool:
-    """Whether a text has the expected image. For a service, only its release counts."""
-    if is_unit(text):
-        return version_or_none(image_of(text).rpartition(":")[2]) == parse_version(settings.etcd_version)
-    return image_of(text) == settings.etcd_image
+def _has_release(member: MemberState, text: str) -> bool:
+    """Whether a text has the expected image. For programs, only their release counts; a script does not show it."""
+    image = image_of(text)
+    if member.hidden_by and not image:
+        return True
+    if member.form.has_programs:
+        return version_or_none(image.rpartition(":")[2]) == parse_version(member.settings.etcd_version)
+    return image == member.settings.etcd_image

@@ -1,0 +1,73 @@
+"""Refuses the changes that need a text which cannot be written, or a start that is unknown. Pure: no I/O.
+
+Commands that only read a cluster, or change it through etcd, never get here.
+"""
+
+from collections.abc import Iterator
+
+from nornir_etcd.etcd.versions import parse_version, version_or_none
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.manifest import FirstStart
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.new_texts import started_text
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.model.uneditable import Uneditable, by_hand
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.deployment.releases import present_version
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.step import Plan
+
+READING = "verify, backup, usage, maintain, move-leader, safe-to-stop, certs and nightly"
+"""The commands that work however etcd was started."""
+
+_STARTING = frozenset({"manifests", "version", "authority", "members", "data", "quorum"})
+_JOINING = frozenset(
+    {Action.REMOVE_MEMBER, Action.SET_DATA_ASIDE, Action.ADD_LEARNER, Action.START_LEARNER}
+    | {Action.UPDATE_PEER_URL, Action.READDRESS_MEMBER}
+)
+"""A host that stays in the cluster needs another text after each of these."""
+
+
+def edit_refusals(desired: Desired, state: ClusterState) -> Iterator[str]:
+    """Yield why a command that starts members cannot be planned, one line each."""
+    if _STARTING.isdisjoint(desired.allowed):
+        return
+    if names := [member.name for member in state.hosts if not member.form.can_start]:
+        reason = "etcd_deploy_mode is process, so nornir-etcd cannot stop or start etcd, which this command needs"
+        yield f"{', '.join(names)}: {reason}; these work: {READING}"
+        return
+    applies_inventory = not {"manifests", "version"}.isdisjoint(desired.allowed)
+    for member in state.on(desired.scope):
+        is_new = member in state.members and member.lacks_manifest and not member.host.has(member.paths.stopped)
+        fault = desired.uneditable.get(member.name) if applies_inventory or is_new else None
+        if fault is None and "version" in desired.allowed:
+            fault = _release_fault(member)
+        if fault is not None:
+            yield f"{member.name}: {fault}"
+
+
+def _release_fault(member: MemberState) -> Fault | None:
+    """Return that a member cannot get another release: its flags could neither be checked nor translated."""
+    release = parse_version(member.settings.etcd_version)
+    if not member.hidden_by or version_or_none(present_version(member)) == release:
+        return None
+    return Fault(f"{member.paths.manifest}: {member.hidden_by}", by_hand(member, {}, str(release)))
+
+
+def join_refusals(planned: Plan, desired: Desired, state: ClusterState) -> Iterator[str]:
+    """Yield the hosts that could not start again after a plan has removed their members, or changed their URLs."""
+    hosts = {step.host for step in planned.steps if step.action in _JOINING}
+    for member in (member for member in state.members if member.name in hosts and member.paths.foreign):
+        if fault := desired.uneditable.get(member.name) or _join_fault(member, desired.manifests[member.name], state):
+            yield f"{member.name}: {fault}"
+
+
+def _join_fault(member: MemberState, text: str, state: ClusterState) -> Fault | None:
+    """Try the edit that a host gets when it joins. The order of the members is only known then, and may be another."""
+    entries = state.cluster.initial_cluster.split(",")
+    try:
+        for order in (entries, entries[::-1]):
+            started_text(text, member, FirstStart(",".join(order), joining=True))
+    except Uneditable as error:
+        return error.fault
+    return None

@@ -1,0 +1,42 @@
+"""Reads etcd's flags from its arguments and its environment, as etcd does. Pure: no I/O."""
+
+from collections.abc import Iterable, Sequence
+from itertools import pairwise
+
+_PREFIX = "ETCD_"
+"""The environment variable of a flag is its name in capitals after this prefix
+(https://etcd.io/docs/v3.5/op-guide/configuration/)."""
+_NO_FLAGS = ("unsupported-arch",)
+"""Variables of etcd that are no flags."""
+
+
+class Hidden(ValueError):
+    """A text does not show the flags that etcd gets, so only its process does. The message says what hides them."""
+
+
+def flag_name(assignment: str) -> str:
+    """Return the flag that NAME=VALUE sets; empty if the variable is not for a flag."""
+    name = assignment.partition("=")[0]
+    flag = name.removeprefix(_PREFIX).lower().replace("_", "-")
+    return flag if name.startswith(_PREFIX) and flag not in _NO_FLAGS else ""
+
+
+def variable_name(flag: str) -> str:
+    """Return the name of a flag's variable."""
+    return _PREFIX + flag.upper().replace("-", "_")
+
+
+def given_flags(arguments: Sequence[str], assignments: Iterable[str]) -> dict[str, str]:
+    """Return flags by name without dashes. Go accepts one dash or two, and the value after = or as the next word.
+
+    Args:
+        arguments: the words of the command after the program. They override the environment.
+        assignments: the environment, each variable as NAME=VALUE. The last one of a name counts.
+    """
+    flags = {flag_name(assignment): assignment.partition("=")[2] for assignment in assignments}
+    for word, following in pairwise([*arguments, "-"]):
+        if word.startswith("-"):
+            name, equals, value = word.lstrip("-").partition("=")
+            flags[name] = value if equals or following.startswith("-") else following
+    flags.pop("", None)
+    return flags
