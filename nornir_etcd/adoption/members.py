@@ -14,11 +14,12 @@ from nornir_etcd.ansible.members import GROUP, AnsibleMember, ConvertedInventory
 from nornir_etcd.ansible.nornir_inventory import common_items
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.etcd.urls import PEER_PORT
+from nornir_etcd.etcd.urls import PEER_PORT, host_in
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.in_place import replaced_by_packages
 from nornir_etcd.model.manifest import hidden_by
 from nornir_etcd.plan.deployment.origin import REPLACE
+from nornir_etcd.settings.addresses import ip
 from nornir_etcd.settings.problems import Unwanted
 from nornir_etcd.settings.values import member_name
 
@@ -36,6 +37,7 @@ class ClusterMember(NamedTuple):
         host: what its host shows; without values if it cannot be reached.
         problem: why it cannot be reached.
         name: the name of its host in an Ansible inventory, if there is one.
+        near: an address in the network that all members share, if some have only one.
     """
 
     session: str
@@ -44,11 +46,14 @@ class ClusterMember(NamedTuple):
     host: HostFacts = HostFacts()
     problem: str = ""
     name: str = ""
+    near: str = ""
 
     @property
     def address(self) -> str:
-        """Its address in the member list."""
-        return address_of(self.info.peer_urls[0])
+        """Its address in the member list. Of several, one at which it also serves clients."""
+        clients = set(map(host_in, self.info.client_urls))
+        addresses = addresses_of(self.info, self.near or self.connection.hostname)
+        return min(addresses, key=lambda address: address not in clients)
 
     @property
     def version(self) -> str:
@@ -61,15 +66,29 @@ class ClusterMember(NamedTuple):
         return starting_file(self.host)
 
 
+def addresses_of(info: MemberInfo, near: str = "") -> list[str]:
+    """Return the addresses in a member's peer URLs that settings can describe, the most similar to `near` first."""
+    expected = rf"https://(\[[^\]]+\]|[^:/]+):{PEER_PORT}/?"
+    addresses = [address_of(url) for url in info.peer_urls if re.fullmatch(expected, url)]
+    return sorted(addresses, key=lambda address: _distance(address, near))
+
+
+def _distance(address: str, near: str) -> tuple[bool, int]:
+    """Return whether two addresses are of different kinds (IPv4, IPv6, name), and in how many last bits they differ."""
+    first = ip(address)
+    second = ip(near)
+    if first and second and first.version == second.version:
+        return False, (int(first) ^ int(second)).bit_length()
+    return (True, int(not first)) if first or second else (False, int(address != near))
+
+
 def check_urls(members: Iterable[MemberInfo]) -> None:
     """Check that every member has a peer URL that settings can describe.
 
     Raises:
         InventoryError: with every other one.
     """
-    expected = rf"https://(\[[^\]]+\]|[^:/]+):{PEER_PORT}/?"
-    urls = {member.label: member.peer_urls[0] for member in members}
-    if invalid := {label: url for label, url in urls.items() if not re.fullmatch(expected, url)}:
+    if invalid := {member.label: ", ".join(member.peer_urls) for member in members if not addresses_of(member)}:
         text = f"expected a peer URL https://ADDRESS:{PEER_PORT}"
         raise InventoryError(*(f"member {label}: {text}, found {url}" for label, url in invalid.items()))
 

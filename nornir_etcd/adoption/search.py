@@ -9,16 +9,25 @@ from typing import NamedTuple
 
 from nornir_etcd.adoption import reading
 from nornir_etcd.adoption.host_facts import HostFacts
-from nornir_etcd.adoption.members import ClusterMember, by_host_name, check_urls
+from nornir_etcd.adoption.members import ClusterMember, addresses_of, by_host_name, check_urls
 from nornir_etcd.adoption.origin import Origin, recognised
 from nornir_etcd.adoption.session import Sessions, in_parallel
-from nornir_etcd.adoption.variables import address_of
 from nornir_etcd.ansible.ask import Ansible
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import GROUP, load_members
 from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.etcd.urls import host_in
 from nornir_etcd.etcd_client.errors import refusal_cause
-from nornir_etcd.exceptions import EtcdError, HostRefused, InventoryError, NornirEtcdError, PkiError, RemoteError
+from nornir_etcd.exceptions import (
+    AuthenticationFailed,
+    EtcdError,
+    HostKeyUnknown,
+    HostRefused,
+    InventoryError,
+    NornirEtcdError,
+    PkiError,
+    RemoteError,
+)
 
 TALOS = 50000
 """Port of the API of Talos, whose hosts have no SSH server."""
@@ -97,7 +106,7 @@ def search(
     credentials = reading.read_credentials(sessions, first, hosts[first].facts)
     infos, doubts = _member_list(sessions, first, hosts[first].facts, credentials, folder)
     check_urls(infos)
-    addresses = [address_of(info.peer_urls[0]) for info in infos]
+    addresses = [address for info in infos for address in addresses_of(info)]
     strangers = {name: host.error for name, host in hosts.items() if not any(map(host.is_at, addresses))}
     if names := sorted(name for name, error in strangers.items() if not error):
         expected = f"a member of the cluster of {first}, found another cluster; take over one at a time"
@@ -124,21 +133,38 @@ def hosts_of(
 ) -> list[ClusterMember]:
     """Return live members with their hosts: those that were read, others as Ansible has them or like the first host."""
     by_address = {address: host for host in ansible_hosts for address in host.addresses}
-    connections: dict[str, Connection] = {}
-    for address in (address_of(info.peer_urls[0]) for info in infos):
-        if not any(host.is_at(address) for host in hosts.values()):
-            ansible_host = by_address.get(address)
-            connections[address] = ansible_host.connection if ansible_host else replace(first, hostname=address)
-    hosts = {**hosts, **read_hosts(sessions, connections)}
+    hosts = dict(hosts)
+    near = next((host_in(info.peer_urls[0]) for info in infos if len(info.peer_urls) == 1), "")
+    candidates = [sorted(addresses_of(info, first.hostname), key=lambda own: own not in by_address) for info in infos]
+    # The controller may reach only one of the members' networks.
+    for attempt in range(max(map(len, candidates), default=0)):
+        connections: dict[str, Connection] = {}
+        for addresses in candidates:
+            known = _host_at(addresses, hosts)
+            if attempt < len(addresses) and (not known or (known in addresses[:attempt] and _is_away(hosts[known]))):
+                address = addresses[attempt]
+                ansible_host = by_address.get(address)
+                connections[address] = ansible_host.connection if ansible_host else replace(first, hostname=address)
+        hosts |= read_hosts(sessions, connections)
     members = []
-    for info in infos:
-        address = address_of(info.peer_urls[0])
-        name = address if address in connections else next(name for name in hosts if hosts[name].is_at(address))
+    for info, addresses in zip(infos, candidates, strict=True):
+        name = _host_at(addresses, hosts)
         connection, facts, error = hosts[name]
-        ansible_host = by_address.get(address) or by_address.get(connection.hostname)
+        ansible_host = by_address.get(addresses[0]) or by_address.get(connection.hostname)
         ansible_name = ansible_host.name if ansible_host else ""
-        members.append(ClusterMember(name, info, connection, facts, str(error or ""), ansible_name))
+        members.append(ClusterMember(name, info, connection, facts, str(error or ""), ansible_name, near))
     return members
+
+
+def _host_at(addresses: Sequence[str], hosts: Mapping[str, ReadHost]) -> str:
+    """Return the name of the host with one of these addresses, if possible of one that was read; empty without one."""
+    names = [name for name, host in hosts.items() if name in addresses or any(map(host.is_at, addresses))]
+    return min(names, key=lambda name: (hosts[name].error is not None, name not in addresses), default="")
+
+
+def _is_away(host: ReadHost) -> bool:
+    """Whether a host may answer at another address. One that has refused a login or shown a wrong key would again."""
+    return host.error is not None and not isinstance(host.error, (AuthenticationFailed, HostKeyUnknown))
 
 
 def _member_list(

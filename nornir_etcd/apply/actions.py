@@ -27,6 +27,7 @@ from nornir_etcd.apply.deployment.write import roll_back_member, write_manifest
 from nornir_etcd.apply.kubeadm_config import update_kubeadm_config, update_kubeadm_servers
 from nornir_etcd.apply.members import change
 from nornir_etcd.apply.members.clear import clear_member
+from nornir_etcd.apply.members.keep_urls import keep_listed_urls, keep_urls
 from nornir_etcd.apply.members.leader import make_leader, move_leader
 from nornir_etcd.apply.upgrade.member import await_version, enable_downgrade, upgrade_member
 from nornir_etcd.exceptions import StepFailed
@@ -34,7 +35,8 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.state import cluster_state, joining_start, live_list
+from nornir_etcd.model.own_urls import peer_urls_in
+from nornir_etcd.model.state import cluster_state, initial_cluster, joining_start, live_list
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.space import nospace_alarms
@@ -70,6 +72,11 @@ class Work(NamedTuple):
     def manifest(self) -> str:
         """The text that the plan has shown for the member."""
         return self.desired.manifests[self.step.host]
+
+    @property
+    def peer_urls(self) -> str:
+        """The peer URLs in that text, separated by commas. etcd joins only if the member list has exactly these."""
+        return ",".join(peer_urls_in(self.manifest, self.cluster.member(self.step.host)))
 
     @property
     def restoration(self) -> Restoration:
@@ -411,7 +418,7 @@ def _update_kubeadm_config(task: Task, work: Work) -> Result:
 )
 def _add_learner(task: Task, work: Work) -> Result:
     """Add a learner to the member list."""
-    return change.add_learner(task, work.cluster, peer_url=work.step.peer_url)
+    return change.add_learner(task, work.cluster, peer_url=work.peer_urls)
 
 
 @carries_out(
@@ -482,6 +489,7 @@ def _clear_member(task: Task, work: Work) -> Result:
 )
 def _set_data_aside(task: Task, work: Work) -> Result:
     """Remove the static Pod, and rename the data directory."""
+    keep_listed_urls(task, cluster_state(work.cluster, work.observation))
     return clear_member(task, work.cluster, work.observation, purge=work.purge)
 
 
@@ -493,7 +501,7 @@ def _set_data_aside(task: Task, work: Work) -> Result:
 )
 def _update_peer_url(task: Task, work: Work) -> Result:
     """Change the peer URL of a member in the member list."""
-    return change.update_peer_url(task, work.cluster, member_id=work.step.member_id, peer_url=work.step.peer_url)
+    return change.update_peer_url(task, work.cluster, member_id=work.step.member_id, peer_url=work.peer_urls)
 
 
 @carries_out(
@@ -538,7 +546,8 @@ def _restore_cas(work: Work) -> None:
 )
 def _restore_data(task: Task, work: Work) -> Result:
     """Restore the snapshot in a new folder, beside the present data."""
-    return restore_snapshot(task, work.cluster, work.restoration, work.tell)
+    members = initial_cluster(cluster_state(work.cluster, work.observation).members)
+    return restore_snapshot(task, work.cluster, work.restoration, work.tell, members)
 
 
 @carries_out(
@@ -560,6 +569,7 @@ def _stop_apiserver(task: Task, work: Work) -> Result:
 )
 def _stop_member(task: Task, work: Work) -> Result:
     """Stop the host's member."""
+    keep_urls(task, MemberState.of(work.cluster.member(task.host.name), work.observation.hosts[task.host.name]))
     return restore.stop_member(task, work.cluster)
 
 

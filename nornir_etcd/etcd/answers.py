@@ -1,8 +1,9 @@
 """A member's responses, as plain data."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from nornir_etcd.etcd.urls import normal_url
 from nornir_etcd.unknown import NOT_READ, Maybe
 
 
@@ -15,6 +16,19 @@ class MemberInfo:
     peer_urls: tuple[str, ...]
     client_urls: tuple[str, ...]
     is_learner: bool
+    spellings: tuple[str, ...] = field(default=(), repr=False, compare=False)  # of peer URLs that etcd spells otherwise
+
+    def __post_init__(self) -> None:
+        """Give the peer URLs the inventory's spelling: they identify the member."""
+        if spellings := tuple(url for url in self.peer_urls if url != normal_url(url)):
+            object.__setattr__(self, "spellings", spellings)
+            object.__setattr__(self, "peer_urls", tuple(map(normal_url, self.peer_urls)))
+
+    @property
+    def spelled_peer_urls(self) -> tuple[str, ...]:
+        """Its peer URLs as etcd stores them. A member that joins must repeat them letter by letter."""
+        spelled = {normal_url(url): url for url in self.spellings}
+        return tuple(spelled.get(url, url) for url in self.peer_urls)
 
     @property
     def label(self) -> str:

@@ -1,11 +1,19 @@
-"""Members' ports, and addresses in URLs."""
+"""Members' ports, and addresses in URLs.
+
+etcd stores a URL as it was written. Different spellings of an IPv6 address or of a name are still the same URL.
+"""
 
 import ipaddress
+import re
+from collections.abc import Iterable, Mapping
 from functools import lru_cache
 
 CLIENT_PORT = 2379
 PEER_PORT = 2380
 METRICS_PORT = 2381
+
+HOST = r"(?<=://)(?:\[[^\]\s]+\]|[\w.-]+)"
+"""The host in a URL."""
 
 
 @lru_cache(maxsize=1024)
@@ -15,3 +23,47 @@ def url_host(address: str) -> str:
         return f"[{address}]" if ipaddress.ip_address(address).version == 6 else address  # noqa: PLR2004 - IPv6
     except ValueError:
         return address
+
+
+def normal_host(host: str) -> str:
+    """Return the host of a URL as the inventory has it: an IP address in its shortest form, or a name in lower case."""
+    address = host.strip("[]")
+    try:
+        return str(ipaddress.ip_address(address))
+    except ValueError:
+        return address.lower().removesuffix(".")
+
+
+def host_in(url: str) -> str:
+    """Return the `normal_host` of a URL; empty if it has none."""
+    host = re.search(HOST, url)
+    return normal_host(host[0]) if host else ""
+
+
+@lru_cache(maxsize=1024)
+def normal_url(url: str) -> str:
+    """Return a URL in the one spelling in which URLs are compared."""
+    return re.sub(HOST, lambda host: url_host(normal_host(host[0])), url.lower(), count=1).removesuffix("/")
+
+
+def urls_in(value: str) -> tuple[str, ...]:
+    """Return the URLs in the value of a flag, as they are spelled, each once."""
+    urls: dict[str, str] = {}
+    for url in filter(None, map(str.strip, value.split(","))):
+        urls.setdefault(normal_url(url), url)
+    return tuple(urls.values())
+
+
+def has_url(urls: Iterable[str], url: str) -> bool:
+    """Whether a URL is among others, in any spelling."""
+    return normal_url(url) in map(normal_url, urls)
+
+
+def with_hosts(text: str, addresses: Mapping[str, str]) -> str:
+    """Return a text in whose URLs each of these addresses, in any spelling, is replaced by another one."""
+
+    def replacement(host: re.Match[str]) -> str:
+        address = addresses.get(normal_host(host[0]))
+        return url_host(address) if address else host[0]
+
+    return re.sub(HOST, replacement, text)

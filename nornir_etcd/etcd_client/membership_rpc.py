@@ -42,7 +42,7 @@ def member_add(client: MultiEndpointEtcd3Client, *, peer_url: str, timeout: floa
 
     Args:
         client: `connection` of the plugin `etcd`, to a voter.
-        peer_url: its peer URL.
+        peer_url: its peer URL, or several separated by commas.
         timeout: seconds.
 
     Returns:
@@ -53,7 +53,9 @@ def member_add(client: MultiEndpointEtcd3Client, *, peer_url: str, timeout: floa
     """
     request = f"member add {peer_url}"
     return int(
-        _request_change(client, request, "Cluster/MemberAdd", timeout, peerURLs=[peer_url], isLearner=True).member.ID
+        _request_change(
+            client, request, "Cluster/MemberAdd", timeout, peerURLs=peer_url.split(","), isLearner=True
+        ).member.ID
     )
 
 
@@ -89,7 +91,7 @@ def member_remove(client: MultiEndpointEtcd3Client, *, member_id: int, timeout: 
 
 
 def member_update(client: MultiEndpointEtcd3Client, *, member_id: int, peer_url: str, timeout: float) -> None:
-    """Replace all peer URLs of a voter in the member list with a new one.
+    """Replace all peer URLs of a voter in the member list with new ones.
 
     Never use it for a learner: etcd before 3.5.31 and 3.6.12 would then list it as a voter, although it is none, and no
     longer promote it (etcd#21736).
@@ -97,14 +99,14 @@ def member_update(client: MultiEndpointEtcd3Client, *, member_id: int, peer_url:
     Args:
         client: `connection` of the plugin `etcd`, to a voter.
         member_id: its ID.
-        peer_url: the new and only peer URL.
+        peer_url: the new peer URL, or several separated by commas.
         timeout: seconds.
 
     Raises:
         EtcdError: one of its subclasses.
     """
     request = f"member update {member_id:x} to {peer_url}"
-    _request_change(client, request, "Cluster/MemberUpdate", timeout, ID=member_id, peerURLs=[peer_url])
+    _request_change(client, request, "Cluster/MemberUpdate", timeout, ID=member_id, peerURLs=peer_url.split(","))
 
 
 def disarm_alarm(client: MultiEndpointEtcd3Client, *, member_id: int, kind: str, timeout: float) -> None:

@@ -219,6 +219,10 @@ class Form(Protocol):
         """Return the script that installs the programs of a text."""
         return ""
 
+    def can_install(self, text: str) -> str:  # noqa: ARG002
+        """Return the script that asks `can_write` of ssh/obstacles.sh for the files that `install` would write."""
+        return ""
+
     def restart(self, text: str) -> str:  # noqa: ARG002
         """Return the script that applies the files of a text. With an empty text, the program stays as it is."""
         return ""

@@ -150,6 +150,10 @@ class Service(Form):
         install = shell_call("install_release", release, _programs(text)) if release else ""
         return f"{self._functions}\n{install}"
 
+    def can_install(self, text: str) -> str:
+        release = image_tag(self.image(text))
+        return f"{self._functions}\n{shell_call('can_install', release, _programs(text))}" if release else ""
+
     def restart(self, text: str) -> str:
         start = shell_call("start", self.settings.etcd_data_dir)
         return "\n".join([self.install(text) if text else self._functions, start])

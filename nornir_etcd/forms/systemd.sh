@@ -31,8 +31,25 @@ keep_release() {
     echo "etcd:$present" >"$kept.new/image"
     attempt "$kept" mv -T "$kept.new" "$kept"
 }
+# stays TAG PROGRAMS: whether a folder has the release already, and is not writable, as a package's in a read-only /usr.
+stays() {
+    release=${1#v}
+    ! { [ -w "$2" ] && [ -w "$2/etcd" ]; } && head -c 4 "$2/etcd" 2>/dev/null | grep -q ELF &&
+        [ "$("$2/etcd" --version 2>/dev/null | head -n 1)" = "etcd Version: ${release%%-*}" ]
+}
+# can_install TAG PROGRAMS: prints why `install_release` would fail. The sizes are known when the host has the release.
+can_install() {
+    ! stays "$1" "$2" || return 0
+    find_release "$1"
+    [ -n "$folder" ] || can_write "$2/etcd" 1
+    for path in ${folder:+"$folder"/etcd*}; do
+        digest=$(sha256sum <"$path")
+        can_write "$2/${path##*/}" "$(wc -c <"$path")" "${digest%% *}"
+    done
+}
 # install_release TAG PROGRAMS: puts the programs of a release in a folder. Each is replaced by a rename.
 install_release() {
+    ! stays "$1" "$2" || return 0
     keep_release "$2"
     find_release "$1"
     [ -n "$folder" ] || fail "$releases" "has no programs of $1"
@@ -60,6 +77,12 @@ start() {
 # stop: stops the service, and keeps it from starting with the host. It may not be there.
 stop() {
     [ "$(systemctl show --property=LoadState --value "$unit")" = loaded ] || return 0
+    # If the unit is a link to a file elsewhere, `disable` removes that link too.
+    linked=$(readlink "/etc/systemd/system/$unit")
     attempt "$unit" systemctl --quiet disable "$unit"
+    if [ -n "$linked" ] && [ ! -L "/etc/systemd/system/$unit" ]; then
+        attempt "$unit" ln -s "$linked" "/etc/systemd/system/$unit"
+        attempt "$unit" systemctl daemon-reload
+    fi
     attempt "$unit" systemctl --no-block stop "$unit"
 }

@@ -8,12 +8,14 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.etcd.flags import refused_with_tls_min, translate_flags
+from nornir_etcd.etcd.urls import urls_in, with_hosts
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.forms import reader_of
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.manifest import command_flags, image_of
-from nornir_etcd.model.sibling import exchange, lost_addresses
+from nornir_etcd.model.own_urls import lost_addresses, own_flags, url_flags
+from nornir_etcd.model.sibling import exchange
 from nornir_etcd.model.uneditable import Uneditable, by_hand
 from nornir_etcd.settings import Settings
 from nornir_etcd.settings.addresses import image_tag
@@ -48,7 +50,7 @@ def kept(member: MemberState) -> str:
     Raises:
         Uneditable: the text cannot be edited.
     """
-    text = exchange(member.manifest or "", lost_addresses(member))
+    text = _at_present_address(member)
     differing: dict[str, str | None] = {}
     release = ""
     try:
@@ -70,6 +72,30 @@ def _present_flags(member: MemberState, text: str) -> Mapping[str, str] | None:
     if not member.hidden_by:
         return command_flags(text)
     return None if isinstance(member.flags, Unknown) else member.flags
+
+
+def _at_present_address(member: MemberState) -> str:
+    """Return the present text of a member. The address that its host now has replaces those that it has lost."""
+    text = member.manifest or ""
+    if lost := lost_addresses(member):
+        flags = {name: ",".join(urls_in(urls)) for name, urls in own_flags(member).items()}
+        return with_urls(exchange(with_hosts(text, lost), lost), flags, member)
+    return text
+
+
+def with_urls(text: str, flags: Mapping[str, str], member: MemberState) -> str:
+    """Return a member's text with these lists of URLs.
+
+    Raises:
+        Uneditable: the text cannot be edited.
+    """
+    present = url_flags(text)
+    changes = {name: urls for name, urls in flags.items() if present.get(name) != urls}
+    try:
+        return member.form.edited(text, changes, image_of(text)) if changes else text
+    except ValueError as error:
+        fault = Fault(f"{member.paths.manifest}: {error}", by_hand(member, changes, ""))
+        raise Uneditable(member.name, fault) from error
 
 
 def reasons(members: Iterable[MemberState]) -> tuple[str, ...]:

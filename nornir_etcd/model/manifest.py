@@ -9,13 +9,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import cache, lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
-from urllib.parse import urlsplit
 
 import jinja2
 
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.flags import server_flags
-from nornir_etcd.etcd.urls import CLIENT_PORT, METRICS_PORT, PEER_PORT, url_host
+from nornir_etcd.etcd.urls import CLIENT_PORT, METRICS_PORT, PEER_PORT, host_in, url_host, urls_in
 from nornir_etcd.etcd.versions import live_path, ready_path
 from nornir_etcd.exceptions import InventoryError, one_line
 from nornir_etcd.forms import Form, reader_of, static_pod, systemd
@@ -175,11 +174,11 @@ def hidden_by(manifest: str) -> str:
     return ""
 
 
-def advertised_address(manifest: str) -> str:
-    """Return the address for clients in a member's manifest; empty if there is none."""
+def advertised_address(manifest: str, preferred: str = "") -> str:
+    """Return the address for clients in a member's manifest: `preferred` if it has it; empty if there is none."""
     with suppress(ValueError):
-        urls = command_flags(manifest).get("advertise-client-urls", "")
-        return urlsplit(urls.partition(",")[0]).hostname or ""
+        addresses = [host_in(url) for url in urls_in(command_flags(manifest).get("advertise-client-urls", ""))]
+        return preferred if preferred in addresses else next(iter(addresses), "")
     return ""
 
 

@@ -9,21 +9,20 @@ from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from nornir_etcd.etcd.flags import knows_flag
-from nornir_etcd.etcd.urls import METRICS_PORT
+from nornir_etcd.etcd.urls import METRICS_PORT, has_url, urls_in
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.forms import reader_of
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.host_paths import FILES, host_flags
-from nornir_etcd.model.in_place import as_found
+from nornir_etcd.model.in_place import as_found, with_urls
 from nornir_etcd.model.manifest import (
     METRICS_URL,
     FirstStart,
-    advertised_address,
     but_for_trust,
-    command_flags,
     image_of,
 )
-from nornir_etcd.model.sibling import URLS, exchange, sibling_places
+from nornir_etcd.model.own_urls import PEER_URLS, url_flags
+from nornir_etcd.model.sibling import joining_urls, sibling_text
 from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.texts.service import docker_options
 from nornir_etcd.unknown import Unknown
@@ -57,7 +56,7 @@ def joining(member: MemberState, members: Iterable[MemberState], start: FirstSta
     image = image_of(text or "")
     if (
         text is None
-        or advertised_address(text) != member.address
+        or not has_url(urls_in(url_flags(text).get(PEER_URLS, "")), member.peer_url)
         or not image
         or (sibling and image_of(sibling.manifest or "") != image)
         or member.has_other_data(text)
@@ -67,7 +66,7 @@ def joining(member: MemberState, members: Iterable[MemberState], start: FirstSta
         if isinstance(sibling.written_flags, Unknown):
             fault = Fault(f"its files are made after those of {sibling.name}: {sibling.written_flags.reason}", JOIN)
             raise Uneditable(member.name, fault)
-        text = exchange(sibling.manifest or "", sibling_places(sibling, member))
+        text = with_urls(sibling_text(sibling, member), joining_urls(url_flags(sibling.manifest), member), member)
         text = re.sub(_STARTUP, r"\g<1>/livez", text)
     return text if start is None else started_text(text, member, start)
 
@@ -81,8 +80,6 @@ def started_text(text: str, member: MemberState, start: FirstStart) -> str:
     state = "existing" if start.joining else "new"
     flags = {"name": member.etcd_name, "initial-cluster": start.initial_cluster, "initial-cluster-state": state}
     try:
-        present = command_flags(text)
-        flags |= {name: ",".join(dict.fromkeys(present[name].split(","))) for name in URLS if name in present}
         return member.form.edited(text, flags, as_found(member, text, member.settings.etcd_version).etcd_image)
     except ValueError as error:
         raise Uneditable(member.name, Fault(f"{member.paths.manifest}: {error}", JOIN)) from error

@@ -145,6 +145,11 @@ class Layout(NamedTuple):
         return self.form.kept("stopped")
 
     @property
+    def cleared(self) -> str:
+        """The path for another tool's manifest as it was, with its owner or as a link, after its host was cleared."""
+        return self.form.kept("cleared")
+
+    @property
     def taken_out(self) -> str:
         """The path for the manifest of a static Pod during the seconds in which it is taken out for a restart."""
         return f"{self.kube_base_dir}/etcd.yaml.out"

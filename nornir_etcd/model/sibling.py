@@ -7,30 +7,42 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
-from urllib.parse import urlsplit
 
+from nornir_etcd.etcd.urls import HOST, host_in, normal_host, urls_in, with_hosts
 from nornir_etcd.model.host_paths import FILES
 from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.own_urls import (
+    ANY,
+    CLIENT_URLS,
+    LISTEN_CLIENT_URLS,
+    LISTEN_PEER_URLS,
+    PEER_URLS,
+    URLS,
+    addresses_in,
+    has_only_listed_urls,
+    listed_flags,
+    own_flags,
+    starting_flags,
+    unheld,
+)
 from nornir_etcd.settings.addresses import ip, is_loopback
-from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
-
-URLS = ("advertise-client-urls", "initial-advertise-peer-urls", "listen-client-urls", "listen-peer-urls")
-_ANY = {"0.0.0.0", "::"}  # noqa: S104 - not bound to, but compared
 
 
 def exchange(text: str, words: Mapping[str, str]) -> str:
     """Return a text in which each of these words is replaced by another one.
 
     A dash ends a word, and a dot does not: `node1` is in `member-node1`, but not in `node11` or `node1.example.com`.
+    Nor is an IPv6 address in a longer one.
     """
     if not words:
         return text
-    alternatives = "|".join(re.escape(word) for word in sorted(words, key=len, reverse=True))
+    patterns = {word: rf"(?<!:){re.escape(word)}(?!:)" if ":" in word else re.escape(word) for word in words}
+    alternatives = "|".join(patterns[word] for word in sorted(words, key=len, reverse=True))
     return re.sub(rf"(?<![\w.])(?:{alternatives})(?!\w|\.\w)", lambda match: words[match[0]], text)
 
 
@@ -52,39 +64,66 @@ def sibling_names(sibling: MemberState, member: MemberState) -> dict[str, str]:
     return {old: new for old, new in pairs if old != new}
 
 
-def sibling_places(sibling: MemberState, member: MemberState) -> dict[str, str]:
-    """Return the addresses and the paths of a sibling, each with that of the new member.
+def sibling_addresses(sibling: MemberState, members: Iterable[MemberState]) -> tuple[str, ...]:
+    """Return the addresses of a sibling. One that another member has too, such as a load balancer's, is not its own."""
+    others = [member for member in members if member.name != sibling.name]
+    shared = {address for member in others for address in addresses_in(starting_flags(member))}
+    return tuple(address for address in addresses_in(starting_flags(sibling)) if address not in shared)
 
-    A container may have a certificate under another path than the host. These words have only one meaning in a manifest
-    or in a unit. A name may have others, such as `etcd`.
+
+def sibling_text(sibling: MemberState, member: MemberState) -> str:
+    """Return the text of a sibling with the address and the paths of the new member. All its addresses are replaced.
+
+    A container may have a certificate under another path than the host. Paths and IP addresses have only one meaning in
+    a manifest or in a unit. A name may have others, such as `etcd`, so further names are only replaced in URLs.
     """
+    text = sibling.manifest or ""
     words = sibling_names(sibling, member)
-    flags = command_flags(sibling.manifest or "")
+    flags = command_flags(text)
     paths = {path for pair in sibling.paths.pairs.items() for path in pair} | {flags.get(name, "") for name in FILES}
     pairs = {path: own_path(path, words) for path in paths} | {sibling.paths.data: member.paths.data}
-    pairs |= dict.fromkeys((sibling.address, *_addresses(sibling, *URLS)), member.address)
-    return {old: new for old, new in pairs.items() if old != new}
+    addresses = dict.fromkeys((sibling.address, *addresses_in(flags)), member.address)
+    spelled = [host.strip("[]") for name in URLS for host in re.findall(HOST, flags.get(name, ""))]
+    pairs |= {host: member.address for host in (*addresses, *spelled) if ip(host) and normal_host(host) in addresses}
+    pairs[sibling.address] = member.address
+    return exchange(with_hosts(text, addresses), {old: new for old, new in pairs.items() if old != new})
 
 
-def lost_addresses(member: MemberState) -> dict[str, str]:
-    """Return the addresses at which etcd is to listen and that its host has lost, each with the one that it now has.
+def joining_urls(model: Mapping[str, str], member: MemberState) -> dict[str, str]:
+    """Return the flags with the URLs of a member whose text is made after a sibling's.
 
-    Empty if the host does not have the address in the inventory either, or still has one for peers. An address that is
-    only advertised to clients may belong to a load balancer or a router, and never to the host.
+    If it is or was a member, it keeps its URLs. A new host has only its address in the inventory.
+
+    Args:
+        model: the sibling's flags with URLs.
+        member: the member that joins.
     """
-    held = member.host.addresses
-    if isinstance(held, Unknown) or member.address not in held:
-        return {}
-    peers = [*_addresses(member, "listen-peer-urls")] or [*_addresses(member, "initial-advertise-peer-urls")]
-    if not all(map(ip, peers)) or any(str(ip(address)) in held for address in peers):
-        return {}
-    listens = (*peers, *_addresses(member, "listen-client-urls"))
-    return {old: member.address for old in listens if (address := ip(old)) and str(address) not in held}
+    addresses = dict.fromkeys(addresses_in(model), member.address)
+    flags = {name: with_hosts(urls, addresses) for name, urls in model.items()}
+    if has_only_listed_urls(member):
+        listed = listed_flags(member)
+        flags |= listed
+        for listen, advertised in ((LISTEN_PEER_URLS, PEER_URLS), (LISTEN_CLIENT_URLS, CLIENT_URLS)):
+            flags[listen] = _also_listening(flags.get(listen, ""), listed.get(advertised, ""), member)
+    flags |= own_flags(member)
+    flags = {name: _bindable(urls) if name.startswith("listen-") else urls for name, urls in flags.items()}
+    return {name: ",".join(urls_in(urls)) for name, urls in flags.items() if urls}
 
 
-def _addresses(member: MemberState, *flags: str) -> Iterator[str]:
-    """Yield the addresses in some URLs of a member. kubespray may have one for its peers and another one for itself."""
-    for url in ",".join(map(member.written_flag, flags)).split(","):
-        host = urlsplit(url).hostname
-        if host and host not in _ANY and not is_loopback(host):
-            yield host
+def _also_listening(listening: str, advertised: str, member: MemberState) -> str:
+    """Return URLs to listen on, with the advertised ones whose address the host has."""
+    if any(host_in(url) in ANY for url in urls_in(listening)):
+        return listening
+    held = [url for url in urls_in(advertised) if ip(host_in(url)) and not unheld([host_in(url)], member)]
+    return ",".join([listening, *held])
+
+
+def _bindable(listening: str) -> str:
+    """Return URLs to listen on, with all addresses instead of a name: etcd binds only to IP addresses.
+
+    A port that is bound on all addresses cannot be bound on one of them again.
+    """
+    urls = urls_in(listening)
+    names = {host: ANY[0] for url in urls if (host := host_in(url)) and not ip(host) and not is_loopback(host)}
+    by_port = {url.rpartition(":")[2]: with_hosts(url, names) for url in urls if host_in(url) in names}
+    return ",".join(by_port.get(url.rpartition(":")[2], url) for url in urls)

@@ -1,17 +1,19 @@
 """Derives the state of a cluster and its members from an observation. Pure: no I/O."""
 
-from collections.abc import Collection, Container, Mapping
+from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Literal
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
+from nornir_etcd.etcd.urls import has_url
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.ids import cluster_id, hexadecimal, member_id
 from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import UNASKED, MemberState, known_status
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
+from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.unknown import Unknown
 
@@ -136,9 +138,9 @@ def replaced_clusters(hosts: Mapping[str, HostObservation]) -> dict[int, set[int
     pairs = {(former, data.cluster_id) for data in directories for _, former in data.former}
     replaced: dict[int, set[int]] = {}
     for data in directories:
-        for member_id, former in data.former:
+        for number, former in data.former:
             if former != data.cluster_id and (data.cluster_id, former) not in pairs:
-                replaced.setdefault(former, set()).add(member_id)
+                replaced.setdefault(former, set()).add(number)
     return replaced
 
 
@@ -182,7 +184,7 @@ def _entry(cluster: Cluster, member: Member, endpoint: EndpointObservation, live
     if status is not None:
         ids = status.cluster_id, status.member_id
         return next((info for info in live.members if (live.cluster_id, info.id) == ids), None)
-    return next((info for info in live.members if member.client_url in info.client_urls), None)
+    return next((info for info in live.members if has_url(info.client_urls, member.client_url)), None)
 
 
 def is_healthy(endpoint: EndpointObservation) -> bool:
@@ -301,12 +303,24 @@ def joining_start(member: Member, live: MemberList) -> FirstStart | None:
     server/etcdserver/api/membership/cluster.go). The learner's own entry has no name yet. etcd does not compare the
     other members' names. If a name contains a separator, the member's ID replaces it.
     """
-    urls = [
-        (hexadecimal(info.id) if {",", "="} & set(info.name) else info.name, url)
+    entries = [
+        f"{member.etcd_name if member.peer_url in info.peer_urls else _name_in_flag(info)}={url}"
         for info in live.members
-        for url in info.peer_urls
+        for url in info.spelled_peer_urls
     ]
-    if member.peer_url not in {url for _, url in urls}:
-        return None
-    entries = (f"{member.etcd_name if url == member.peer_url else name}={url}" for name, url in urls)
-    return FirstStart(",".join(entries), joining=True)
+    is_listed = any(member.peer_url in info.peer_urls for info in live.members)
+    return FirstStart(",".join(entries), joining=True) if is_listed else None
+
+
+def _name_in_flag(info: MemberInfo) -> str:
+    return hexadecimal(info.id) if {",", "="} & set(info.name) else info.name
+
+
+def initial_cluster(members: Iterable[MemberState]) -> str:
+    """Return the value of --initial-cluster for restored data: each member with all its peer URLs."""
+    return ",".join(f"{member.etcd_name}={url}" for member in members for url in peer_urls(member))
+
+
+def restored_cluster_id(members: Iterable[MemberState], token: str) -> int:
+    """Return the ID of the cluster that these members form with restored data."""
+    return cluster_id([member_id(peer_urls(member), token) for member in members])

@@ -13,9 +13,11 @@ from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.manifest import advertised_address
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
+from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.paths import layout
-from nornir_etcd.model.state import without_replaced
+from nornir_etcd.model.state import cluster_state, without_replaced
 from nornir_etcd.observe.connect import reroute
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.member import observe_deeper, observe_endpoint, silent, unexamined, wants_tunnel
@@ -63,6 +65,7 @@ def observe(  # noqa: PLR0913 - one keyword for each part
         endpoints |= _query_through_ssh(nr, cluster, hosts, endpoints)
     hosts |= read_hosts(read_too_early(cluster, hosts, endpoints))
     endpoints = without_replaced(hosts, endpoints)
+    hosts |= _probe_further(nr, cluster, ClusterObservation(0.0, hosts, endpoints))
     if deep:
         endpoints = _query_deeper(nr, cluster, endpoints, scrapes if measure else None)
     return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints)
@@ -81,6 +84,20 @@ def read_too_early(cluster: Cluster, hosts: Hosts, endpoints: Endpoints) -> set[
         for name, host in hosts.items()
         if answering and (_is_without_data(host, cluster.member(name)) or _refusing_peers(host) & answering)
     }
+
+
+def _probe_further(nr: Nornir, cluster: Cluster, observation: ClusterObservation) -> Hosts:
+    """Read hosts again that do not reach a healthy member, with its other addresses: etcd tries all its peer URLs."""
+    state = cluster_state(cluster, observation)
+    peers = [peer for peer in state.on(state.healthy) if further_peer_addresses(peer)]
+    shut = [(member, peer) for member in state.members for peer in peers if _is_shut(member, peer)]
+    further = list(dict.fromkeys(address for _, peer in shut for address in further_peer_addresses(peer)))
+    names = {member.name for member, _ in shut}
+    return run_on_hosts(nr, observe_host, HostObservation, names, cluster=cluster, host_details=True, further=further)
+
+
+def _is_shut(member: MemberState, peer: MemberState) -> bool:
+    return member.host_details.peers.get(peer.address) in {"refused", "silent"}
 
 
 def _is_without_data(host: HostObservation, member: Member) -> bool:
@@ -173,7 +190,7 @@ def _is_misjudged(member: Member, host: HostObservation, endpoint: EndpointObser
 
 def _listening_address(member: Member, host: HostObservation) -> str:
     """Return the member's address on a host. Its manifest takes precedence over the inventory."""
-    return advertised_address(host.texts.get(layout(member.settings).manifest, "")) or member.address
+    return advertised_address(host.texts.get(layout(member.settings).manifest, ""), member.address) or member.address
 
 
 def _first_scrapes(nr: Nornir, cluster: Cluster, endpoints: Endpoints, known: Collection[str]) -> dict[str, Scrape]:

@@ -3,6 +3,7 @@
 import logging
 import secrets
 import time
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -35,19 +36,20 @@ CLOCK_PAUSE = 0.15
 machine answers late. busybox's date prints only whole seconds, so readings at different fractions of a second help."""
 
 
-def observe_host(task: Task, cluster: Cluster, *, host_details: bool = False) -> Result:
+def observe_host(task: Task, cluster: Cluster, *, host_details: bool = False, further: Sequence[str] = ()) -> Result:
     """Read the host over SSH, in one round trip.
 
     Args:
         task: the Nornir task.
         cluster: the host's cluster, as `nornir_etcd.clusters_in` gives it.
         host_details: also read what preflight checks.
+        further: addresses of peers to probe besides those in the inventory.
 
     Returns:
         A `HostObservation`. If the host does not answer, its `error` has the reason.
     """
     member = cluster.member(task.host.name)
-    peers = [peer.address for peer in cluster.members if peer != member]
+    peers = [peer.address for peer in cluster.members if peer != member] + list(further)
     runtime, token = member.form.runtime, secrets.token_hex(8)
     survey = Survey(layout(member.settings), runtime, token, member.address, peers, host_details)
     try:

@@ -6,13 +6,12 @@ The controller has no certificate for them, so the host uses those of the etcd i
 import json
 from collections.abc import Sequence
 from http import HTTPStatus
-from urllib.parse import urlsplit
 
 from nornir.core.task import Task
 
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.metrics import connected_peers, server_id
-from nornir_etcd.etcd.urls import PEER_PORT
+from nornir_etcd.etcd.urls import PEER_PORT, has_url, host_in
 from nornir_etcd.etcd_client.https import HttpAnswer
 from nornir_etcd.model.machine import OtherEtcd, OtherMember
 from nornir_etcd.model.member_state import MemberState
@@ -52,7 +51,7 @@ def _is_of(member: MemberState, process: EtcdProcess) -> bool:
     """Whether a process is a member's: it has its peer URL or, if its settings cannot be read, its peer port."""
     listeners = () if isinstance(member.host.listeners, Unknown) else conflicts(member.host.listeners, member)
     holds_port = any((listener.port, listener.pid) == (PEER_PORT, process.pid) for listener in listeners)
-    return holds_port or member.peer_url in process.peer_urls
+    return holds_port or has_url(process.peer_urls, member.peer_url)
 
 
 def _members(task: Task, process: EtcdProcess, addresses: set[str]) -> Maybe[tuple[OtherMember, ...]]:
@@ -86,7 +85,7 @@ def _members(task: Task, process: EtcdProcess, addresses: set[str]) -> Maybe[tup
 
 
 def _is_here(info: MemberInfo, process: EtcdProcess, addresses: set[str]) -> bool:
-    return any(url in process.peer_urls or urlsplit(url).hostname in addresses for url in info.peer_urls)
+    return any(has_url(process.peer_urls, url) or host_in(url) in addresses for url in info.peer_urls)
 
 
 def _metrics_of(info: MemberInfo, answer: Maybe[HttpAnswer]) -> bytes:

@@ -35,6 +35,8 @@ from nornir_etcd.unknown import Unknown
 
 AT_ONCE = 20
 """Maximum number of unlisted members to query at the same time."""
+MOST_URLS = 4
+"""Maximum number of client URLs to try for each."""
 _REQUEST = b"GET /version HTTP/1.1\r\nHost: etcd\r\nConnection: close\r\n\r\n"
 """The peer port also answers this path (NewPeerHandler in server/etcdserver/api/etcdhttp/peer.go)."""
 
@@ -142,10 +144,18 @@ def observe_unlisted(nr: Nornir, cluster: Cluster, observation: ClusterObservati
 def _query_unlisted(nr: Nornir, cluster: Cluster, info: MemberInfo) -> EndpointObservation:
     if not info.client_urls:
         return _not_queried("it has never started, so it has no client URL")
+    for url in info.client_urls[:MOST_URLS]:  # the controller may reach only one of its networks
+        answer = _query_at(nr, cluster, info, url)
+        if not isinstance(answer.status, Unknown):
+            break
+    return answer
+
+
+def _query_at(nr: Nornir, cluster: Cluster, info: MemberInfo, url: str) -> EndpointObservation:
     try:
-        address, port = endpoint(info.client_urls[0], CLIENT_PORT)
+        address, port = endpoint(url, CLIENT_PORT)
     except Unwanted:
-        return _not_queried(f"its client URL cannot be dialled: {info.client_urls[0][:100]!r}")
+        return _not_queried(f"its client URL cannot be dialled: {url[:100]!r}")
     listed = cluster.members[0]
     settings = listed.settings.model_copy(update={"etcd_via": "direct", "etcd_address": address})
     member = Member(info.name or hexadecimal(info.id), address, settings, client_port=port, peer_port=None)

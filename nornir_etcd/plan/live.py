@@ -8,7 +8,7 @@ from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import EndpointObservation
-from nornir_etcd.model.sibling import lost_addresses
+from nornir_etcd.model.own_urls import is_cut_off
 from nornir_etcd.model.state import ClusterState, is_blind, is_healthy, named_leaders
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.unlisted import never_started
@@ -58,7 +58,7 @@ def _health(info: MemberInfo, answers: Mapping[object, EndpointObservation], sta
         stopping = {host.name for host in state.hosts if host.lacks_manifest or host.is_restarting}
         return None if healthy[0] in stopping else True
     # After it has moved, its peers do not reach it.
-    if never_started(info) or any(state.owner_of_data(host) == info and lost_addresses(host) for host in state.hosts):
+    if never_started(info) or any(state.owner_of_data(host) == info and is_cut_off(host) for host in state.hosts):
         return False
     host = next((host for host in state.hosts if host.peer_url in info.peer_urls), None)
     endpoint = endpoints_of(state).get(host.name if host else info.id)

@@ -1,6 +1,6 @@
 """Compares a run with its beginning: has it made progress, and has it done harm? Pure: no I/O."""
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
 
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.step import Plan
@@ -14,6 +14,20 @@ def situation(planned: Plan, store: StoreContent) -> Hashable:
     The phases of a CA rotation may have equal steps, but they trust other CAs.
     """
     return planned.waves, store.trust
+
+
+def is_repeated(planned: Plan, store: StoreContent, earlier: Sequence[tuple[Plan, StoreContent]]) -> bool:
+    """Whether a run goes in a circle: it has carried out this very plan, or twice one with the same steps.
+
+    In a circle, details may differ each time: a learner that is added again has another ID.
+    """
+    if situation(planned, store) in [situation(*before) for before in earlier]:
+        return True
+    return [_outline(*before) for before in earlier].count(_outline(planned, store)) > 1
+
+
+def _outline(planned: Plan, store: StoreContent) -> Hashable:
+    return tuple(step.id for step in planned.steps), store.trust
 
 
 def standstill(planned: Plan, cluster: str) -> str:

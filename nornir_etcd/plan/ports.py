@@ -7,6 +7,7 @@ from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import Listener
+from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.unknown import Unknown
 
@@ -28,8 +29,16 @@ def _conflicts(listener: Listener, member: Member) -> bool:
         return True
 
 
+def reaches(source: MemberState, target: MemberState) -> bool:
+    """Whether a host has connected to a member's peer port, at one of its addresses."""
+    addresses = (target.address, *further_peer_addresses(target))
+    return any(source.host_details.peers.get(address) == "open" for address in addresses)
+
+
 def is_blocked(source: MemberState, target: MemberState, state: ClusterState) -> bool:
     """Whether a host cannot connect to a peer port. A refusal only counts if a healthy member listens there."""
+    if reaches(source, target):
+        return False
     probe = source.host_details.peers.get(target.address)
     if probe != "refused":
         return probe == "silent"

@@ -1,13 +1,14 @@
 """Plans the changes of a runbook on one cluster, and carries them out. Runbooks that change nothing do not load it."""
 
 import time
-from collections.abc import Callable, Collection, Hashable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from nornir.core import Nornir
 
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.data.restore_data import discard_backup
+from nornir_etcd.apply.deployment.writable import write_refusals
 from nornir_etcd.apply.kubeadm_config import observe_kubeadm_config
 from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks, hold_refusal
 from nornir_etcd.apply.steps import Context, step_report
@@ -26,7 +27,7 @@ from nornir_etcd.plan.data.compaction import is_crowded
 from nornir_etcd.plan.data.space import nospace_alarms
 from nornir_etcd.plan.deployment.releases import tag_of
 from nornir_etcd.plan.desired import Restoration
-from nornir_etcd.plan.outcome import harm, situation, standstill
+from nornir_etcd.plan.outcome import harm, is_repeated, standstill
 from nornir_etcd.plan.planner import plan
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.facts import path_text
@@ -39,6 +40,7 @@ from nornir_etcd.run.look import Look, Progress, desired_state, look_at, with_ho
 from nornir_etcd.run.preflight import preflighted
 from nornir_etcd.run.runbook import Run
 from nornir_etcd.run.sources import with_backup, with_disks
+from nornir_etcd.signers.content import StoreContent
 
 LOCK_PAUSE = 3.0
 """Seconds between two attempts of a run that waits for locks."""
@@ -205,6 +207,8 @@ def planned_for(look: Look) -> tuple[Plan, list[Finding]]:
     if pulling := pods & {step.host for step in planned.steps if step.action is Action.PULL_IMAGE}:
         observation = observe_registry(look.nr, look.cluster, observation, pulling)
     planned, findings = preflighted(look.desired, observation, planned)
+    if refusals := write_refusals(look.nr, look.state, planned, look.desired.manifests):
+        planned = Plan(refusals=tuple(refusals), notes=planned.notes)
     planned = guarded(planned, look)
     steps = () if planned.again and planned.horizon is None else tuple(step.id for step in planned.steps)
     look.announce("planned", status="refused" if planned.refusals else "", steps=steps)
@@ -260,13 +264,13 @@ def _rounds(before: Look, locks: ClusterLocks, confirmed: set[tuple[str, str]]) 
     found = look.state
     applied, planned, preflight = Applied(), Plan(), list[Finding]()
     last_steps: tuple[Step, ...] = ()
-    situations: list[Hashable] = []
+    situations: list[tuple[Plan, StoreContent]] = []
     for _ in range(run.runbook.rounds):
         last_steps = planned.steps
         look, planned, preflight = _next_plan(look, situations)
         planned = _with_consent(run, planned, confirmed)
         if planned.steps:
-            situations.append(situation(planned, look.content))
+            situations.append((planned, look.content))
             applied.notes += tuple(note for note in record_start(planned, look) if note not in applied.notes)
             applied.add(apply(_context(look, locks.lost), planned, look.observation))
             # This observation also includes what the final checks need, which saves another round trip to the hosts.
@@ -288,14 +292,14 @@ def _rounds(before: Look, locks: ClusterLocks, confirmed: set[tuple[str, str]]) 
     )
 
 
-def _next_plan(look: Look, situations: Collection[Hashable]) -> tuple[Look, Plan, list[Finding]]:
+def _next_plan(look: Look, situations: Sequence[tuple[Plan, StoreContent]]) -> tuple[Look, Plan, list[Finding]]:
     """Plan the next round. If the run has been in this situation before, also after a second look, refuse it."""
     planned, preflight = planned_for(look)
-    if situation(planned, look.content) in situations:
+    if is_repeated(planned, look.content, situations):
         time.sleep(SETTLES)
         look = look_again(look, deep=look.deep)
         planned, preflight = planned_for(look)
-    if situation(planned, look.content) in situations:
+    if is_repeated(planned, look.content, situations):
         planned = Plan(refusals=(standstill(planned, look.cluster.name),), notes=planned.notes)
     return look, planned, preflight
 

@@ -14,6 +14,8 @@ from typing import NamedTuple
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
+from nornir_etcd.exceptions import CommandFailed
+from nornir_etcd.ssh.obstacles import remedy_for
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
 
@@ -92,6 +94,58 @@ class WriteFile:
         if self.keeps_access:
             script.stage.append(shell_call("give_access", self.path, staged))
         script.commit.append(shell_call("put_content" if self.is_mounted else "put", staged, self.path))
+
+
+@dataclass(frozen=True)
+class RewriteFile:
+    """A file that starts or configures etcd, wherever it is. It is staged on its own file system, and renamed.
+
+    A link stays, and the file that it leads to is replaced. Missing folders are created.
+
+    Args:
+        path: absolute path.
+        content: may be secret, so it is not in the repr.
+        mode: permission bits.
+        keeps_access: whether a file that is replaced keeps its mode and owner.
+        renews: whether it is also replaced if it has this content, so that its time changes.
+        watched: a folder in which nothing is staged, because a kubelet reads it.
+        staging: the folder that is used instead.
+        kept: a copy of what was at the path before it was removed. Its link, mode and owner come back.
+    """
+
+    path: str
+    content: bytes = field(repr=False)
+    mode: int
+    keeps_access: bool = True
+    renews: bool = False
+    watched: str = ""
+    staging: str = ""
+    kept: str = ""
+
+    @property
+    def _arguments(self) -> tuple[str, ...]:
+        unchanged = "" if self.renews else hashlib.sha256(self.content).hexdigest()
+        return self.path, str(len(self.content)), unchanged, self.watched, self.staging, self.kept
+
+    @property
+    def question(self) -> str:
+        """The call of obstacles.sh that prints why it could not be written."""
+        return shell_call("can_write", *self._arguments)
+
+    def add_to(self, script: _Script) -> None:
+        """Add this item's lines to the script. Only the host knows where the file really is."""
+        check_path(self.path, self.mode)
+        script.count += 1
+        script.payload.append(self.content)
+        number = script.count
+        name = f"{PREFIX}{script.token}-{number}"
+        digest = hashlib.sha256(self.content).hexdigest()
+        script.stage.append(shell_call("stage_rewrite", *self._arguments, name, digest, f"{self.mode:04o}"))
+        if self.keeps_access:
+            script.stage.append(shell_call("keep_access", self.path, self.kept))
+        script.stage.append(f"staged_{number}=$staged real_{number}=$real link_{number}=$link")
+        script.undo.append(f'rm -f "${{staged-}}" "${{staged_{number}-}}"')
+        script.commit.append(f'put_rewritten {quote(self.path)} "$staged_{number}" "$real_{number}" "$link_{number}"')
 
 
 class MakeDirectory(NamedTuple):
@@ -212,7 +266,7 @@ class RunScript(NamedTuple):
         script.commit.append(f"(\n:\n{self.script}\n) </dev/null || exit 1")
 
 
-Item = WriteFile | MakeDirectory | MakeUser | SwitchDirectory | MakeLink | RunScript
+Item = WriteFile | RewriteFile | MakeDirectory | MakeUser | SwitchDirectory | MakeLink | RunScript
 
 
 def check_path(path: str, mode: int = 0) -> None:
@@ -266,7 +320,11 @@ def push_items(host: Host, config: Config, items: Sequence[Item], *, deadline: f
         return
     token = f"{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}-{secrets.token_hex(4)}"
     script, payload = build_script(items, token)
-    run_script(host, config, script, payload=payload, deadline=deadline, purpose=f"push of {len(items)} items")
+    try:
+        run_script(host, config, script, payload=payload, deadline=deadline, purpose=f"push of {len(items)} items")
+    except CommandFailed as error:
+        error.remedy = remedy_for(error.found) or error.remedy
+        raise
 
 
 def build_script(items: Sequence[Item], token: str) -> tuple[str, bytes]:
@@ -290,7 +348,8 @@ def build_script(items: Sequence[Item], token: str) -> tuple[str, bytes]:
         item.add_to(script)
     stale = [f"{quote(folder)}/{PREFIX}*" for folder in dict.fromkeys(script.folders)]
     undo = (*script.undo, '[ -n "$committing" ] || { :', *script.undo_uncommitted[::-1], "}")
-    lines = [load_scripts("ssh/failing.sh", "ssh/push.sh", work="push"), "clean() {", *undo, "} 2>/dev/null"]
+    functions = load_scripts("ssh/failing.sh", "ssh/obstacles.sh", "ssh/push.sh", work="push")
+    lines = [functions, "clean() {", *undo, "} 2>/dev/null"]
     lines += [f"rm -f {' '.join(stale)}"] if stale else []
     lines += [*script.stage, "committing=yes", *script.commit]
     return "\n".join(lines), b"".join(script.payload)

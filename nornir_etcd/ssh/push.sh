@@ -21,6 +21,32 @@ stage_file() {
     else [ "$(wc -c <"$2")" -eq "$3" ]; fi || fail "$1" 'its content arrived incomplete'
     attempt "$1" chmod "$5" "$2"
 }
+# stage_rewrite PATH BYTES UNCHANGED WATCHED STAGING KEPT NAME SHA256 MODE: stages a file under NAME, and stores its path
+# in `staged`. That is empty if the file has the digest UNCHANGED already. See obstacles.sh for `real` and `link`.
+# shellcheck disable=SC2154 # obstacles.sh sets them
+stage_rewrite() {
+    staged=
+    locate "$1" "$6"
+    if has_content "$real" "$3"; then take "$2" >/dev/null 2>&1; return; fi
+    staging_for "$real" "$4" "$5" || fail "$1" "$why"
+    why=$(obstacle "$real" "$2")
+    [ -z "$why" ] || fail "$1" "cannot be written: $why"
+    (umask 022; attempt "$1" mkdir -p "${real%/*}/") || exit 1
+    # What an interrupted push has left there has another token.
+    for left in "$folder"/.nornir-etcd-*; do case ${left##*/} in "${7%-*}"-*) ;; *) rm -f "$left" ;; esac; done
+    staged=$folder/$7
+    stage_file "$1" "$staged" "$2" "$8" "$9"
+}
+# keep_access PATH KEPT: for the file that `stage_rewrite` has just staged.
+keep_access() {
+    [ -n "$staged" ] || return 0
+    if [ -e "$real" ]; then give_access "$real" "$staged"; elif [ ! -L "$2" ]; then give_access "$2" "$staged"; fi
+}
+# put_rewritten PATH STAGED REAL LINK
+put_rewritten() {
+    [ -z "$2" ] || put "$2" "$3"
+    [ -z "$4" ] || attempt "$1" ln -s "$4" "$1"
+}
 make_user() {
     id -u "$1" >/dev/null 2>&1 ||
         attempt "user $1" useradd --system --user-group --no-create-home --home-dir / --shell /usr/sbin/nologin "$1"

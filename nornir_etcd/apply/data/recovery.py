@@ -19,6 +19,7 @@ from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.paths import layout
+from nornir_etcd.model.state import initial_cluster
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.data.recovery import recovery_token
@@ -58,9 +59,10 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
     # The copy is in the data directory, which may be a mount point. An interrupted replay continues with the same one.
     copy = f"{member.settings.etcd_data_dir}/.replay-{token}"
     run = partial(run_script, task.host, task.nornir.config)
-    _copy_data(task, MemberState.of(member, observation.hosts[member.name]), copy)
+    state = MemberState.of(member, observation.hosts[member.name])
+    _copy_data(task, state, copy)
     database = _replay_log(task, member, copy, disk.log.written)
-    new = NewData(database, token, f"{member.etcd_name}={member.peer_url}", checksum=False)
+    new = NewData(database, token, initial_cluster([state]), checksum=False)
     run(restore_script(member, new), deadline=RESTORE_DEADLINE, purpose="restore of a snapshot")
     run(shell_call("rm", "-rf", copy), deadline=PUSH_DEADLINE, purpose="replay of the log")
     return Result(task.host, changed=True, result=restored_folder(member, token))

@@ -168,7 +168,9 @@ def _run_functions(task: Task, member: Member, *lines: str) -> Result:
     """Run functions of restore.sh. The diff names what was moved."""
     values = {"member": layout(member.settings).guard, "restored": RESTORED, "replaced": REPLACED, "removed": REMOVED}
     stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-    functions = load_scripts("ssh/failing.sh", "apply/data/restore.sh", work="restore", stamp=stamp, **values)
+    functions = load_scripts(
+        "ssh/failing.sh", "ssh/rename.sh", "apply/data/restore.sh", work="restore", stamp=stamp, **values
+    )
     script = "\n".join((functions, *lines))
     completed = run_script(task.host, task.nornir.config, script, deadline=MOVE_DEADLINE, purpose="restore")
     diff = completed.stdout.decode(errors="replace")

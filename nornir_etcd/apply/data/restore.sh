@@ -5,7 +5,7 @@
 : "${member?}" "${restored?}" "${replaced?}" "${removed?}" "${stamp?}"
 
 is_there() { [ -L "$1" ] || [ -e "$1" ]; }
-move() { attempt "$1" mv -T "$1" "$2"; printf -- '- %s\n+ %s\n' "$1" "$2"; }
+move() { rename "$1" "$2"; printf -- '- %s\n+ %s\n' "$1" "$2"; }
 # set_aside PATH NAME: renames it to NAME, or to NAME-2 and so on if that is taken.
 set_aside() {
     aside=$2 count=2
@@ -32,8 +32,8 @@ put_in() {
 # copy_in KEPT MANIFEST: starts a member of a cluster that others built as it was started before.
 copy_in() {
     ! is_there "$2" || return 0
-    attempt "$2" cp -a "$1" "$1.new"
-    attempt "$2" mv -T "$1.new" "$2"
+    duplicate "$1" "$1.new"
+    rename "$1.new" "$2"
     printf -- '+ %s\n' "$2"
 }
 

@@ -82,7 +82,7 @@ def _fetched_backup(cluster: Cluster) -> Path:
 
 
 def restore_snapshot(
-    task: Task, cluster: Cluster, restoration: Restoration, tell: Callable[[int, int], None]
+    task: Task, cluster: Cluster, restoration: Restoration, tell: Callable[[int, int], None], members: str = ""
 ) -> Result:
     """Send the snapshot to the host, and restore it beside the present data. Interrupted uploads are resumed.
 
@@ -91,6 +91,7 @@ def restore_snapshot(
         cluster: the host's cluster.
         restoration: the data to restore.
         tell: called with the bytes that the host has, and their total.
+        members: the value of --initial-cluster; by default, with the one peer URL of each member in the inventory.
 
     Raises:
         BackupError: the fetched snapshot is gone.
@@ -102,7 +103,8 @@ def restore_snapshot(
         raise BackupError(str(path), expected="the fetched snapshot", found="none", remedy="run the same command again")
     source, config, token = local_file(path), task.nornir.config, restoration.token
     upload(task.host, config, source, room=source.size, purpose=purpose, tell=lambda done: tell(done, source.size))
-    new = NewData(upload_path(source.sha256), token, cluster.initial_cluster, restoration.bump, restoration.checksum)
+    members = members or cluster.initial_cluster
+    new = NewData(upload_path(source.sha256), token, members, restoration.bump, restoration.checksum)
     script = restore_script(member, new)
     use_upload(task.host, config, source.sha256, script, deadline=RESTORE_DEADLINE, purpose=purpose)
     folder = restored_folder(member, token)
@@ -144,7 +146,9 @@ def restore_script(member: Member, new: NewData) -> str:
     staging = f"{settings.etcd_data_dir}/.{name}"
     tool = ["etcdutl" if has_feature(version, ETCDUTL) else "etcdctl", "snapshot"]
     flags = [f"--data-dir={staging}/data", f"--name={member.etcd_name}", f"--initial-cluster={new.initial_cluster}"]
-    flags += [f"--initial-cluster-token={new.token}", f"--initial-advertise-peer-urls={member.peer_url}"]
+    entries = (entry.partition("=") for entry in new.initial_cluster.split(","))
+    peer_urls = ",".join(url for etcd_name, _, url in entries if etcd_name == member.etcd_name)
+    flags += [f"--initial-cluster-token={new.token}", f"--initial-advertise-peer-urls={peer_urls or member.peer_url}"]
     if not new.checksum:
         flags.append("--skip-hash-check")
     if has_feature(version, BUMP_REVISION):

@@ -15,7 +15,7 @@ from dataclasses import replace
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import await_member
-from nornir_etcd.apply.deployment.write import completed, path_aside
+from nornir_etcd.apply.deployment.write import completed, path_aside, rewritten_files
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.exceptions import StepFailed
@@ -70,9 +70,7 @@ def move_member(task: Task, cluster: Cluster, observation: ClusterObservation, p
             items.append(RunScript(former.form.keep(present)))
         items += [RunScript(form.install(text)), *_condition(paths)]
         items.append(_move_function("keep", former.paths.manifest, former.paths.moving))
-        parts = form.files(text)
-        files = [WriteFile(part.path, part.content.encode(), part.mode, paths.staging) for part in parts]
-        _switch_form(task, member, items, files)
+        _switch_form(task, member, items, rewritten_files(member, text))
     task.run(task=await_member, cluster=cluster, observation=observation, restarted=bool(diff))
     _finish_move(task, member)
     return Result(task.host, changed=True, diff=diff)
@@ -130,7 +128,9 @@ def _switch_form(task: Task, member: MemberState, items: Sequence[Item], files: 
 
 def _move_function(name: str, *arguments: str) -> RunScript:
     """Return a script that calls a function of move.sh."""
-    functions = load_scripts("ssh/failing.sh", "apply/deployment/move.sh", work="move", ports=CLIENT_AND_PEER)
+    functions = load_scripts(
+        "ssh/failing.sh", "ssh/rename.sh", "apply/deployment/move.sh", work="move", ports=CLIENT_AND_PEER
+    )
     return RunScript(f"{functions}\n{shell_call(name, *arguments)}")
 
 

@@ -10,10 +10,10 @@ await_ports() {
     fail "$1" 'is stopped, and another process listens on the ports of etcd'
 }
 
-# keep FILE KEPT: gives a file a second name.
-keep() { [ ! -e "$1" ] || attempt "$1" ln -f "$1" "$2"; }
+# keep FILE KEPT: gives a file a second name. On another file system, that is a copy.
+keep() { [ ! -e "$1" ] || ln -f "$1" "$2" 2>/dev/null || duplicate "$1" "$2"; }
 # put_back KEPT FILE
-put_back() { [ -e "$2" ] || attempt "$2" ln "$1" "$2"; }
+put_back() { [ -e "$2" ] || ln "$1" "$2" 2>/dev/null || duplicate "$1" "$2"; }
 
 # leave_pod MANIFEST UNIT AWAITING: the kubelet stops the Pod if its manifest is gone. From then on, the host starts with
 # the service. AWAITING is a script that waits until the Pod has stopped.

@@ -22,7 +22,7 @@ from nornir_etcd.model.state import is_healthy
 from nornir_etcd.observe.connect import ask_again
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.signers.store import store_of
-from nornir_etcd.ssh.push import Item, MakeDirectory, WriteFile
+from nornir_etcd.ssh.push import Item, MakeDirectory, RewriteFile, WriteFile
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Unknown
 from nornir_etcd.workspace import templates, workspace_folder
@@ -84,7 +84,7 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
         if diff:
             folder = [MakeDirectory(path, DIRECTORY_MODE) for path in member.form.folders]
             kept = [*_role_files(member), *_kept_manifests(member, observation)]
-            files = [_next_manifest(member, text)] if take_out else _changed_files(member, text)
+            files = [_next_manifest(member, text)] if take_out else [*rewritten_files(member, text)]
             write_to_host(task, [*folder, *kept, *files])
             if take_out:
                 restart_taken_out(task, member)
@@ -94,25 +94,33 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
 
 
 def _next_manifest(member: MemberState, text: str) -> Item:
-    """Return the file that a restart puts in place of the manifest, with the access that `_changed_files` gives."""
+    """Return the file that a restart puts in place of the manifest, with the access that `rewritten_files` gives."""
     present, path = member.host.files[member.paths.manifest], next_manifest(member.paths)
     if member.paths.foreign:
         return WriteFile(path, text.encode(), present.mode, owner=present.owner)
     return WriteFile(path, text.encode(), MANIFEST_MODE)
 
 
-def _changed_files(member: MemberState, text: str) -> list[Item]:
-    """Return the files of a member's text that differ, and the one that starts etcd. Its time shows the change.
+def rewritten_files(member: MemberState, text: str) -> list[RewriteFile]:
+    """Return the files of a member's text that differ, and last the one that starts etcd. Its time shows the change.
 
-    In clusters that others built, they keep their modes and owners.
+    They keep their modes and owners, except for the one that starts etcd in a cluster that this program has built.
     """
     paths, form = member.paths, member.form
-    *parts, starting_file = form.files(text)
-    present = form.files(member.manifest) if paths.foreign and member.manifest else ()
-    return [
-        WriteFile(part.path, part.content.encode(), part.mode, paths.staging, keeps_access=paths.foreign)
-        for part in (*(part for part in parts if part not in present), starting_file)
-    ]
+    *parts, last = form.files(text)
+    present = form.files(member.manifest) if member.manifest else ()
+    starting_file = RewriteFile(
+        last.path,
+        last.content.encode(),
+        last.mode,
+        keeps_access=paths.foreign,
+        renews=True,
+        watched=paths.manifests,
+        staging=paths.kube_base_dir,
+        kept=paths.cleared if paths.foreign else "",
+    )
+    changed = [RewriteFile(part.path, part.content.encode(), part.mode) for part in parts if part not in present]
+    return [*changed, starting_file]
 
 
 def _restart(task: Task, member: MemberState, text: str) -> None:
@@ -219,9 +227,9 @@ def roll_back_member(
     diff = manifests.restart_diff(member.manifest, former, paths.manifest)
     if diff and not task.is_dry_run(dry_run):
         failed = WriteFile(path_aside(paths), (member.manifest or "").encode(), MANIFEST_MODE)
-        write_to_host(task, [failed, *_changed_files(member, former)])
+        write_to_host(task, [failed, *rewritten_files(member, former)])
         _restart(task, member, former)
-        ask_again(task.host, manifests.advertised_address(former) or member.address)
+        ask_again(task.host, manifests.advertised_address(former, member.address) or member.address)
         image, seconds = manifests.image_of(former), member.settings.etcd_start_timeout
         if actual := remaining_problem(lambda: _other_container(task, cluster, image), seconds, IMAGE_PAUSE):
             raise not_started(member, f"a new container of {image} within {seconds} s", actual)

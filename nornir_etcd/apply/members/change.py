@@ -14,6 +14,7 @@ from typing import NamedTuple
 from nornir.core.task import Result, Task
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
+from nornir_etcd.etcd.urls import normal_url, urls_in
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
@@ -27,27 +28,28 @@ RETRY_PAUSE = 0.5
 
 
 def add_learner(task: Task, cluster: Cluster, *, peer_url: str, dry_run: bool | None = None) -> Result:
-    """Add a member as a learner, unless the list already has a learner with exactly this peer URL.
+    """Add a member as a learner, unless the list already has a learner with exactly these peer URLs.
 
     Args:
         task: the Nornir task, on the host of a voter.
         cluster: the host's cluster.
-        peer_url: peer URL of the new member.
+        peer_url: peer URL of the new member, or several separated by commas, as in --initial-advertise-peer-urls.
         dry_run: overrides Nornir's setting.
 
     Returns:
         The result is the learner's ID; None if a dry run would add it.
 
     Raises:
-        StepFailed: a voter or a member with several peer URLs already uses this one, or etcd refuses until the time is
-            over.
+        StepFailed: a voter or a learner with other peer URLs already uses one, or etcd refuses until the time is over.
         EtcdError: etcd refuses it, or cannot be reached.
     """
     from nornir_etcd.etcd_client.membership_rpc import member_add  # noqa: PLC0415 - as in members/leader.py
 
+    urls = set(map(normal_url, urls_in(peer_url)))
+
     def find(live: MemberList) -> int | None:
-        info = next((info for info in live.members if peer_url in info.peer_urls), None)
-        if info is None or (info.is_learner and info.peer_urls == (peer_url,)):
+        info = next((info for info in live.members if urls & set(info.peer_urls)), None)
+        if info is None or (info.is_learner and set(info.peer_urls) == urls):
             return info.id if info else None
         role = "a learner" if info.is_learner else "a voter"
         raise StepFailed(
@@ -116,7 +118,7 @@ def remove_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: bool
 def update_peer_url(
     task: Task, cluster: Cluster, *, member_id: int, peer_url: str, dry_run: bool | None = None
 ) -> Result:
-    """Replace a voter's peer URLs in the member list with this one, unless it already has only this one.
+    """Replace a voter's peer URLs in the member list with these, unless it already has exactly these.
 
     Do not use it for a learner: etcd replaces all attributes of the entry, including isLearner, but not the raft
     configuration (UpdateMember in server/etcdserver/api/v3rpc/member.go; observed with 3.4.23, 3.5.1, 3.5.16 and
@@ -126,7 +128,7 @@ def update_peer_url(
         task: the Nornir task, on the host of a voter.
         cluster: the host's cluster.
         member_id: its ID.
-        peer_url: the new and only peer URL.
+        peer_url: the new peer URL, or several separated by commas.
         dry_run: overrides Nornir's setting.
 
     Returns:
@@ -138,14 +140,16 @@ def update_peer_url(
     """
     from nornir_etcd.etcd_client.membership_rpc import member_update  # noqa: PLC0415 - as in members/leader.py
 
+    urls = set(map(normal_url, urls_in(peer_url)))
+
     def find(live: MemberList) -> int | None:
         info = _entry(task, live, member_id)
         for other in live.members:
-            if other.id != member_id and peer_url in other.peer_urls:
+            if other.id != member_id and urls & set(other.peer_urls):
                 problem, actual = f"the peer URL {peer_url} is taken", f"used by {_described(other)}"
                 expected, remedy = f"free for {_described(info)}", "give one of the two another address"
                 raise StepFailed(problem, host=task.host.name, expected=expected, found=actual, remedy=remedy)
-        if info.peer_urls == (peer_url,):
+        if set(info.peer_urls) == urls:
             return member_id
         if info.is_learner:
             raise StepFailed(

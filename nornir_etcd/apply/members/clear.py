@@ -6,6 +6,7 @@ one.
 
 import posixpath
 import time
+from shlex import quote
 from typing import NamedTuple
 
 from nornir.core.task import Result, Task
@@ -18,7 +19,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import CA, CERTIFICATE, KEY, MANIFEST_MODE, PURGED, REMOVED, Layout
 from nornir_etcd.plan.deployment.other_tools import former_files
-from nornir_etcd.ssh.push import WriteFile
+from nornir_etcd.ssh.push import RunScript, WriteFile
 from nornir_etcd.ssh.result import last_lines, script_error
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
@@ -101,7 +102,9 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     )
     if not is_dry_run:
         if paths.foreign and member.manifest is not None:
-            write_to_host(task, [WriteFile(paths.former, member.manifest.encode(), MANIFEST_MODE)])
+            write_to_host(
+                task, [WriteFile(paths.former, member.manifest.encode(), MANIFEST_MODE), _keep_as_it_is(paths)]
+            )
         if stop := form.stop():
             _run_removal(task, stop, PUSH_DEADLINE)
     diff = _run_removal(task, stop_script(paths, dry_run=is_dry_run), PUSH_DEADLINE)
@@ -110,6 +113,13 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
     stopped = member.form.runtime.await_stop(0)
     diff += _run_removal(task, clear_script(paths, clearance, stopped=stopped, dry_run=is_dry_run), PURGE_DEADLINE)
     return Result(task.host, changed=bool(diff), diff=diff)
+
+
+def _keep_as_it_is(paths: Layout) -> RunScript:
+    """Return the script that keeps the manifest with its owner and mode, or its link, for when the host joins again."""
+    functions = load_scripts("ssh/failing.sh", "ssh/rename.sh", work="clear")
+    call = shell_call("duplicate", paths.manifest, paths.cleared)
+    return RunScript(f"{functions}\n[ ! -e {quote(paths.manifest)} ] || {call}")
 
 
 def _removable_files(member: MemberState) -> tuple[str, ...]:

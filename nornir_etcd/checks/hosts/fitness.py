@@ -191,6 +191,7 @@ def _writable(check: Check, member: MemberState) -> Finding:
     if refused := [path for path in expected if not volumes[path].writable]:
         mounts = ", ".join(dict.fromkeys(volumes[path].mount for path in refused))
         remedy = f"see why it is read-only (mount, dmesg; file system at {mounts}) and mount it for writing"
+        remedy += "; if `lsattr -d` shows that it is immutable, run `chattr -i`"
         return check.critical(f"not writable: {', '.join(refused)}", remedy)
     return check.ok("every folder is writable")
 

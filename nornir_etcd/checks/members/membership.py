@@ -4,13 +4,14 @@ from collections.abc import Iterator
 
 from nornir_etcd.checks.kinds import ENDPOINT, NOTHING, Check, Checks, Finding, MemberState, declared, endpoints_alone
 from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.etcd.urls import has_url, host_in, normal_url, with_hosts
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.ids import hexadecimal
-from nornir_etcd.model.sibling import lost_addresses
+from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.model.state import hiding_refusal, is_blind
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.plan.unlisted import never_started, unlisted
-from nornir_etcd.settings.addresses import ip, is_loopback
+from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Unknown
 
 NO_LIST = "no member answers with a quorum, so the member list is not known"
@@ -107,13 +108,13 @@ def _client_urls(check: Check, member: MemberState) -> Finding:
     if never_started(entry):
         return check.unknown("it has never started, so it advertises none")
     check = check.showing(found=",".join(entry.client_urls))
-    urls = {_normal(url): url for url in entry.client_urls}
-    faults = [f"{url} is without TLS" for (scheme, _, _), url in urls.items() if scheme != "https"]
+    urls = entry.client_urls
+    faults = [f"{url} is without TLS" for url in urls if not normal_url(url).startswith("https:")]
     if not is_loopback(member.address):
-        faults += [f"{url} works only on the host itself" for (_, host, _), url in urls.items() if is_loopback(host)]
+        faults += [f"{url} works only on the host itself" for url in urls if is_loopback(host_in(url))]
     if check.state.cluster.declared:
         check = check.showing(expected=member.client_url)
-        if not faults and set(urls) != {_normal(member.client_url)}:
+        if not faults and not _has_own_client_url(member, entry):
             faults = [f"expected {member.client_url}, found {', '.join(entry.client_urls)}"]
     if faults:
         flag = f"set --advertise-client-urls to {member.client_url}"
@@ -122,11 +123,10 @@ def _client_urls(check: Check, member: MemberState) -> Finding:
     return check.ok("advertises its client URL")
 
 
-def _normal(url: str) -> tuple[str, str, str]:
-    """Return scheme, host and port in a comparable form. etcd stores URLs as they were written."""
-    scheme, _, address = url.lower().rstrip("/").partition("://")
-    host, _, port = address.rpartition(":")
-    return scheme, str(ip(host.strip("[]")) or host), port
+def _has_own_client_url(member: MemberState, entry: MemberInfo) -> bool:
+    """Whether it advertises its client URL in the inventory, or the same at the address of another of its peer URLs."""
+    addresses = (member.address, *map(host_in, entry.peer_urls))
+    return any(has_url(entry.client_urls, with_hosts(member.client_url, {member.address: own})) for own in addresses)
 
 
 @check.cluster("member.unexpected", ENDPOINT, "critical", only=declared)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState, Finding, MemberState, declared
 from nornir_etcd.etcd.urls import PEER_PORT
+from nornir_etcd.plan.ports import reaches
 from nornir_etcd.report.mesh import links_from
 from nornir_etcd.unknown import Unknown
 
@@ -98,6 +99,9 @@ def _mesh(check: Check, member: MemberState) -> Iterator[Finding]:
     if any(link.reason for link in shut):
         nat = "if there is NAT between the members, first add the address that peers see to etcd_extra_sans"
         yield check.critical(f"its peers do not accept it: {blocked}", f"run `nornir-etcd certs`; {nat}")
+    elif shut and all(reaches(member, check.state.member(link.target)) for link in shut):
+        remedy = f"allow TCP port {PEER_PORT} between all members at all their addresses"
+        yield check.plural("do").warning(f"does not reach {blocked}, only another of its peer URLs", remedy)
     elif shut:
         remedy = f"refused: see whether that member runs; silent: allow TCP port {PEER_PORT} between all members"
         yield check.plural("do").critical(f"does not reach the peer port of {blocked}", remedy)

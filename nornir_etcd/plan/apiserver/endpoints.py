@@ -78,7 +78,7 @@ class StaleClient(NamedTuple):
 
 def asks(member: Member, apiserver: ApiServer, state: ClusterState) -> bool:
     """Whether the API server on a member's host uses this etcd, and not another one."""
-    ownership = endpoint_owners(state.cluster, (), {})
+    ownership = endpoint_owners(state.cluster, (), state.observation.hosts)
     return not apiserver.etcd_servers or bool(by_owner(member, apiserver.etcd_servers, ownership).named)
 
 

@@ -9,9 +9,11 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from nornir_etcd.etcd.answers import MemberList
+from nornir_etcd.etcd.urls import urls_in
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
+from nornir_etcd.model.own_urls import CLIENT_URLS, PEER_URLS, addresses_in, own_flags
 from nornir_etcd.settings.addresses import initial_cluster_entries, ip, is_loopback
 from nornir_etcd.unknown import Unknown
 
@@ -88,7 +90,18 @@ def endpoint_owners(cluster: Cluster, lists: Iterable[MemberList], hosts: Mappin
     single = {place: next(iter(names.items())) for place, names in advertised.items() if len(names) == 1}
     gone = frozenset(place for place, (number, name) in single.items() if not name and number in ids)
     expected |= {place: name for place, (_, name) in single.items() if place not in gone}
+    # The list has no client URLs of a member that is being repaired, and there is none without a quorum.
+    expected = {place: name for place, name in _own_places(cluster, hosts) if place not in advertised} | expected
     return Owners(cluster, expected, gone, frozenset(_first_addresses(cluster, hosts)))
+
+
+def _own_places(cluster: Cluster, hosts: Mapping[str, HostObservation]) -> Iterator[tuple[Place, str]]:
+    """Yield the client URLs in the members' files that are at an address of their peer URLs, each with its host."""
+    for member in cluster.members:
+        flags = own_flags(MemberState.of(member, hosts[member.name])) if member.name in hosts else {}
+        for place in filter(None, map(place_of, urls_in(flags.get(CLIENT_URLS, "")))):
+            if place.host in addresses_in(flags, [PEER_URLS]):
+                yield place, member.name
 
 
 def place_of(url: str) -> Place | None:

@@ -18,8 +18,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.own_urls import addresses_in, listed_flags, lost_addresses, own_flags
 from nornir_etcd.model.paths import key_beside
-from nornir_etcd.model.sibling import exchange, lost_addresses, own_path, sibling_names
+from nornir_etcd.model.sibling import exchange, own_path, sibling_addresses, sibling_names
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.authority import BACKDATE
 from nornir_etcd.pki.certificate import CertificateInfo, describe, trust_anchors
@@ -115,7 +116,7 @@ class ExistingCertificate(NamedTuple):
             days = settings.etcd_cert_days
         sans = settings.etcd_extra_sans if copy.serves else ()
         if copy.serves and self.exchanged:
-            sans = (member.address, *member.sources, *sans)
+            sans = (member.address, *addresses_in(own_flags(member) or listed_flags(member)), *member.sources, *sans)
         return LeafRequest(info.subject, "member", *split_alternative_names(sans), days=days)
 
     def stale(self, copy: Copy) -> str:
@@ -191,9 +192,9 @@ def _missing(
                 if is_needed and all(present.member != member for present in copies[name]):
                     copies[name].append(copy)
             elif like is not None:
-                yield ExistingCertificate(
-                    name, (copy,), like, _signer(like), store.leaves.get(name), sibling_names(like.member, member)
-                )
+                words = dict.fromkeys(sibling_addresses(like.member, state.members), member.address)
+                words |= sibling_names(like.member, member)
+                yield ExistingCertificate(name, (copy,), like, _signer(like), store.leaves.get(name), words)
 
 
 def _expected(member: MemberState, state: ClusterState) -> dict[str, Copy | None]:

@@ -2,8 +2,8 @@
 
 from nornir_etcd.backups.line import EMPTIED, History, Present, Start
 from nornir_etcd.backups.manifest import Break
-from nornir_etcd.model.ids import bootstrap_ids, cluster_id, hexadecimal, member_id
-from nornir_etcd.model.state import ClusterState
+from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
+from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.recovery import source_of
 from nornir_etcd.plan.desired import Desired
@@ -52,10 +52,10 @@ def start_of(desired: Desired, state: ClusterState, history: History) -> Start:
         return history.start(hexadecimal(bootstrap_ids(state.cluster)[0]), (*history.breaks, emptied))
     if "quorum" in desired.allowed and (source := source_of(state, desired.recovery)):
         lost = Present(hexadecimal(source.disk.log.cluster_id), frozenset({source.member.peer_url}))
-        recovered = cluster_id([member_id([source.member.peer_url], source.token)])
+        recovered = restored_cluster_id([source.member], source.token)
         return history.start(hexadecimal(recovered), history.breaks_for(lost))
     breaks = history.breaks
     manifest = restoration.manifest
     if manifest is not None and manifest.cluster == state.name:
         breaks = tuple(gap for gap in breaks if gap.after < manifest.backup.id)
-    return history.start(hexadecimal(bootstrap_ids(state.cluster, restoration.token)[0]), breaks)
+    return history.start(hexadecimal(restored_cluster_id(state.members, restoration.token)), breaks)

@@ -12,10 +12,10 @@ from typing import NamedTuple
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.raft_log import LogEntry
 from nornir_etcd.exceptions import argument
-from nornir_etcd.model.ids import cluster_id, hexadecimal, member_id
+from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import Disk
-from nornir_etcd.model.state import ClusterState
+from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data.progress import RECOVERED, replaced_tokens, restored_tokens
@@ -196,7 +196,7 @@ def _is_rebuilt(member: MemberState) -> bool:
     data = member.data
     if isinstance(data, Unknown):
         return False
-    return any(cluster_id([member_id([member.peer_url], token)]) == data.cluster_id for token in data.replaced)
+    return any(restored_cluster_id([member], token) == data.cluster_id for token in data.replaced)
 
 
 def _uncommitted(state: ClusterState, member: MemberState) -> tuple[LogEntry, ...]:

@@ -12,11 +12,12 @@ from datetime import timedelta
 from nornir_etcd.backups.line import break_text
 from nornir_etcd.backups.manifest import CONTROLLER, Manifest
 from nornir_etcd.etcd.flags import REQUEST_BYTES
+from nornir_etcd.etcd.urls import has_url
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
-from nornir_etcd.model.ids import bootstrap_ids
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.paths import REMOVED
-from nornir_etcd.model.state import ClusterState
+from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import progress
@@ -184,7 +185,7 @@ def undo_restore(state: ClusterState, *, lived: bool) -> Waves:
 
 def _in_place(state: ClusterState, token: str) -> set[str]:
     """Return the hosts on which the member's data is that of the restored cluster."""
-    cluster_id, _ = bootstrap_ids(state.cluster, token)
+    cluster_id = restored_cluster_id(state.members, token)
     readable = [(member.name, member.data) for member in state.members if not isinstance(member.data, Unknown)]
     return {name for name, data in readable if data.cluster_id == cluster_id}
 
@@ -269,6 +270,7 @@ def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> I
             lost = "1 later write is lost" if later == 1 else f"{later} later writes are lost"
             yield f"{state.name} is at revision {revision}: {lost}"
         yield from _replaced_hosts(state, manifest)
+        yield from _lost_urls(state, manifest)
     if not has_feature(parse_version(version), BUMP_REVISION):
         why = f"etcd {version} cannot raise the revision of restored data"
         yield f"{why}: restart everything that watches keys afterwards, such as controllers and kubelets"
@@ -283,6 +285,14 @@ def _replaced_hosts(state: ClusterState, manifest: Manifest) -> Iterator[str]:
     if former and manifest.cluster == state.name:
         why = "the former cluster could start beside the restored one"
         yield f"if {', '.join(former)} were replaced, keep them switched off until their disks are cleared: {why}"
+
+
+def _lost_urls(state: ClusterState, manifest: Manifest) -> Iterator[str]:
+    """Yield the members that had further peer URLs, which no file on their hosts has any more."""
+    for member in state.members:
+        former = {url for saved in manifest.members if member.peer_url in saved.peer_urls for url in saved.peer_urls}
+        if lost := sorted(url for url in former if not has_url(peer_urls(member), url)):
+            yield f"{member.name}: is restored without {', '.join(lost)}: no file on its host has that peer URL"
 
 
 def _consequence(desired: Desired, restoration: Restoration) -> str:

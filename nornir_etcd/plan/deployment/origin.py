@@ -12,11 +12,11 @@ from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from nornir_etcd.etcd.urls import CLIENT_PORT
+from nornir_etcd.etcd.urls import CLIENT_PORT, has_url
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.manifest import trusted_ca
-from nornir_etcd.model.sibling import lost_addresses
+from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.runtimes import runtime
@@ -176,7 +176,7 @@ def _other_address(member: MemberState) -> str:
     """Return that a member has another peer URL than the inventory, now and after its next start; empty if not."""
     known = [flags for flags in (member.written_flags, member.flags) if not isinstance(flags, Unknown)]
     urls = [url for flags in known for url in flags.get("initial-advertise-peer-urls", "").split(",")]
-    if not known or member.peer_url in urls or lost_addresses(member):
+    if not known or has_url(urls, member.peer_url) or lost_addresses(member):
         return ""
     addresses = " or ".join(dict.fromkeys(filter(None, (urlsplit(url).hostname for url in urls)))) or "none"
     return f"etcd_address: expected {addresses}, from its peer URL, found {member.address}; correct it"

@@ -35,10 +35,20 @@ def restart_method(member: MemberState, state: ClusterState) -> RestartMethod:
     # The kubelet may use an API server on any host.
     if failing or len(state.healthy) == 1 or not member.settings.etcd_restart_pause_ms:
         return "replace"
+    if not _can_be_renamed(member):
+        return "replace"
     others = state.healthy - {member.name}
     used = [set(endpoints.named.values()) for endpoints in endpoint_lists(state).get(member.name, ())]
     has_others = any(used) and all(names & others for names in used if names)
     return "take-out" if has_others or apiserver_on(member) is None else "replace"
+
+
+def _can_be_renamed(member: MemberState) -> bool:
+    """Whether renames can exchange its manifest. A link would be lost, and to another file system, `mv` copies."""
+    volumes = member.host_details.volumes
+    folders = (member.paths.manifests, member.paths.staging)
+    mounts = set() if isinstance(volumes, Unknown) else {volumes[path].mount for path in folders if path in volumes}
+    return member.host.files[member.paths.manifest].kind != "link" and len(mounts) <= 1
 
 
 def _is_backed_off(member: MemberState) -> bool:

@@ -18,7 +18,7 @@ from nornir_etcd.model.state import ClusterState, is_healthy
 from nornir_etcd.plan import live
 from nornir_etcd.plan.gate.question import SEE, Objection, Question, gravest
 from nornir_etcd.plan.gate.voters import staying
-from nornir_etcd.plan.ports import is_blocked
+from nornir_etcd.plan.ports import is_blocked, reaches
 from nornir_etcd.unknown import Unknown
 
 OPEN_THE_PORT = f"allow TCP port {PEER_PORT} between all members, in both directions; {SEE}"
@@ -76,12 +76,9 @@ def _broken(first: _Voter, second: _Voter, question: Question) -> Objection | No
         return Objection(f"{first.name} and {second.name} are not connected", SEE_THE_LOGS)
     if is_proven or first.member is None or second.member is None:  # no host outside the inventory is read
         return None
-    probes = [
-        first.member.host_details.peers.get(second.member.address),
-        second.member.host_details.peers.get(first.member.address),
-    ]
+    is_open = reaches(first.member, second.member) or reaches(second.member, first.member)
     # The metrics alone are enough for a step, which is proven afterwards. Nobody watches a machine that stops.
-    if "open" in probes or (any(reports) and question.disturbance != "machine"):
+    if is_open or (any(reports) and question.disturbance != "machine"):
         return None
     remedy = "see that their hosts answer over SSH, and have bash or nc"
     return Objection(f"it is not known whether {first.name} and {second.name} reach each other", remedy, "unseen")

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
-from nornir_etcd.model.sibling import lost_addresses
+from nornir_etcd.model.own_urls import advertises, is_cut_off
 from nornir_etcd.plan import live
 
 if TYPE_CHECKING:
@@ -129,5 +129,4 @@ class Question:
         if member is None:
             return False
         is_listed_elsewhere = self.state.live is not None and member.entry is None
-        runs_at_new_url = member.flag("initial-advertise-peer-urls") == member.peer_url
-        return (is_listed_elsewhere and runs_at_new_url) or bool(lost_addresses(member))
+        return (is_listed_elsewhere and advertises(member)) or is_cut_off(member)

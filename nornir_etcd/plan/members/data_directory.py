@@ -12,7 +12,7 @@ from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.manifest import TEMPLATE, advertised_address
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory
-from nornir_etcd.model.sibling import lost_addresses as new_addresses
+from nornir_etcd.model.own_urls import lost_addresses as new_addresses
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.origin import data_elsewhere, log_elsewhere, unclaimed
 from nornir_etcd.plan.deployment.stopped import unwritable_manifests
@@ -68,7 +68,7 @@ def _stranded(member: MemberState, state: ClusterState) -> list[str]:
 
     Its peers connect to the old address until a quorum has agreed on a new one.
     """
-    path, former = member.paths.manifest, advertised_address(member.manifest or "")
+    path, former = member.paths.manifest, advertised_address(member.manifest or "", member.address)
     if state.live is not None or not member.has_data or former in {"", member.address}:
         return []
     if new_addresses(member):

@@ -8,14 +8,25 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
+from nornir_etcd.etcd.urls import normal_url
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.own_urls import (
+    LISTEN_PEER_URLS,
+    addresses_in,
+    advertises,
+    has_only_listed_urls,
+    lost_addresses,
+    own_flags,
+    peer_urls,
+    runs_elsewhere,
+    unheld,
+)
 from nornir_etcd.plan.live import LiveMember
 from nornir_etcd.plan.members.data_directory import MOVE_AWAY, contents, lacks_log, obsolete_data
 from nornir_etcd.plan.unlisted import LEAVES, UNLISTED, is_joining, never_started, unlisted_remedy
 from nornir_etcd.unknown import Unknown
 
-PEER_URL = "initial-advertise-peer-urls"
 LOST = "it counts as lost in every margin"
 
 Kind = Literal["remove", "add", "resume", "update", "settle", "clear"]
@@ -35,7 +46,7 @@ class Change(NamedTuple):
         purpose: its purpose.
         name: host in the inventory; for a member that leaves, its label.
         id: ID of the member in the live list; 0 if it is not in the list yet.
-        peer_url: its new peer URL, or the one that it gives up.
+        peer_url: its new peer URLs, or those that it gives up, separated by commas.
         votes: whether the member is or becomes a voter.
         healthy: whether the member is healthy before the change; None: unknown.
         takes: names, peer URLs and IDs that must be free before the change.
@@ -130,6 +141,8 @@ def member_differences(
             _without_data(host, entry, differences)
     _unlisted(free, differences, given_up)
     differences.refusals += _taken(differences.changes, entries)
+    differences.refusals += _unbindable(differences.changes, hosts)
+    differences.notes += _given_up_addresses(differences.changes, hosts)
     return differences
 
 
@@ -146,6 +159,26 @@ def _taken(changes: Sequence[Change], entries: Sequence[LiveMember]) -> Iterator
                 owner = f"found that member {hexadecimal(entry.id)} has {', '.join(sorted(taken))}"
                 remedy = f"give this host another one; to remove the member, {LEAVES}"
                 yield MemberRefusal(change.name, f"expected a name and an address of its own, {owner}; {remedy}")
+
+
+def _unbindable(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iterator[MemberRefusal]:
+    """Yield hosts that join, and lack one of their further addresses for peers: etcd would not start there."""
+    joining = {change.name for change in changes if change.kind == "add"}
+    for host in hosts:
+        further = set(addresses_in(own_flags(host), [LISTEN_PEER_URLS])) - {host.address}
+        if host.name in joining and host.paths.foreign and (missing := unheld(sorted(further), host)):
+            source = "etcd's flags" if host.has_manifest else host.paths.former
+            fault = f"etcd is to listen at {', '.join(missing)}, which its host does not have"
+            yield MemberRefusal(host.name, f"{fault}; add the address to the host, or remove its URLs from {source}")
+
+
+def _given_up_addresses(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iterator[str]:
+    """Yield members that move from several addresses to one."""
+    moving = {change.name for change in changes if change.kind == "update"}
+    for host in hosts:
+        if host.name in moving and len(lost := lost_addresses(host)) > 1:
+            remedy = "to give it further URLs, add them to its flags and run `etcdctl member update` afterwards"
+            yield f"{host.name}: {host.address} replaces all of {', '.join(lost)}, which its host has lost; {remedy}"
 
 
 def _by_data(
@@ -180,11 +213,12 @@ def _with_data(host: MemberState, entry: LiveMember, differences: Differences) -
         # So remove the learner and add it again: it has no vote, and its data is only a copy.
         differences.changes += _repair(host, entry) if has_moved else (_resume(host, entry),)
     elif has_moved:
-        takes, frees = frozenset({host.peer_url}), frozenset(entry.peer_urls)
-        runs = host.flag(PEER_URL) == host.peer_url  # it was started there while no quorum answered
+        frees = frozenset(entry.peer_urls)
+        takes = _expected_urls(host) - frees
+        runs = advertises(host)  # it was started there while no quorum answered
         change = _settle(host, entry, "re-address")
         differences.changes.append(change._replace(kind="update", takes=takes, frees=frees, runs=runs))
-    elif host.flag(PEER_URL) not in {"", host.peer_url}:
+    elif runs_elsewhere(host):
         differences.changes.append(_settle(host, entry, "re-address"))
     elif entry.healthy is False and host.lacks_manifest:
         # If a repair was interrupted after it removed the manifest and before it renamed the data, the damage may
@@ -196,7 +230,7 @@ def _with_data(host: MemberState, entry: LiveMember, differences: Differences) -
 
 
 def _settle(host: MemberState, entry: LiveMember, purpose: Purpose) -> Change:
-    return Change("settle", purpose, host.name, entry.id, host.peer_url, healthy=entry.healthy)
+    return Change("settle", purpose, host.name, entry.id, ",".join(peer_urls(host)), healthy=entry.healthy)
 
 
 def _leaves(host: MemberState, entry: LiveMember | None, cluster_id: int, differences: Differences) -> None:
@@ -243,13 +277,26 @@ def _unlisted(entries: Sequence[LiveMember], differences: Differences, given_up:
 
 def _resume(host: MemberState, entry: LiveMember) -> Change:
     # A learner that runs without its own manifest is about to be stopped, as after a withdrawal. It must not vote.
-    stays = not host.lacks_manifest and host.flag(PEER_URL) in {"", host.peer_url}
+    stays = not host.lacks_manifest and not runs_elsewhere(host)
     runs = stays and entry.runs and not never_started(entry) and not host.has_just_crashed
     return Change("resume", "add", host.name, entry.id, host.peer_url, healthy=entry.healthy, runs=runs)
 
 
+def _lists_other_urls(host: MemberState, entry: LiveMember) -> bool:
+    """Whether a learner could not start with its host's text: etcd expects exactly the peer URLs of its entry."""
+    if not host.paths.foreign or not own_flags(host):
+        return has_only_listed_urls(host)
+    return set(entry.spelled_peer_urls) != set(peer_urls(host))
+
+
 def _add(host: MemberState, purpose: Purpose) -> Change:
-    return Change("add", purpose, host.name, 0, host.peer_url, takes=frozenset({host.etcd_name, host.peer_url}))
+    return Change(
+        "add", purpose, host.name, 0, ",".join(peer_urls(host)), takes=_expected_urls(host) | {host.etcd_name}
+    )
+
+
+def _expected_urls(host: MemberState) -> frozenset[str]:
+    return frozenset(map(normal_url, peer_urls(host)))
 
 
 def _repair(host: MemberState, entry: LiveMember, damage: str = "") -> tuple[Change, Change]:
@@ -259,15 +306,18 @@ def _repair(host: MemberState, entry: LiveMember, damage: str = "") -> tuple[Cha
     """
     is_empty = not isinstance(host.data, Unknown) and host.data.state in {"absent", "empty", "guard"}
     removal = _remove(entry, "repair", host.name)
-    removal = removal._replace(damage=damage, clears=not (is_empty and host.lacks_manifest))
+    is_cleared = is_empty and host.lacks_manifest and not has_only_listed_urls(host)  # that step also keeps its URLs
+    removal = removal._replace(damage=damage, clears=not is_cleared)
     addition = _add(host, "repair")
     return removal, addition._replace(damage=damage, takes=addition.takes | {hexadecimal(entry.id)})
 
 
 def _remove(entry: LiveMember, purpose: Purpose, name: str) -> Change:
     frees = frozenset({entry.label, hexadecimal(entry.id), *entry.peer_urls})
-    votes, peer_urls = not entry.is_learner, ",".join(entry.peer_urls)
-    return Change("remove", purpose, name, entry.id, peer_urls, votes=votes, healthy=entry.healthy, frees=frees)
+    urls = ",".join(entry.peer_urls)
+    return Change(
+        "remove", purpose, name, entry.id, urls, votes=not entry.is_learner, healthy=entry.healthy, frees=frees
+    )
 
 
 def _unfit(host: MemberState) -> str:
@@ -295,7 +345,7 @@ def _without_data(host: MemberState, entry: LiveMember, differences: Differences
     elif unfit := _unfit(host):
         differences.refuse(host.name, unfit)
     elif entry.is_learner and not has_started:
-        differences.changes.append(_resume(host, entry))
+        differences.changes += _repair(host, entry) if _lists_other_urls(host, entry) else (_resume(host, entry),)
     elif not entry.is_learner and entry.name and not has_started and host.is_prepared:
         differences.notes.append(f"{host.name}: {member} is prepared for its first start; run `nornir-etcd deploy`")
     elif entry.healthy:

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator, Sequence
 
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import hexadecimal
-from nornir_etcd.model.sibling import lost_addresses
+from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.model.state import ClusterState, is_blind, no_quorum
 from nornir_etcd.plan import corruption, hashes, live
 from nornir_etcd.plan.actions import Action

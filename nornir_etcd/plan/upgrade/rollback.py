@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Mapping
 
+from nornir_etcd.etcd.urls import normal_url, urls_in
 from nornir_etcd.etcd.versions import Version, version_or_none
 from nornir_etcd.model.manifest import but_for_trust, command_flags, image_of, manifest_diff, starts_alike
 from nornir_etcd.model.member_state import MemberState
@@ -70,6 +71,8 @@ def _left_alone(member: MemberState, state: ClusterState, expected: str) -> str:
     if image_of(member.manifest or "") != image_of(expected):
         return f"nothing to roll back: {member.paths.manifest} does not have the new image"
     if has_arrived(member, state):
+        if not starts_alike(but_for_trust(member.manifest or ""), but_for_trust(expected)):
+            return "nothing to roll back: its files were not replaced, and it still answers"
         return f"not rolled back, since it now answers as expected; {again}"
     return ""
 
@@ -85,7 +88,7 @@ def _outdated(member: MemberState, state: ClusterState) -> str:
     """Return why a member can no longer start with its previous manifest; empty if it can."""
     former, entry = member.former_manifest or "", member.entry
     url = command_flags(former).get("initial-advertise-peer-urls", "")
-    if entry is not None and url and not set(url.split(",")) & set(entry.peer_urls):
+    if entry is not None and url and not set(map(normal_url, urls_in(url))) & set(entry.peer_urls):
         return f"the member is now at {', '.join(entry.peer_urls)}, and the former manifest has {url}"
     if member.has_other_data(former):
         return f"its data is in {member.paths.data}, and the former manifest starts etcd on other data"

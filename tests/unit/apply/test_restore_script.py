@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 def run(root: Path, *words: str) -> None:
     values = {"member": f"{root}/member", "restored": RESTORED, "replaced": REPLACED, "removed": REMOVED}
     functions = load_scripts(
-        "ssh/failing.sh", "apply/data/restore.sh", work="restore", stamp="20260102T030405Z", **values
+        "ssh/failing.sh", "ssh/rename.sh", "apply/data/restore.sh", work="restore", stamp="20260102T030405Z", **values
     )
     script = f"{functions}\n{shell_call(*words)}"
     subprocess.run([need("sh", "dash"), "-c", script], check=True, capture_output=True, timeout=30)  # noqa: S603 - the script

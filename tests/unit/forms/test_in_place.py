@@ -18,7 +18,7 @@ from nornir_etcd.model.kubeadm_config import with_image_tag
 from nornir_etcd.model.manifest import command_flags
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
-from nornir_etcd.model.sibling import lost_addresses
+from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.plan.deployment import origin
 from nornir_etcd.settings import HostVariables
 from tests.unit.program import ROOT

@@ -78,3 +78,16 @@ def test_a_round_without_progress_ends_the_run(cycle: int, monkeypatch: pytest.M
     assert (len(rounds), cluster.exit_code) == (cycle, 3)
     (refusal,) = cluster.refusals
     assert refusal.startswith("master-1: no progress: await-member was carried out, and is still needed (it does not")
+
+
+def test_a_circle_ends_although_its_details_differ_each_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    rounds: list[None] = []
+
+    def plan(*_: object) -> Plan:
+        step = Step("master-1", Action.AWAIT_MEMBER, f"member {len(rounds)} does not answer", member_id=len(rounds))
+        return Plan(((step,),), again=True)
+
+    monkeypatch.setattr(changes, "plan", plan)
+    cluster = run(monkeypatch, deployed(), lambda: rounds.append(None))
+    assert (len(rounds), cluster.exit_code) == (2, 3)
+    assert "no progress" in cluster.refusals[0]

@@ -1,0 +1,92 @@
+"""Finds out before a change whether the files of its members can be written. Nothing is written for that.
+
+Preflight knows etcd's folders. The files of a service may be anywhere, and only its planned text names them.
+"""
+
+from collections.abc import Iterator, Mapping
+from functools import partial
+
+from nornir.core import Nornir
+from nornir.core.task import Task
+
+from nornir_etcd.apply.deployment.write import rewritten_files
+from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.model.manifest import FirstStart
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.new_texts import started_text
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.connect import maybe
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.ssh.obstacles import remedy_for
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.unknown import Maybe, Unknown
+
+TOO_LATE = (Action.START_LEARNER, Action.READDRESS_MEMBER, Action.START_RESTORED_MEMBER)
+"""These write a member's files after others of their plan have changed the cluster."""
+CERTIFICATE_BYTES = 4096
+
+
+def write_refusals(nr: Nornir, state: ClusterState, planned: Plan, manifests: Mapping[str, str]) -> list[str]:
+    """Return why the files of a plan could not be written, one line each.
+
+    Args:
+        nr: Nornir with exactly the hosts of the cluster.
+        state: the cluster's state.
+        planned: the plan.
+        manifests: the planned text of each member, by host name.
+    """
+    if state.life == "new":  # there is nothing to stop
+        return []
+    try:
+        scripts = {
+            step.host: "\n".join(_questions(state.member(step.host), step.action, manifests[step.host]))
+            for step in planned.steps
+            if _writes_late(step, state, manifests)
+        }
+    except InventoryError as error:
+        return list(error.problems)
+    refusals = []
+    for host, lines in run_on_hosts(nr, _ask, hosts=scripts, scripts=scripts).items():
+        if isinstance(lines, Unknown):
+            refusals.append(f"{host}: it is not known whether its files can be written: {lines.reason}")
+            continue
+        for line in lines:
+            path, _, cause = line.partition(": ")
+            refusals.append(f"{host}: {path} cannot be written: {cause}; {remedy_for(cause)}")
+    return refusals
+
+
+def _writes_late(step: Step, state: ClusterState, manifests: Mapping[str, str]) -> bool:
+    """Whether a step would find out too late that it cannot write. Without programs, an upgrade is a single push."""
+    if step.action is not Action.UPGRADE_MEMBER:
+        return step.action in TOO_LATE
+    member = state.member(step.host)
+    return bool(member.form.can_install(manifests[step.host]))
+
+
+def _questions(member: MemberState, action: Action, text: str) -> Iterator[str]:
+    """Yield the lines of a script that prints what is in the way of a step."""
+    paths = member.paths
+    if action is Action.START_LEARNER and not member.has_data:  # the member list is not known yet, but where it goes
+        text = started_text(text, member, FirstStart(f"{member.etcd_name}={member.peer_url}", joining=True))
+    files = rewritten_files(member, text)
+    if action is Action.START_RESTORED_MEMBER and paths.foreign:  # it starts as before
+        files = files[-1:]
+    else:
+        yield f"(\n:\n{member.form.can_install(text)}\n)"
+    yield from (file.question for file in files)
+    yield shell_call("can_write", paths.former, str(len(text)))
+    if action is Action.READDRESS_MEMBER and paths.foreign:  # it gets them when it has moved
+        for path in dict.fromkeys((paths.certificate, paths.peer_certificate, *paths.keys)):
+            yield shell_call("can_write", path, str(CERTIFICATE_BYTES))
+
+
+def _ask(task: Task, scripts: Mapping[str, str]) -> Maybe[list[str]]:
+    script = f"{load_scripts('ssh/obstacles.sh')}\n{scripts[task.host.name]}"
+    run = partial(run_script, task.host, task.nornir.config, script, deadline=PUSH_DEADLINE)
+    done = maybe(lambda: run(purpose="look at etcd's files"))
+    return done if isinstance(done, Unknown) else done.stdout.decode(errors="replace").splitlines()

@@ -1,0 +1,139 @@
+"""The URLs of a member. Pure: no I/O.
+
+The inventory has one address for each member, which identifies it. A member may have more: IPv4 and IPv6, two networks,
+or a DNS name. Those are in its own files, and stay.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING
+
+from nornir_etcd.etcd.urls import has_url, host_in, urls_in, with_hosts
+from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.settings.addresses import ip, is_dns_name, is_loopback
+from nornir_etcd.unknown import Unknown
+
+if TYPE_CHECKING:
+    from nornir_etcd.model.cluster import Member
+    from nornir_etcd.model.member_state import MemberState
+
+PEER_URLS = "initial-advertise-peer-urls"
+CLIENT_URLS = "advertise-client-urls"
+LISTEN_PEER_URLS = "listen-peer-urls"
+LISTEN_CLIENT_URLS = "listen-client-urls"
+URLS = (CLIENT_URLS, PEER_URLS, LISTEN_CLIENT_URLS, LISTEN_PEER_URLS, "listen-client-http-urls", "listen-metrics-urls")
+"""The flags that have a list of the member's own URLs."""
+ANY = ("0.0.0.0", "::")  # noqa: S104 - not bound to, but compared
+
+
+def url_flags(text: str | None) -> dict[str, str]:
+    """Return the flags with URLs in a member's text; none if it cannot be read."""
+    try:
+        flags = command_flags(text) if text else {}
+    except ValueError:
+        return {}
+    return {name: flags[name] for name in URLS if flags.get(name)}
+
+
+def addresses_in(flags: Mapping[str, str], names: Iterable[str] = URLS) -> tuple[str, ...]:
+    """Return the addresses in the URLs of some flags, except those that all hosts have."""
+    hosts = (host_in(url) for name in names for url in urls_in(flags.get(name, "")))
+    return tuple(dict.fromkeys(host for host in hosts if host and host not in ANY and not is_loopback(host)))
+
+
+def starting_flags(member: MemberState) -> Mapping[str, str]:
+    """Return the flags that a member is started with, from its process if its files hide them; none if unknown."""
+    return next((flags for flags in (member.written_flags, member.flags) if not isinstance(flags, Unknown)), {})
+
+
+def advertises(member: MemberState) -> bool:
+    """Whether a member's flags have its peer URL in the inventory."""
+    return has_url(urls_in(member.written_flag(PEER_URLS)), member.peer_url)
+
+
+def runs_elsewhere(member: MemberState) -> bool:
+    """Whether a member's flags have peer URLs, and not the one in the inventory."""
+    return bool(member.written_flag(PEER_URLS)) and not advertises(member)
+
+
+def own_flags(member: MemberState) -> dict[str, str]:
+    """Return the flags with a member's URLs; none if its host has no text with its peer URL in the inventory.
+
+    While a repair or a restore has taken its files away, the former text has them: see `apply.members.keep_urls`.
+    """
+    flags = url_flags(member.present or member.former_manifest)
+    if PEER_URLS not in flags:
+        flags = {name: member.written_flag(name) for name in URLS if member.written_flag(name)}
+    lost = lost_addresses(member)
+    flags = {name: with_hosts(urls, lost) for name, urls in flags.items()}
+    return flags if has_url(urls_in(flags.get(PEER_URLS, "")), member.peer_url) else {}
+
+
+def peer_urls(member: MemberState) -> tuple[str, ...]:
+    """Return all peer URLs that a member is expected to have, as its files spell them."""
+    return urls_in(own_flags(member).get(PEER_URLS, member.peer_url))
+
+
+def peer_urls_in(text: str | None, member: Member) -> tuple[str, ...]:
+    """Return the peer URLs with which a text starts a member. If it lacks the one in the inventory, only that one."""
+    urls = urls_in(url_flags(text).get(PEER_URLS, ""))
+    return urls if has_url(urls, member.peer_url) else (member.peer_url,)
+
+
+def listed_flags(member: MemberState) -> dict[str, str]:
+    """Return the URLs of a member in the live list, as flags. They are all that is left if its host was wiped."""
+    entry = member.entry
+    if entry is None:
+        return {}
+    flags = {PEER_URLS: ",".join(entry.spelled_peer_urls), CLIENT_URLS: ",".join(entry.client_urls)}
+    return {name: urls for name, urls in flags.items() if urls}
+
+
+def further_peer_addresses(member: MemberState) -> list[str]:
+    """Return the addresses of a member's other peer URLs in the live list, if they have the usual port."""
+    urls = member.entry.peer_urls if member.entry and member.peer_port else ()
+    addresses = [host_in(url) for url in urls if url != member.peer_url and url.endswith(f":{member.peer_port}")]
+    # Hosts get them in a script. Nothing else in the list is an address that they could connect to.
+    return [address for address in addresses if (ip(address) or is_dns_name(address)) and not is_loopback(address)]
+
+
+def has_only_listed_urls(member: MemberState) -> bool:
+    """Whether a member that others built has further addresses, which only the live list still shows."""
+    further = set(addresses_in(listed_flags(member))) - {member.address}
+    return member.paths.foreign and member.lacks_manifest and bool(further) and not own_flags(member)
+
+
+def lost_addresses(member: MemberState) -> dict[str, str]:
+    """Return the addresses at which etcd is to listen and that its host has lost, each with the one that it now has.
+
+    Empty if the host does not have the address in the inventory either, or if that is one of those for peers. An
+    address that is only advertised to clients may belong to a load balancer or a router, and never to the host.
+    """
+    held = member.host.addresses
+    if isinstance(held, Unknown) or member.address not in held:
+        return {}
+    peers = _peer_addresses(member)
+    if member.address in peers or not unheld(peers, member):
+        return {}
+    listens = (*peers, *addresses_in(starting_flags(member), [LISTEN_CLIENT_URLS]))
+    return dict.fromkeys(unheld(listens, member), member.address)
+
+
+def is_cut_off(member: MemberState) -> bool:
+    """Whether its host has lost all addresses at which its peers reach it."""
+    lost = lost_addresses(member)
+    return bool(lost) and lost.keys() >= set(_peer_addresses(member))
+
+
+def unheld(addresses: Iterable[str], member: MemberState) -> list[str]:
+    """Return those IP addresses that a member's host is known not to have."""
+    held = member.host.addresses
+    return (
+        [] if isinstance(held, Unknown) else [address for address in addresses if ip(address) and address not in held]
+    )
+
+
+def _peer_addresses(member: MemberState) -> tuple[str, ...]:
+    flags = starting_flags(member)
+    return addresses_in(flags, [LISTEN_PEER_URLS]) or addresses_in(flags, [PEER_URLS])
