@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from nornir_etcd.adoption.members import ClusterMember, adoption_notes, inventory_of
 from nornir_etcd.adoption.origin import Origin
-from nornir_etcd.adoption.reading import Credentials, read_refusal, with_ca_key
+from nornir_etcd.adoption.reading import Credentials, for_all_members, read_refusal, with_ca_key
 from nornir_etcd.adoption.search import AnsibleHost, read_ansible_hosts, search
 from nornir_etcd.adoption.session import Sessions, SshLogin, Trust, connection_of
 from nornir_etcd.ansible.connection import Connection
@@ -80,7 +80,10 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
         with closing(Sessions(stage, trust)) as sessions:
             logins = connections(targets, ansible_hosts, login)
             origin, members, credentials, doubts = search(sessions, logins, ansible_hosts, stage)
-            if ca_key or credentials.client is None:
+            credentials = for_all_members(credentials, sessions, members)
+            # Without mutual TLS no certificate is renewed, so the CA's key only serves to get a client certificate.
+            ca_key = ca_key and not any(member.tls_variables for member in members.values())
+            if not credentials.is_anonymous and (ca_key or credentials.client is None):
                 credentials = with_ca_key(credentials, sessions, members)
             doubts += _refusal_notes(sessions, members, credentials, stage)
         name = _name(directory, origin, members)

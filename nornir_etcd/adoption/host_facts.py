@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from nornir_etcd.etcd.transport import listen_urls
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.model.host_paths import known_mounts, with_host_paths
 from nornir_etcd.model.manifest import command_flags, hidden_by
@@ -49,7 +50,7 @@ class EtcdProcess(NamedTuple):
     @property
     def is_main(self) -> bool:
         """Whether clients use etcd's usual port. Kubespray runs a second etcd for events on another one."""
-        return f":{CLIENT_PORT}" in self.flags.get("listen-client-urls", "")
+        return any(f":{CLIENT_PORT}" in url for url in listen_urls(self.flags, "client"))
 
 
 class HostFacts(NamedTuple):

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from nornir_etcd.adoption.host_facts import POD, HostFacts
 from nornir_etcd.adoption.limits import limit_notes
 from nornir_etcd.adoption.origin import ROLE, Origin, starting_file, version_and_image
+from nornir_etcd.adoption.tls import listed_tls_variables, tls_variables
 from nornir_etcd.adoption.variables import address_of, member_variables
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import GROUP, AnsibleMember, ConvertedInventory
@@ -18,8 +19,9 @@ from nornir_etcd.etcd.urls import PEER_PORT, host_in
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.in_place import replaced_by_packages
 from nornir_etcd.model.manifest import hidden_by
+from nornir_etcd.plan.access import WORKING
 from nornir_etcd.plan.deployment.origin import REPLACE
-from nornir_etcd.settings.addresses import ip
+from nornir_etcd.settings.addresses import ip, is_loopback
 from nornir_etcd.settings.problems import Unwanted
 from nornir_etcd.settings.values import member_name
 
@@ -56,6 +58,11 @@ class ClusterMember(NamedTuple):
         return min(addresses, key=lambda address: address not in clients)
 
     @property
+    def tls_variables(self) -> dict[str, Any]:
+        """The variables for its ports that lack mutual TLS."""
+        return tls_variables(self.host) if self.host.flags else listed_tls_variables(self.info)
+
+    @property
     def version(self) -> str:
         """The version of its etcd as a tag; empty if it is unknown."""
         return version_and_image(self.host)[0]
@@ -68,7 +75,7 @@ class ClusterMember(NamedTuple):
 
 def addresses_of(info: MemberInfo, near: str = "") -> list[str]:
     """Return the addresses in a member's peer URLs that settings can describe, the most similar to `near` first."""
-    expected = rf"https://(\[[^\]]+\]|[^:/]+):{PEER_PORT}/?"
+    expected = rf"https?://(\[[^\]]+\]|[^:/]+):{PEER_PORT}/?"
     addresses = [address_of(url) for url in info.peer_urls if re.fullmatch(expected, url)]
     return sorted(addresses, key=lambda address: _distance(address, near))
 
@@ -149,7 +156,7 @@ def inventory_of(cluster: str, members: Mapping[str, ClusterMember], origin: Ori
     shared = common_items(data.values())
     inventory = ConvertedInventory(groups={GROUP: {"deploy_name": cluster, **shared}})
     for name, member in members.items():
-        different = {key: value for key, value in data.get(name, {}).items() if key not in shared}
+        different = {key: value for key, value in data.get(name, member.tls_variables).items() if key not in shared}
         inventory.members[name] = AnsibleMember(
             name, member.connection, [GROUP], name_and_address(name, member) | different
         )
@@ -159,6 +166,8 @@ def inventory_of(cluster: str, members: Mapping[str, ClusterMember], origin: Ori
 def name_and_address(host: str, member: ClusterMember) -> dict[str, Any]:
     """Return the variables for a member's name and address, unless they are those of its host."""
     data = {"etcd_name": member.info.name} if member.info.name not in {host, ""} else {}
+    if is_loopback(member.address):  # on the controller, another etcd may have that address
+        data["etcd_via"] = "ssh"
     return data | ({"etcd_address": member.address} if member.address != member.connection.hostname else {})
 
 
@@ -182,7 +191,9 @@ def adoption_notes(
     if len(tags) > 1:
         remedy = f"`nornir-etcd upgrade --to {tags[-1]}` completes the upgrade"
         yield f"the members have different versions: {', '.join(tags)}; {remedy}"
-    if not ca_key and origin.preset == "cfssl":
+    if any(member.tls_variables for member in members.values()):
+        yield f"not all ports have mutual TLS: {WORKING}; other commands that change the cluster refuse"
+    elif not ca_key and origin.preset == "cfssl":
         yield f"to change the cluster, copy the certificates of the workspace that deployed it to certs/{cluster}"
     elif not ca_key:
         path = f"certs/{cluster}/ca-key.pem"

@@ -5,6 +5,7 @@ import re
 from typing import Literal, NamedTuple
 
 from nornir_etcd.adoption.host_facts import APISERVER, KUBELET, POD, UNIT, EtcdProcess, HostFacts
+from nornir_etcd.adoption.tls import tls_variables
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.forms import reader_of
 from nornir_etcd.model import apiserver
@@ -73,14 +74,16 @@ def recognised(name: str, host: HostFacts) -> Origin:
         raise InventoryError(f"{name}: this is {platform.name}, which runs its etcd itself; {platform.remedy}")
     if not host.flags:
         raise InventoryError(f"{name}: {_without_etcd(host)}")
-    if not host.flags.get("cert-file"):
-        raise InventoryError(f"{name}: expected an etcd that serves TLS, found one without --cert-file")
     etcd = host.etcd
     if not etcd.text:
         return Origin(BY_HAND, "its process, which no unit or static Pod of its own starts", "found", "process")
-    return (
-        _origin_of_pod(etcd.text, host.flags["cert-file"]) if starting_file(host) == POD else _origin_of_service(etcd)
-    )
+    if starting_file(host) == POD:
+        origin = _origin_of_pod(etcd.text, host.flags.get("cert-file", ""))
+    else:
+        origin = _origin_of_service(etcd)
+    if origin.preset == "cfssl" and tls_variables(host):  # ours have mutual TLS
+        return Origin(BY_HAND, starting_file(host), "found", origin.mode)
+    return origin
 
 
 def _platform(host: HostFacts) -> Platform | None:
@@ -121,7 +124,7 @@ def _origin_of_pod(manifest: str, certificate: str) -> Origin:
 
 
 def _origin_of_service(etcd: EtcdProcess) -> Origin:
-    certificate = etcd.flags["cert-file"]
+    certificate = etcd.flags.get("cert-file", "")
     mode: Literal["systemd", "docker"] = "systemd" if etcd.unit else "docker"
     if trusted_ca(etcd.text):
         return Origin("nornir-etcd", f"its section in {etcd.unit}", "cfssl", mode)

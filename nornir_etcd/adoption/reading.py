@@ -15,9 +15,11 @@ from nornir_etcd.adoption.host_facts import HostFacts
 from nornir_etcd.adoption.members import ClusterMember
 from nornir_etcd.adoption.origin import PLACES
 from nornir_etcd.adoption.session import Sessions
+from nornir_etcd.adoption.tls import server_ca
 from nornir_etcd.adoption.variables import apiserver_files, own_client_address
 from nornir_etcd.etcd import database
 from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.etcd.transport import WITH_FILES, tls_in
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd_client.access import root_refusal
 from nornir_etcd.etcd_client.connection import Etcd
@@ -48,12 +50,14 @@ class Credentials(NamedTuple):
         client: a client certificate with its key; None if there is no valid one.
         source: the host and the path from which the CA's key was copied, or else the client certificate.
         ca_key: the CA's key; empty if it is not copied.
+        is_anonymous: whether etcd requires no client certificate. Then `ca` is empty if etcd is not verified.
     """
 
     ca: bytes
     client: Leaf | None = None
     source: str = ""
     ca_key: bytes = b""
+    is_anonymous: bool = False
 
     def write(self, folder: Path, members: Mapping[str, bytes]) -> None:
         """Write them into the cluster's folder on the controller, readable only by this user.
@@ -65,6 +69,11 @@ class Credentials(NamedTuple):
         Raises:
             PkiError: they cannot be written.
         """
+        if self.is_anonymous:
+            if self.ca:
+                with private_files.writing(folder):
+                    private_files.write_private_files((folder / "ca.pem", self.ca))
+            return
         if self.client is None:
             remedy = "pass a host that has either, and do not pass --no-ca-key"
             expected = "a valid client certificate, or the key of etcd's CA"
@@ -121,6 +130,8 @@ def read_credentials(sessions: Sessions, name: str, host: HostFacts) -> Credenti
         PkiError: the host has no CA.
         RemoteError: see `run_script`.
     """
+    if (tls := tls_in(host.flags, "client")) != "mutual":
+        return Credentials(server_ca(name, host) if tls == "server" else b"", is_anonymous=True)
     path = host.flags.get("trusted-ca-file", "")
     if path not in host.certificates:
         raise PkiError("etcd's CA", host=name, expected="a certificate in its --trusted-ca-file", found=path or "none")
@@ -130,6 +141,22 @@ def read_credentials(sessions: Sessions, name: str, host: HostFacts) -> Credenti
     certificate, key = client
     leaf = Leaf(certificates.only_certificates(host.certificates[certificate]), read_private_key(sessions, name, key))
     return Credentials(ca, leaf, f"{name}:{certificate}")
+
+
+def for_all_members(credentials: Credentials, sessions: Sessions, members: Mapping[str, ClusterMember]) -> Credentials:
+    """Return the credentials of one host with what the others need, if members protect their client ports differently.
+
+    Raises:
+        PkiError: a host has no CA.
+        RemoteError: see `run_script`.
+    """
+    for member in members.values():
+        if not member.host.flags or (_is_mutual(member.host) and not credentials.is_anonymous):
+            continue
+        other = read_credentials(sessions, member.session, member.host)
+        bundle = credentials.ca if other.ca in credentials.ca else credentials.ca + other.ca
+        credentials = (credentials if other.is_anonymous else other)._replace(ca=bundle)
+    return credentials
 
 
 def _client_certificate(host: HostFacts) -> tuple[str, str] | None:
@@ -222,8 +249,12 @@ def read_refusal(
     The arguments are those of `read_members`.
     """
     with suppress(NornirEtcdError), _connected(sessions, name, host, credentials, folder) as client:
-        return root_refusal(client, str(folder / "cert.pem"), timeout=TIMEOUT)
+        return root_refusal(client, str(folder / "cert.pem") if _is_mutual(host) else None, timeout=TIMEOUT)
     return None
+
+
+def _is_mutual(host: HostFacts) -> bool:
+    return tls_in(host.flags, "client") == "mutual"
 
 
 @contextmanager
@@ -232,16 +263,19 @@ def _connected(
 ) -> Iterator[MultiEndpointEtcd3Client]:
     """Yield a connection to a host's etcd through its SSH session."""
     client = credentials.client
-    if client is None:
+    tls = tls_in(host.flags, "client")
+    if client is None and tls == "mutual":
         expected = f"a valid client certificate of the CA {host.flags['trusted-ca-file']} with its key"
         raise PkiError("client certificate", host=name, expected=expected, found="none beside it")
-    contents = {"cacert": credentials.ca, "cert": client.certificate_pem, "key": client.key_pem}
+    contents = {"cacert": credentials.ca} if tls in WITH_FILES else {}
+    if client is not None and tls == "mutual":
+        contents |= {"cert": client.certificate_pem, "key": client.key_pem}
     private_files.write_private_files(*((folder / f"{option}.pem", content) for option, content in contents.items()))
     files = {option: str(folder / f"{option}.pem") for option in contents}
     address = own_client_address(host)
     target = open_tunnel(sessions[name], sessions.config).listen(address, CLIENT_PORT)
     plugin = Etcd()
-    plugin.open(address, extras=files | {"target": target, "server_name": address, "timeout": TIMEOUT})
+    plugin.open(address, extras=files | {"target": target, "server_name": address, "timeout": TIMEOUT, "tls": tls})
     try:
         yield plugin.connection
     finally:

@@ -56,7 +56,9 @@ class ReadHost(NamedTuple):
 
     def is_at(self, address: str) -> bool:
         """Whether this is the host with an address."""
-        return address in {*self.facts.addresses, self.connection.hostname}
+        # Without that flag, as after the installation of a package, etcd advertises localhost.
+        is_default = address == "localhost" and bool(self.facts.flags)
+        return is_default or address in {*self.facts.addresses, self.connection.hostname}
 
 
 def read_ansible_hosts(inventories: Sequence[Path]) -> list[AnsibleHost]:

@@ -7,6 +7,8 @@ from typing import Any
 
 from nornir_etcd.adoption.host_facts import APISERVER, HostFacts
 from nornir_etcd.adoption.origin import ROLE, Origin, version_and_image
+from nornir_etcd.adoption.tls import tls_variables
+from nornir_etcd.etcd.transport import scheme_of, tls_in
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.in_place import FLAGS
@@ -27,7 +29,7 @@ def member_variables(name: str, host: HostFacts, origin: Origin) -> dict[str, An
         origin: who built the cluster.
     """
     (tag, image), etcd = version_and_image(host), host.etcd
-    chosen: dict[str, Any] = {"etcd_preset": origin.preset}
+    chosen: dict[str, Any] = {"etcd_preset": origin.preset, **tls_variables(host)}
     # Others change theirs with their own tools, so it is left out, unless no file shows it while etcd is down.
     if origin.preset == "cfssl" or origin.builder == ROLE or not image_of(etcd.text):
         chosen["etcd_version"] = tag
@@ -49,20 +51,20 @@ def member_variables(name: str, host: HostFacts, origin: Origin) -> dict[str, An
 
 def _files(host: HostFacts, origin: Origin) -> dict[str, Any]:
     """Return the paths of certificates and keys. Folders come first, because other defaults follow from them."""
-    flags, folder = host.flags, posixpath.dirname(host.flags["cert-file"])
+    flags, folder = host.flags, posixpath.dirname(host.flags.get("cert-file") or host.flags.get("peer-cert-file", ""))
     if origin.preset == "cfssl":  # all paths of our own certificates follow from this folder
         return {"ca_dir": posixpath.dirname(folder)}
     files: dict[str, Any] = {
         "ca_dir": posixpath.dirname(folder) if folder.endswith("/etcd") else folder,
         "etcd_pki_dir": folder,
-        "etcd_server_certificate": flags["cert-file"],
+        "etcd_server_certificate": flags.get("cert-file", ""),
         "etcd_server_key": flags.get("key-file", ""),
         "etcd_peer_certificate": flags.get("peer-cert-file", ""),
         "etcd_peer_key": flags.get("peer-key-file", ""),
         "etcd_trusted_ca": flags.get("trusted-ca-file", ""),
         "etcd_peer_trusted_ca": flags.get("peer-trusted-ca-file", ""),
     }
-    used = {flags["cert-file"], flags.get("peer-cert-file", "")}
+    used = {flags.get("cert-file", ""), flags.get("peer-cert-file", "")}
     apiserver_flags = apiserver_files(host)
     if certificate := apiserver_flags.get("etcd-certfile"):
         if origin.preset == "kubeadm" and posixpath.dirname(certificate) != folder:
@@ -118,6 +120,7 @@ def address_of(peer_url: str) -> str:
 def own_client_address(host: HostFacts) -> str:
     """Return an address of the host at which its etcd serves clients."""
     urls = f"{host.flags.get('listen-client-urls', '')},{host.flags.get('advertise-client-urls', '')}".split(",")
-    addresses = [address_of(url) for url in urls if url.endswith(f":{CLIENT_PORT}") and url.startswith("https://")]
+    scheme = f"{scheme_of(tls_in(host.flags, 'client'))}://"
+    addresses = [address_of(url) for url in urls if url.endswith(f":{CLIENT_PORT}") and url.startswith(scheme)]
     usable = [address for address in addresses if address not in {"", "0.0.0.0", "::"}]  # noqa: S104 - compared
     return usable[0] if usable else "127.0.0.1"

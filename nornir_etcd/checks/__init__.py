@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nornir_etcd.checks import plugins, preflight, waivers
-from nornir_etcd.checks.certificates import authorities, served
+from nornir_etcd.checks.certificates import authorities, served, transport
 from nornir_etcd.checks.data import backups, database
 from nornir_etcd.checks.deployment import apiserver, drift, process, versions
 from nornir_etcd.checks.hosts import boot, clock_and_space
@@ -27,6 +27,7 @@ SUBJECTS = (
     consensus.clusters,
     consensus.check,
     versions.check,
+    transport.check,
     served.check,
     authorities.check,
     backups.check,

@@ -33,7 +33,8 @@ BAD_CERTIFICATES = ("cert.expiring", "cert.chain", "cert.sans", "cert.usages")
 STOPPED = ("manifest.drift", "member.data", "member.missing")
 """Why a container may not run. A manifest that only differs is a warning, and explains no container that is down."""
 FOLLOWS: dict[str, tuple[str, ...]] = {
-    "member.missing": ("cluster.split",),
+    "member.missing": ("cluster.split", "tls.peer_scheme"),
+    "member.unexpected": ("tls.peer_scheme",),
     "member.data": ("cluster.split", "member.missing"),
     "container.down": ("host.ports", *STOPPED),
     "container.image": ("container.down", "manifest.drift", "member.version"),
@@ -64,7 +65,13 @@ FOLLOWS: dict[str, tuple[str, ...]] = {
     "ca.expiring": ("host.unreachable", "cert.chain"),
     "cluster.leader": ("cluster.split", "member.unhealthy", "cluster.quorum"),
     "cluster.term": ("cluster.split", "member.unhealthy"),
-    "cluster.quorum": ("host.unreachable", "container.down", "client.unreachable", "member.unhealthy"),
+    "cluster.quorum": (
+        "host.unreachable",
+        "container.down",
+        "client.unreachable",
+        "member.unhealthy",
+        "tls.peer_scheme",
+    ),
     "flags.unequal": ("manifest.drift", "container.down"),
     "image.digest": ("container.image", "container.down"),
     "version.skew": ("member.version",),

@@ -185,7 +185,10 @@ def _files(adopted: Adopted) -> Iterator[list[str | Text]]:
     folder, credentials = adopted.directory, adopted.credentials
     certs, host = f"{folder}/certs/{adopted.name}", credentials.source.partition(":")[0]
     yield [f"{folder}/inventory/", "hosts, SSH settings and variables"]
-    yield [f"{certs}/ca.pem", "etcd's CA"]
+    if credentials.ca:
+        yield [f"{certs}/ca.pem", "etcd's CA"]
+    if credentials.is_anonymous:
+        return
     if credentials.ca_key:
         copied = f"its private key, copied from {host}: protect it (or pass --no-ca-key)"
         yield [f"{certs}/ca-key.pem", Text(copied, "yellow")]
@@ -199,6 +202,7 @@ def _commands(adopted: Adopted) -> Iterator[list[str]]:
 
     yield [f"cd {shlex.quote(str(adopted.directory))}", ""]
     yield ["nornir-etcd verify", "check the cluster"]
-    if FORMS[adopted.origin.mode].can_start:
+    lacks_tls = any(member.tls_variables for member in adopted.members.values())
+    if FORMS[adopted.origin.mode].can_start and not lacks_tls:
         yield ["nornir-etcd deploy --dry-run", "compare it with the inventory"]
     yield ["nornir-etcd backup create", "save it"]

@@ -1,4 +1,4 @@
-"""Creates a Nornir object for `verify` without an inventory, from endpoints and client certificates only."""
+"""Creates a Nornir object for `verify` without an inventory, from endpoints and their certificates only."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -13,6 +13,7 @@ from nornir.core.plugins.connections import ConnectionPluginRegister
 from nornir.core.state import GlobalState
 from nornir.plugins.runners import ThreadedRunner
 
+from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.etcd.urls import CLIENT_PORT, url_host
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILES, channel_credentials, load_pem_file
 from nornir_etcd.exceptions import InventoryError, PkiError
@@ -26,14 +27,17 @@ _READ_BY: dict[str, Callable[[bytes], object]]
 _READ_BY = {"cacert": certificates.load_all, "cert": certificates.load_certificate, "key": keys.load_key}
 
 
-def nornir_for(endpoints: Sequence[str], *, cacert: Path, cert: Path | None, key: Path | None) -> Nornir:
+def nornir_for(
+    endpoints: Sequence[str], *, cacert: Path | None = None, cert: Path | None = None, key: Path | None = None
+) -> Nornir:
     """Return a Nornir object whose inventory is one cluster with these endpoints as its members.
 
     It has no SSH connections, so verify the members with `ssh=False`. You cannot deploy to them.
 
     Args:
         endpoints: such as `https://10.0.0.1:2379`, `10.0.0.1:2379` or `10.0.0.1`; IPv6 addresses in brackets.
-        cacert: the CA that must have signed the members' certificates.
+            Only those with `http://` are asked without TLS.
+        cacert: the CA that must have signed the members' certificates; None if they have none.
         cert: client certificate; None if etcd does not require one.
         key: its private key.
 
@@ -42,16 +46,16 @@ def nornir_for(endpoints: Sequence[str], *, cacert: Path, cert: Path | None, key
     """
     files = {name: str(path) for name, path in (("cacert", cacert), ("cert", cert), ("key", key)) if path}
     texts: dict[tuple[str, int], str] = {}
-    if problems := [*_endpoint_problems(endpoints, texts), *_file_problems(files)]:
+    if problems := [*_endpoint_problems(endpoints, texts), *_file_problems(files, endpoints)]:
         raise InventoryError(*problems)
     group, hosts = Group(GROUP), Hosts()
-    for address, port in texts:
+    for (address, port), text in texts.items():
         host_name = f"{url_host(address)}:{port}"
         hosts[host_name] = Host(
             host_name,
             hostname=address,
             groups=ParentGroups([group]),
-            data={"deploy_name": "endpoints", "etcd_via": "direct"},
+            data={"deploy_name": "endpoints", "etcd_via": "direct", **_tls_variables(text, files)},
             connection_options={CONNECTION_NAME: ConnectionOptions(extras={**files, "port": port})},
             defaults=Defaults(),
         )
@@ -60,6 +64,13 @@ def nornir_for(endpoints: Sequence[str], *, cacert: Path, cert: Path | None, key
     # Like InitNornir, but without a log file in the working directory.
     runner = ThreadedRunner(num_workers=len(hosts))
     return Nornir(inventory, runner=runner, config=Config(), data=GlobalState(dry_run=False))
+
+
+def _tls_variables(text: str, files: Mapping[str, str]) -> dict[str, str]:
+    """Return how an endpoint is asked. Its peer URL is unknown, and most likely has the same scheme."""
+    if is_plain(text):
+        return {"etcd_client_tls": "none", "etcd_peer_tls": "none"}
+    return {} if "cert" in files else {"etcd_client_tls": "server"}
 
 
 def _endpoint_problems(endpoints: Sequence[str], texts: dict[tuple[str, int], str]) -> Iterator[str]:
@@ -77,8 +88,17 @@ def _endpoint_problems(endpoints: Sequence[str], texts: dict[tuple[str, int], st
         yield "endpoint: expected at least one, found none"
 
 
-def _file_problems(files: Mapping[str, str]) -> Iterator[str]:
+def _file_problems(files: Mapping[str, str], endpoints: Sequence[str]) -> Iterator[str]:
     """Yield why the files cannot be used, or why etcd would not accept the client certificate."""
+    if not files:
+        return
+    if endpoints and all(map(is_plain, endpoints)):
+        remedy = "write https://, or pass no certificates if etcd has no TLS"
+        yield f"endpoint: expected https:// together with certificates, found {shortened(endpoints[0])}; {remedy}"
+        return
+    if "cacert" not in files:
+        yield "cert and key: expected cacert too, found none"
+        return
     if ("cert" in files) != ("key" in files):
         yield "cert and key: expected both or neither, found one"
         return

@@ -14,6 +14,7 @@ from nornir_etcd import runbooks
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 from nornir_etcd.earlier_names import OPTIONS as EARLIER
+from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.events import EventFile
 from nornir_etcd.report.exit_codes import ExitStyle
@@ -120,7 +121,7 @@ class CommonOptions(NamedTuple):
             from nornir.core.inventory import Hosts, Inventory
 
             return Nornir(Inventory(Hosts()))
-        if self.endpoints and self.cacert is not None:
+        if self.endpoints:
             from nornir_etcd.cli.endpoints import nornir_for
 
             return nornir_for(split_names(self.endpoints), cacert=self.cacert, cert=self.cert, key=self.key)
@@ -185,8 +186,9 @@ def _session_problems(session: CommonOptions, values: Mapping[str, Any]) -> Iter
     if not session.endpoints:
         yield from (f"{option}: requires --endpoints" for option, path in files.items() if path)
         return
-    if not session.cacert:
-        yield "--endpoints: requires --cacert, the CA certificate of etcd"
+    is_unverified = "etcd_client_tls=auto" in (values.get("overrides") or ())
+    if not session.cacert and not is_unverified and not all(map(is_plain, split_names(session.endpoints))):
+        yield "--endpoints: requires --cacert, the CA certificate of etcd; if etcd has no TLS, write http://ADDRESS"
     if (session.cert is None) != (session.key is None):
         yield "--endpoints: pass both --cert and --key, or neither"
 

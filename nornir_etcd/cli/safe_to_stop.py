@@ -62,7 +62,7 @@ def safe_to_stop(
     with errors_reported():
         if release and hold is not None:
             raise InventoryError("--release: cannot be used with --hold")
-        check_command_options(session, {})
+        check_command_options(session, {"overrides": settings})
         overrides = dict(split_pairs("--set", settings))
         with session.nornir() as nr, working_in(session.workspace()):
             if release:

@@ -1,4 +1,4 @@
-"""Connects to a member with gRPC and TLS, with given certificate files and to a given target.
+"""Connects to a member with gRPC, with given certificate files and to a given target.
 
 Nornir's connection `etcd` is `nornir_etcd.observe.connect.EtcdOfHost`, which finds both.
 """
@@ -8,11 +8,12 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, get_args
 
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 
+from nornir_etcd.etcd.transport import WITH_FILES, Tls
 from nornir_etcd.etcd.urls import CLIENT_PORT, url_host
 from nornir_etcd.exceptions import InventoryError, PkiError
 from nornir_etcd.pki import certificate as certificates
@@ -21,6 +22,8 @@ from nornir_etcd.pki import keys, pem
 if TYPE_CHECKING:
     import grpc
     from etcd3 import Etcd3Client
+
+    from nornir_etcd.ssh.tunnel import TunnelSocket
 
 T = TypeVar("T")
 
@@ -34,7 +37,8 @@ CONNECT_TIMEOUT = 2.0
 
 FILES = "run `nornir-etcd certs`, or correct connection_options.etcd.extras"
 """The remedy for an unusable file."""
-EXTRAS = ("cacert", "cert", "connect_timeout", "key", "port", "server_name", "target", "timeout")
+EXTRAS = ("cacert", "cert", "connect_timeout", "key", "port", "server_name", "target", "timeout", "tls")
+FILE_EXTRAS = ("cacert", "cert", "key")
 
 # gRPC prints each failed handshake to stderr, in the middle of the report. The call's error already has the relevant
 # part. gRPC reads this variable once, at its first use. It is set here and not in `open`, because changing the
@@ -50,6 +54,7 @@ class Etcd:
     """
 
     connection: Etcd3Client
+    relay: TunnelSocket | None = None
 
     def open(self, hostname: str | None, *_: object, extras: dict[str, Any] | None = None, **__: object) -> None:
         """Create the client. Nornir's other arguments (user, password, port, platform) are for SSH and are ignored.
@@ -57,8 +62,10 @@ class Etcd:
         Args:
             hostname: address of the member. The served certificate must contain it.
             extras:
-                cacert: path of the CA certificates that must have signed the member's certificate; required.
+                cacert: path of the CA certificates that must have signed the member's certificate.
                 cert, key: paths of the client certificate and its key; both or none.
+                tls: as the variable etcd_client_tls. `none` (plain HTTP) and `auto` (any certificate is accepted) take
+                    no files. Otherwise `cacert` is required.
                 port: client port, by default 2379.
                 target: a gRPC target to dial instead of hostname and port, such as `unix:/run/tunnel.sock`.
                 server_name: the name that the served certificate must contain, instead of the host in the target.
@@ -68,6 +75,7 @@ class Etcd:
         Raises:
             InventoryError: an option is missing, unknown or of the wrong type.
             PkiError: a file is missing, unreadable or not PEM, or key and certificate do not match.
+            RemoteError: with `tls: auto`, there is no folder for a socket.
         """
         # Nornir loads every connection plugin at start. So gRPC and etcd3 (0.1 s of CPU) are imported only here.
         from etcd3 import Endpoint, MultiEndpointEtcd3Client  # noqa: PLC0415
@@ -77,17 +85,26 @@ class Etcd:
         _check_extras(host, options)
         timeout = float(options.get("timeout", DEFAULT_TIMEOUT))
         target = options.get("target") or f"{url_host(host)}:{options.get('port', CLIENT_PORT)}"
+        connect_timeout = float(options.get("connect_timeout", min(timeout, CONNECT_TIMEOUT)))
+        credentials = channel_credentials(host, options) if options.get("tls", "mutual") in WITH_FILES else None
+        if options.get("tls") == "auto":
+            from nornir_etcd.etcd_client.relay import unverified_relay  # noqa: PLC0415 - few clusters need it
+
+            self.relay = unverified_relay(target, connect_timeout)
+            target = self.relay.target
         # etcd3 joins host and port with a colon again, so this works with any gRPC target, including `unix:/path`.
         name, port = target.rpartition(":")[::2]
-        connect_timeout = float(options.get("connect_timeout", min(timeout, CONNECT_TIMEOUT)))
         channel = _channel_options(connect_timeout, options.get("server_name"))
         # Without time_retry=0, the client would not use the endpoint for 300 s after one failure.
-        endpoint = Endpoint(name, port, creds=channel_credentials(host, options), time_retry=0, opts=channel)
+        endpoint = Endpoint(name, port, secure=credentials is not None, creds=credentials, time_retry=0, opts=channel)
         self.connection = MultiEndpointEtcd3Client(endpoints=[endpoint], timeout=timeout)
 
     def close(self) -> None:
         """Close the channel and all its calls."""
         self.connection.close()
+        if self.relay is not None:
+            self.relay.close()
+            self.relay = None
 
 
 def _check_extras(host: str, options: dict[str, Any]) -> None:
@@ -99,8 +116,13 @@ def _check_extras(host: str, options: dict[str, Any]) -> None:
         for key, kinds in (("port", int), ("timeout", (int, float)), ("connect_timeout", (int, float)))
         if key in options and not (isinstance(options[key], kinds) and options[key] > 0)
     ]
-    if not options.get("cacert"):
+    tls = options.get("tls", "mutual")
+    if tls not in get_args(Tls):
+        problems.append(f"{label}.tls: expected one of {', '.join(get_args(Tls))}, found {tls!r}")
+    elif tls in WITH_FILES and not options.get("cacert"):
         problems.append(f"{label}.cacert is missing: the path of the CA certificate of etcd")
+    elif tls not in WITH_FILES and (files := [name for name in FILE_EXTRAS if options.get(name)]):
+        problems.append(f"{label}: expected no files with tls: {tls}, found {', '.join(files)}; remove either")
     if bool(options.get("cert")) != bool(options.get("key")):
         problems.append(f"{label}: cert and key go together, found only one of them")
     if not host and not options.get("target"):

@@ -151,6 +151,7 @@ _CAUSES = (
     ),
     _Cause("Handshake read failed", EtcdTlsError, "connection closed in the TLS handshake, so no TLS there", ADDRESS),
     _Cause("handshake failed", EtcdTlsError, "", ADDRESS),
+    _Cause("before receiving SETTINGS frame", EtcdTimeout, "TCP connected, gRPC not answered", RUNNING),
     _Cause("Connection refused", EtcdUnreachable, "connection refused", RUNNING),
     _Cause("No such file or directory", EtcdUnreachable, "no such unix socket", "check that its tunnel is open"),
     _Cause("address lookup failed", EtcdUnreachable, "the name does not resolve", "check the address"),

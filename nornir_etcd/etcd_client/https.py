@@ -1,4 +1,4 @@
-"""Reads what a member serves over HTTPS on its client port: /metrics, /version and probes.
+"""Reads what a member serves over HTTP or HTTPS on its client port: /metrics, /version and probes.
 
 etcd serves them on the same port and with the same certificates as gRPC (serveClients in server/embed/etcd.go:
 https://github.com/etcd-io/etcd/blob/v3.5.16/server/embed/etcd.go). It does so even if the manifest also gives them a
@@ -33,16 +33,16 @@ class HttpAnswer(NamedTuple):
 
 
 class Session(NamedTuple):
-    """A TLS connection for a few requests, with one deadline for all of them.
+    """A connection for a few requests, with one deadline for all of them.
 
     Args:
-        connection: to the member, after the TLS handshake.
+        connection: to the member, after the TLS handshake if there is one.
         label: its name in errors.
         timeout: the time limit in seconds for all requests, for errors.
         deadline: when the time limit ends, on the monotonic clock.
     """
 
-    connection: ssl.SSLSocket
+    connection: socket.socket
     label: str
     timeout: float
     deadline: float
@@ -108,11 +108,7 @@ def session(  # noqa: PLR0913 - address, files, time and connection are separate
     deadline = time.monotonic() + timeout
     label = f"https://{url_host(address)}:{port}"
     context = _tls_context(files) if verify else tls.unverified()
-    try:
-        plain = dial(address, port, timeout)
-    except ConnectionRefusedError as error:
-        reason, remedy = "connection refused", errors.RUNNING
-        raise EtcdUnreachable(label, expected="a connection", found=reason, remedy=remedy) from error
+    plain = _connect(label, address, port, timeout, dial)
     # The socket's time-out applies to the whole handshake (_ssl__SSLSocket_do_handshake_impl in CPython's _ssl.c).
     plain.settimeout(max(deadline - time.monotonic(), 0.001))
     with plain:
@@ -125,6 +121,23 @@ def session(  # noqa: PLR0913 - address, files, time and connection are separate
             raise EtcdTlsError(label, expected="a TLS handshake", found=reason, remedy=remedy) from error
         with connection:
             yield Session(connection, label, timeout, deadline)
+
+
+@contextmanager
+def plain_session(address: str, port: int, *, timeout: float, dial: tls.Dial = tls.dial) -> Iterator[Session]:
+    """Connect to a member without TLS. See `session`."""
+    deadline = time.monotonic() + timeout
+    label = f"http://{url_host(address)}:{port}"
+    with _connect(label, address, port, timeout, dial) as connection:
+        yield Session(connection, label, timeout, deadline)
+
+
+def _connect(label: str, address: str, port: int, timeout: float, dial: tls.Dial) -> socket.socket:
+    try:
+        return dial(address, port, timeout)
+    except ConnectionRefusedError as error:
+        reason, remedy = "connection refused", errors.RUNNING
+        raise EtcdUnreachable(label, expected="a connection", found=reason, remedy=remedy) from error
 
 
 def _tls_context(files: Mapping[str, str]) -> ssl.SSLContext:
@@ -143,6 +156,7 @@ def _tls_context(files: Mapping[str, str]) -> ssl.SSLContext:
 def _context_of(cacert: bytes, certificate: bytes, key: bytes) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # as gRPC: what is trusted need not be a root
     context.load_verify_locations(cadata=cacert.decode())
     if certificate:
         tls.use_certificate(context, certificate, key)

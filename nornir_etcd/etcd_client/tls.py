@@ -69,7 +69,7 @@ def served_certificate(address: str, port: int, *, timeout: float, dial: Dial = 
 
     Args:
         address: IP address or name.
-        port: TCP port. etcd's client and peer ports both use TLS.
+        port: TCP port.
         timeout: seconds for the connection, and again for the handshake.
         dial: how to connect.
 

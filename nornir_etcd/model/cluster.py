@@ -5,6 +5,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TypeVar
 
+from nornir_etcd.etcd.transport import WITH_FILES, Port, Tls, scheme_of
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT, url_host
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.forms import Form, form_of
@@ -60,6 +61,15 @@ class Member:
         """Its name in the member list. `name` is that of its host."""
         return self.settings.etcd_name or self.name
 
+    def tls(self, port: Port) -> Tls:
+        """Return how a port is protected."""
+        return self.settings.etcd_client_tls if port == "client" else self.settings.etcd_peer_tls
+
+    @property
+    def has_mutual_tls(self) -> bool:
+        """Whether both ports have TLS, and require a certificate."""
+        return self.tls("client") == self.tls("peer") == "mutual"
+
     @property
     def form(self) -> Form:
         """How it is expected to be started."""
@@ -68,12 +78,12 @@ class Member:
     @property
     def client_url(self) -> str:
         """The client URL that the member advertises. For an endpoint, the URL to connect to."""
-        return f"https://{url_host(self.address)}:{self.client_port}"
+        return f"{scheme_of(self.tls('client'))}://{url_host(self.address)}:{self.client_port}"
 
     @property
     def peer_url(self) -> str:
         """The peer URL that the member advertises. It identifies the member in the member list."""
-        return f"https://{url_host(self.address)}:{PEER_PORT}"
+        return f"{scheme_of(self.tls('peer'))}://{url_host(self.address)}:{PEER_PORT}"
 
 
 @dataclass(frozen=True)
@@ -104,6 +114,11 @@ class Cluster:
     def managed(self) -> bool:
         """Whether this program manages its members' files. Files of another tool are read but never written."""
         return self.declared and all(member.settings.etcd_preset == "cfssl" for member in self.members)
+
+    @property
+    def has_mutual_tls(self) -> bool:
+        """Whether all ports of all its hosts have TLS, and require a certificate."""
+        return all(host.has_mutual_tls for host in self.hosts)
 
     @property
     def initial_cluster(self) -> str:
@@ -168,14 +183,14 @@ def load_clusters(
 
 
 def endpoint_cluster(
-    endpoints: Sequence[tuple[HostVariables, int]], ca: bytes, overrides: Mapping[str, str] | None = None
+    endpoints: Sequence[tuple[HostVariables, int]], ca: bytes | None, overrides: Mapping[str, str] | None = None
 ) -> tuple[Cluster, tuple[str, ...]]:
     """Return a cluster that is known only by its endpoints, and warnings. Only thresholds apply to it.
 
     Args:
         endpoints: each as a host whose hostname is the address, and its port. Endpoints may share an address, so
             address and port together identify them.
-        ca: PEM of the CA that verifies them.
+        ca: PEM of the CA that verifies them; None if none of them is verified.
         overrides: values of --set, which take precedence on every host.
 
     Raises:
@@ -187,6 +202,8 @@ def endpoint_cluster(
         settings = loaded[host.name]
         name = f"{url_host(settings.etcd_address)}:{port}"
         members.append(Member(name, settings.etcd_address, settings, client_port=port, peer_port=None))
+    if ca is None and (names := [member.name for member in members if member.tls("client") in WITH_FILES]):
+        raise InventoryError(f"endpoint {names[0]}: requires cacert; if etcd has no TLS, write http://{names[0]}")
     return Cluster(members[0].settings.deploy_name, tuple(members), declared=False, ca=ca), warnings
 
 
@@ -250,6 +267,10 @@ def _check_cluster(
         # are called.
         members = (member for member in cluster.members if "etcd_name" not in checked[member.name].faulty)
         problems += _shared({member.name: member.etcd_name for member in members}, "etcd_name", "a name")
+    if cluster.managed and not cluster.has_mutual_tls:
+        text = "expected found, because etcd_client_tls or etcd_peer_tls is not mutual: new clusters get mutual TLS"
+        remedy = "for a cluster that already runs, `nornir-etcd adopt` writes the inventory"
+        problems.append(VariableProblem(subject, "etcd_preset", f"{text}; {remedy}"))
     problems += _unreachable(cluster, checked)
     if count > MAX_MEMBERS:
         problems.append(

@@ -7,6 +7,8 @@ unless the inventory names others:
     connection_options:
       etcd:
         extras: {cacert: ca.pem, cert: client.pem, key: client-key.pem}
+
+If the host's variable `etcd_client_tls` is `none` or `auto`, no files are used.
 """
 
 from __future__ import annotations
@@ -22,8 +24,9 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 from nornir.core.plugins.connections import ConnectionPlugin
 
+from nornir_etcd.etcd.transport import WITH_FILES
 from nornir_etcd.etcd_client import https, tls
-from nornir_etcd.etcd_client.connection import CONNECTION_NAME, Etcd
+from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILE_EXTRAS, Etcd
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.settings import HostVariables, load_settings
@@ -74,11 +77,16 @@ class Route(NamedTuple):
         return float(self.member.settings.etcd_timeout)
 
     def session(self) -> AbstractContextManager[https.Session]:
-        """Connect to the client port over HTTPS."""
+        """Connect to the client port for HTTP requests."""
         extras = connection_extras(self.host, self.member)
-        files = {name: str(extras[name]) for name in ("cacert", "cert", "key") if extras.get(name)}
+        files = {name: str(extras[name]) for name in FILE_EXTRAS if extras.get(name)}
         port, server_name = int(extras.get("port", self.member.client_port)), str(extras.get("server_name") or "")
-        return https.session(self.address, port, files, timeout=self.timeout, server_name=server_name, dial=self.dial)
+        if extras.get("tls") == "none":
+            return https.plain_session(self.address, port, timeout=self.timeout, dial=self.dial)
+        verify = extras.get("tls") != "auto"
+        return https.session(
+            self.address, port, files, timeout=self.timeout, server_name=server_name, verify=verify, dial=self.dial
+        )
 
     def client(self) -> MultiEndpointEtcd3Client:
         """Return the host's gRPC connection, opened if necessary."""
@@ -186,9 +194,13 @@ def connection_extras(host: Host, member: Member) -> Mapping[str, Any]:
         PkiError: the controller has no client certificate.
     """
     extras = host.get_connection_parameters(CONNECTION_NAME).extras or {}
+    client_tls = extras.get("tls", member.tls("client"))
+    if client_tls not in WITH_FILES:  # the files may be set for a group whose other members need them
+        return {name: value for name, value in extras.items() if name not in FILE_EXTRAS} | {"tls": client_tls}
     if "cacert" in extras:
         return extras
-    return {**extras, **CertificateStore(Path(member.settings.generate_certs_dir)).client_files()}
+    store = CertificateStore(Path(member.settings.generate_certs_dir))
+    return {**extras, **(store.client_files() if client_tls == "mutual" else {"cacert": str(store.cacert())})}
 
 
 class EtcdOfHost(Etcd):
@@ -216,7 +228,9 @@ class EtcdOfHost(Etcd):
         if host is None or config is None or extras != host.get_connection_parameters(CONNECTION_NAME).extras:
             super().open(hostname, extras=extras)
         else:
-            self.connection = route_to(host, config, member_of(host)).open_plugin().connection
+            plugin = route_to(host, config, member_of(host)).open_plugin()
+            self.connection = plugin.connection
+            self.relay = plugin.relay
 
 
 def member_of(host: Host) -> Member:

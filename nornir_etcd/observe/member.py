@@ -15,12 +15,21 @@ from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
 from nornir_etcd.etcd.answers import HashKv, Probes, Scrape
+from nornir_etcd.etcd.transport import Port
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
-from nornir_etcd.etcd_client import tls
+from nornir_etcd.etcd_client import scheme, tls
 from nornir_etcd.etcd_client.access import refusal_in, root_refusal
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.etcd_client.https import HttpAnswer
-from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdTlsError, NornirEtcdError, RemoteError
+from nornir_etcd.exceptions import (
+    EtcdError,
+    EtcdRefused,
+    EtcdTimeout,
+    EtcdTlsError,
+    EtcdUnreachable,
+    NornirEtcdError,
+    RemoteError,
+)
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.model.refusal import Refusal
@@ -30,6 +39,7 @@ from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown
 
 NO_PEER_PORT = Unknown("not checked: only client endpoints are known")
+NO_CERTIFICATE = Unknown("the port has no certificate that anybody verifies")
 VERSION_PATH = "/version"
 """Every release answers this path, even without a quorum (server/etcdserver/api/etcdhttp/version.go)."""
 
@@ -110,13 +120,18 @@ def query_member(route: Route) -> EndpointObservation:
     member = route.member
     is_quick = route.tunnel is None and member.settings.etcd_via == "auto"
     seconds = route.timeout * LOOK_SHARE if is_quick else route.timeout
-    client_port, served_client = _check_port(route, member.client_port, seconds)
+    client_port, served_client = _check_port(route, "client", seconds)
     if is_quick and isinstance(client_port, Unknown) and member.peer_port is not None:
         reason = Unknown(f"not looked at, since port {member.client_port} does not answer")
         peer: tuple[Maybe[bool], Maybe[bytes]] = reason, reason
     else:
-        peer = _check_port(route, member.peer_port, seconds)
-    endpoint = _query(route) if client_port is True else silent(served_client)
+        peer = _check_port(route, "peer", seconds)
+    if client_port is not True:
+        endpoint = silent(served_client)
+    elif isinstance(served_client, _NoHandshake) and (refusal := _scheme_refusal(route)):
+        endpoint = _refused(silent(Unknown(refusal.error)), refusal)
+    else:
+        endpoint = _query(route)
     return endpoint._replace(
         client_port=client_port,
         peer_port=peer[0],
@@ -127,8 +142,13 @@ def query_member(route: Route) -> EndpointObservation:
     )
 
 
-def _check_port(route: Route, port: int | None, seconds: float) -> tuple[Maybe[bool], Maybe[bytes]]:
+class _NoHandshake(Unknown):
+    """A port has answered, but not with TLS."""
+
+
+def _check_port(route: Route, name: Port, seconds: float) -> tuple[Maybe[bool], Maybe[bytes]]:
     """Return whether a port is open, which may take some seconds, and the certificate that it serves."""
+    port = route.member.client_port if name == "client" else route.member.peer_port
     if port is None:
         return NO_PEER_PORT, NO_PEER_PORT
     try:
@@ -137,7 +157,32 @@ def _check_port(route: Route, port: int | None, seconds: float) -> tuple[Maybe[b
         return False, Unknown(f"port {port} refuses connections")
     except NornirEtcdError as error:
         return Unknown(str(error)), Unknown(str(error))
-    return True, maybe(lambda: tls.certificate_on(connection, route.address, port, timeout=route.timeout))
+    # Peers with --peer-auto-tls accept any certificate, even an expired one.
+    if route.member.tls(name) == "none" or (name, route.member.tls(name)) == ("peer", "auto"):
+        connection.close()
+        return True, NO_CERTIFICATE
+    try:
+        return True, tls.certificate_on(connection, route.address, port, timeout=route.timeout)
+    except NornirEtcdError as error:
+        return True, (_NoHandshake if isinstance(error, EtcdTlsError) else Unknown)(str(error))
+
+
+def _scheme_refusal(route: Route) -> Refusal | None:
+    """Return that a client port which did not answer has the other scheme than expected; None if it has not."""
+    member = route.member
+    expects_plain = member.tls("client") == "none"
+    has_other_scheme = scheme.serves_tls if expects_plain else scheme.is_plain_etcd
+    if not has_other_scheme(route.address, member.client_port, timeout=route.timeout, dial=route.dial):
+        return None
+    fault = "expected https:// on the client port, found an etcd without TLS"
+    remedy = "write http:// in the endpoint, and pass no certificates"
+    if expects_plain:
+        fault = "expected http:// on the client port, found TLS"
+        remedy = "write https:// in the endpoint, and pass --cacert, --cert and --key"
+    if member.peer_port is not None:  # it is in an inventory
+        found = "https://" if expects_plain else "http://"
+        remedy = f"if {found} is intended, run `nornir-etcd adopt` with a new --directory: it sets etcd_client_tls"
+    return Refusal("scheme", error=fault, remedy=remedy)
 
 
 def served_certificates(host: Host, config: Config, member: Member) -> dict[int, Maybe[bytes]]:
@@ -152,8 +197,8 @@ def served_certificates(host: Host, config: Config, member: Member) -> dict[int,
         The certificate in PEM by port; unknown if the port does not answer.
     """
     route = Route(host, config, member, opened_tunnel(host))
-    ports = [port for port in (member.client_port, member.peer_port) if port is not None]
-    return {port: _check_port(route, port, route.timeout)[1] for port in ports}
+    ports: dict[Port, int | None] = {"client": member.client_port, "peer": member.peer_port}
+    return {port: _check_port(route, name, route.timeout)[1] for name, port in ports.items() if port is not None}
 
 
 def _query(route: Route) -> EndpointObservation:
@@ -168,6 +213,9 @@ def _query(route: Route) -> EndpointObservation:
     try:
         endpoint = EndpointObservation(status=rpc.member_status(client, timeout=timeout))
     except EtcdError as error:
+        is_cut_off = isinstance(error, EtcdUnreachable) and route.member.tls("client") == "none"
+        if is_cut_off and (refusal := _scheme_refusal(route)):
+            return _refused(silent(Unknown(refusal.error)), refusal)
         endpoint = EndpointObservation(status=Unknown(str(error)), is_other_server=error.is_other_server)
         refusal = refusal_in(error, _certificate(route))
         if refusal is not None and refusal.cause != "tls":  # the read shows whether that lasts

@@ -15,6 +15,7 @@ from nornir.core.inventory import ConnectionOptions, Host
 from nornir.core.task import Task
 
 from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME
 from nornir_etcd.etcd_client.tls import unverified, use_certificate
@@ -60,10 +61,11 @@ def observe_handshakes(
 
 
 def _reachable_peers(cluster: Cluster, member: Member, observation: ClusterObservation) -> list[Member]:
-    """Return the other members whose peer port the host can reach."""
+    """Return the other members whose peer port the host can reach, and requires a certificate."""
     details = observation.hosts[member.name].host_details
     ports = {} if isinstance(details, Unknown) else details.peers
-    return [peer for peer in cluster.members if peer.name != member.name and ports.get(peer.address) == "open"]
+    peers = (peer for peer in cluster.members if peer.name != member.name and peer.tls("peer") == "mutual")
+    return [peer for peer in peers if ports.get(peer.address) == "open"]
 
 
 def shake_hands(
@@ -152,11 +154,15 @@ def _query_unlisted(nr: Nornir, cluster: Cluster, info: MemberInfo) -> EndpointO
 
 
 def _query_at(nr: Nornir, cluster: Cluster, info: MemberInfo, url: str) -> EndpointObservation:
+    # It is asked like a member of the inventory, so never without TLS if all of these have it.
+    listed = next((member for member in cluster.members if is_plain(member.client_url) == is_plain(url)), None)
+    undialled = _not_queried(f"its client URL cannot be dialled: {url[:100]!r}")
+    if listed is None:
+        return undialled
     try:
         address, port = endpoint(url, CLIENT_PORT)
     except Unwanted:
-        return _not_queried(f"its client URL cannot be dialled: {url[:100]!r}")
-    listed = cluster.members[0]
+        return undialled
     settings = listed.settings.model_copy(update={"etcd_via": "direct", "etcd_address": address})
     member = Member(info.name or hexadecimal(info.id), address, settings, client_port=port, peer_port=None)
     # Use a separate host object: connections are stored by host, and must not be mixed up.

@@ -20,6 +20,7 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.apiserver import is_compacted_by_clients
 from nornir_etcd.observe.containers import observe_registry
 from nornir_etcd.observe.disks import observe_v2store
+from nornir_etcd.plan.access import tls_refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import followers
 from nornir_etcd.plan.apiserver.planner import config_host, stopping_apiservers
@@ -59,10 +60,19 @@ def change(nr: Nornir, cluster: Cluster, run: Run) -> Progress:
     Returns:
         The progress. Unless this is a dry run, it has everything that the runbook's checks need.
     """
+    if refusal := tls_refusal(cluster, run.runbook.changes, run.runbook.name):
+        look = look_at(nr, cluster, run, deep=False)
+        return Progress(_without_checks(look), Plan(refusals=(refusal,), final=True))
     end = time.monotonic() + run.options.lock_seconds
     while (progress := _change(nr, cluster, run)).is_locked_out and time.monotonic() < end and not run.interrupted():
         time.sleep(LOCK_PAUSE)
     return progress
+
+
+def _without_checks(look: Look) -> Look:
+    """Return a look whose run ends without its checks and notes, so that its refusal is all that is reported."""
+    runbook = look.run.runbook._replace(checks=(), notes=())
+    return replace(look, run=look.run._replace(runbook=runbook))
 
 
 def _change(nr: Nornir, cluster: Cluster, run: Run) -> Progress:

@@ -96,7 +96,8 @@ def clusters_in(
         for number, host in enumerate(inventory.hosts.values(), 1):
             extras = host.connection_options[CONNECTION_NAME].extras or {}
             hosts.append((variables_of(host)._replace(name=f"endpoint-{number}"), extras["port"]))
-        cluster, warnings = endpoint_cluster(hosts, load_pem_file("", extras["cacert"], only_certificates), overrides)
+        ca = load_pem_file("", extras["cacert"], only_certificates) if "cacert" in extras else None
+        cluster, warnings = endpoint_cluster(hosts, ca, overrides)
         return (cluster,), warnings
     members = [variables_of(host) for host in inventory.hosts.values() if host.has_parent_group(GROUP)]
     clusters, warnings = load_clusters(members, overrides or {})

@@ -87,7 +87,8 @@ class Look:
         issued = {name: pair.certificate for name, pair in content.leaves.items() if pair.certificate is not None}
         manifests, uneditable = manifests_of(cluster, self.run, content, observation, trusting_hosts=True)
         authority = authority_report(cluster, content, observation)
-        member, client = cluster.members[0], None
+        member = next((member for member in cluster.members if member.tls("client") == "mutual"), cluster.members[0])
+        client = None
         with suppress(PkiError, KeyError):  # errors are reported when the controller connects
             client = load_pem_file(
                 "", str(connection_extras(inventory.hosts[member.name], member)["cert"]), only_certificates

@@ -102,6 +102,8 @@ def _changes(night: _Night, state: ClusterReport, saved: list[ClusterReport]) ->
         reports.append(night.do("maintain", options._replace(leaders={}) if problem else options))
     elif night.has("maintain"):
         notes.append(f"not maintained, because {problem}")
+    if not night.cluster.has_mutual_tls:  # its certificates are not renewed; `verify` reports those that expire
+        return reports, notes
     problem, now = problem or trouble(state, reports), datetime.now(tz=timezone.utc)
     days = min(settings.etcd_renew_days, settings.etcd_cert_critical_days) if problem else settings.etcd_renew_days
     if night.has("renew") and expires_within(state, days, now):

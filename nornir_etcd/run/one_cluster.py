@@ -10,6 +10,7 @@ from nornir.core.inventory import Inventory
 
 from nornir_etcd.checks import KINDS, SUBJECTS, plugins, waivers
 from nornir_etcd.checks.causes import RANKS, explained
+from nornir_etcd.checks.certificates.transport import without_refused_advice
 from nornir_etcd.checks.data import backups
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus
@@ -172,7 +173,7 @@ def _selected_findings(look: Look, findings: list[Finding], now: datetime) -> li
     explained_by = [finding.cause for finding in findings if finding.cause and not finding.waiver]
     causes = {(cause.code, cause.subject) for cause in explained_by}
     return [
-        with_onset(finding, look.state)
+        with_onset(without_refused_advice(finding, look.state), look.state)
         for finding in findings
         if selection.selects(finding.code) or (finding.code, finding.subject) in causes
     ]

@@ -21,10 +21,10 @@ def certs_status(
     events: EventListener = None,
 ) -> "Report":
     """Show all certificates of the members and of this machine, and any problems. Changes nothing."""
-    from nornir_etcd.checks.certificates import authorities, served
+    from nornir_etcd.checks.certificates import authorities, served, transport
     from nornir_etcd.run.all_clusters import run_clusters
     from nornir_etcd.run.fleet import Fleet
     from nornir_etcd.run.runbook import Options, Runbook
 
-    status = Runbook("certs status", frozenset(), (served.check, authorities.check), deep=False)
+    status = Runbook("certs status", frozenset(), (transport.check, served.check, authorities.check), deep=False)
     return run_clusters(status, nr, Options(hosts, overrides, events=events), Fleet(executor, results))

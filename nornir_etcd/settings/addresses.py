@@ -107,19 +107,17 @@ def initial_cluster_entries(text: str) -> tuple[tuple[str, str], ...]:
 
 
 def endpoint(text: str, default_port: int) -> tuple[str, int]:
-    """Return address and port of an etcd endpoint in etcdctl's format: a client URL, or its part after https://.
+    """Return address and port of an etcd endpoint in etcdctl's format: a client URL, or its part after the scheme.
 
     Args:
         text: https://10.0.0.1:2379, 10.0.0.1:2379 or 10.0.0.1; an IPv6 address in brackets.
         default_port: the port if the text has none.
 
     Raises:
-        Unwanted: it is not an endpoint, or it does not use TLS.
+        Unwanted: it is not an endpoint.
     """
     expected = "an endpoint such as https://10.0.0.1:2379, an IPv6 address in brackets"
-    scheme, host, port = matched(_ENDPOINT, text, expected).groups()
-    if scheme == "http":
-        raise Unwanted("https://", "plain HTTP is not supported: etcd must serve TLS there")
+    _, host, port = matched(_ENDPOINT, text, expected).groups()
     number = default_port if port is None else int(port)
     try:
         address = member_address(host.strip("[]"))

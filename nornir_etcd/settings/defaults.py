@@ -4,6 +4,7 @@ from typing import Annotated, Literal
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict
 
+from nornir_etcd.etcd.transport import Tls
 from nornir_etcd.settings import addresses, backups, values, waivers
 
 Name = Annotated[str, BeforeValidator(values.simple_name)]
@@ -61,6 +62,11 @@ class Settings(BaseModel):
     etcd_preset: Preset = "cfssl"
     """Who built the cluster. cfssl: this program or the role. Others keep their files, names and flags: kubeadm, or
     found (all paths are set, as `adopt` writes them)."""
+    etcd_client_tls: Tls = "mutual"
+    """TLS of the client port in a cluster that others built: mutual, server (clients need no certificate), auto (etcd's
+    self-signed certificate, which is not verified) or none."""
+    etcd_peer_tls: Tls = "mutual"
+    """The same for the peer port. Unless both are mutual, a cluster is only verified, backed up and maintained."""
     etcd_pki_dir: NodePath = "{{ ca_dir }}/etcd"
     """Folder of etcd's own certificates on the host."""
     etcd_server_certificate: NodePath = (

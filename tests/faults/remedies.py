@@ -73,6 +73,8 @@ BY_HAND = {
     "member.unlisted": "only the user of --endpoints knows the other addresses",
     "peer.mesh": NETWORK,
     "peer.unreachable": NETWORK,
+    "tls.missing": "people decide whether to set up TLS, and change all clients for it",
+    "tls.peer_scheme": "people decide whether the cluster or the inventory is right",
     "version.bad": "people choose the release, whose image their registry must have",
     "version.program": "another tool has replaced the program, and may do it again",
     "waiver.expired": "people decide whether a finding is still accepted",

@@ -47,12 +47,14 @@ class SavedBackup(NamedTuple):
         place: folder or URL of its store.
         notes: what it lacks, one line each.
         removed: files of older backups that were removed after it was saved, as paths in the store.
+        has_mutual_tls: whether `restore` accepts its cluster.
     """
 
     manifest: Manifest
     place: str
     notes: tuple[str, ...] = ()
     removed: tuple[str, ...] = ()
+    has_mutual_tls: bool = True
 
     @property
     def id(self) -> str:
@@ -86,9 +88,12 @@ class SavedBackup(NamedTuple):
         older = ", ".join(sorted({PurePosixPath(path).name.partition(".")[0] for path in self.removed}))
         archive = f"{self.path} ({size(self.size)})"
         restore = f"`nornir-etcd restore --hosts {saved.member} --backup {self.id}`"
+        advice = f"to restore it on all members, and lose all later writes, run {restore}"
+        if not self.has_mutual_tls:
+            advice = "`nornir-etcd restore` needs a cluster with mutual TLS; for this one, use etcd's own tools"
         return (
             f"{name}: saved {plural(saved.keys, 'key')} at revision {saved.revision} in {archive}",
-            f"{name}: to restore it on all members, and lose all later writes, run {restore}",
+            f"{name}: {advice}",
             *((f"{name}: removed older backups: {older}",) if older else ()),
             *(f"{name}: {warning}" for warning in saved.warnings),
             *self.notes,
@@ -164,7 +169,7 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         notes.append(f"{cluster.name}: it is unknown whether this backup continues the ones before: {history.reason}")
     elif breaks:
         notes.insert(0, _break_note(cluster, breaks, is_accepted=accept_new_line))
-    saved = SavedBackup(manifest, store.place, (*notes, *problems), removed)
+    saved = SavedBackup(manifest, store.place, (*notes, *problems), removed, cluster.has_mutual_tls)
     return Result(task.host, changed=True, diff=saved.diff, result=saved)
 
 
@@ -241,7 +246,8 @@ def _private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host]) -> t
         return [], [f"{cluster.name}: the backup has only the database: {reason}; set etcd_backup_recipients"]
     files, notes = files_of_hosts(hosts, task.nornir.config, cluster)
     files += files_of_controller(cluster)
-    if not any(PurePosixPath(file.name).name in CA_KEYS for file in files):
+    has_ca = any(host.tls(port) == "mutual" for host in cluster.members for port in ("client", "peer"))
+    if has_ca and not any(PurePosixPath(file.name).name in CA_KEYS for file in files):
         reason = f"neither {settings.generate_certs_dir} nor the hosts have one"
         notes.append(f"{cluster.name}: the backup has no private key of a CA: {reason}")
     return files, notes

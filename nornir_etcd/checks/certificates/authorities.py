@@ -4,7 +4,9 @@ from dataclasses import replace
 from functools import partial
 
 from nornir_etcd.checks.certificates import pem
+from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, NOTHING, Check, Checks, ClusterState, Finding, MemberState, declared, managed
+from nornir_etcd.etcd.transport import Port
 from nornir_etcd.pki.certificate import CertificateInfo, describe, fingerprints, split_certificates, trust_anchors
 from nornir_etcd.plan.certificates.ca_rotation import ROTATE
 from nornir_etcd.plan.deployment.ansible_role import present_layout
@@ -18,23 +20,62 @@ OWN_CA = "https://kubernetes.io/docs/setup/best-practices/certificates/ (etcd-ca
 check = Checks()
 
 
-def trusted(check: Check, member: MemberState, port: pem.Port) -> dict[str, bytes]:
+def with_ca(facts: ClusterFacts, name: str) -> bool:
+    """Only members with a port whose CA is known."""
+    member = facts.state.member(name)
+    ports = pem.checked_ports(member)
+    return any(member.tls(port) == "mutual" or _server_ca(facts.state, member, port) for port in ports)
+
+
+def _any_with_ca(facts: ClusterFacts, _cluster: str) -> bool:
+    """Only clusters in which the CA of a port is known."""
+    return any(with_ca(facts, member.name) for member in facts.state.members)
+
+
+def _trusts_a_ca(facts: ClusterFacts, cluster: str) -> bool:
+    """Only clusters of an inventory in which all members require certificates on a port."""
+    return declared(facts, cluster) and bool(_mutual_ports(facts.state))
+
+
+def _mutual_ports(state: ClusterState) -> list[Port]:
+    ports: tuple[Port, ...] = ("client", "peer")
+    return [port for port in ports if all(member.tls(port) == "mutual" for member in state.members)]
+
+
+def _server_ca(state: ClusterState, member: MemberState, port: Port) -> bytes | None:
+    """Return the CA of a port that trusts none itself. The controller may only have the port's own certificate."""
+    ca = state.cluster.ca if port == "client" else None
+    leaves = (pem.certificate_on_port(member, port), pem.certificate_on_disk(member, port))
+    marks = {leaf.info.fingerprint for leaf in leaves if not isinstance(leaf, Unknown)}
+    return None if ca is None or marks & fingerprints(ca) else ca
+
+
+def trusted(check: Check, member: MemberState, port: Port) -> dict[str, bytes]:
     """Return the CAs that must have signed a port's certificate, by path or name. If one is unknown, add a doubt.
 
     The controller connects to the client port. So its CA does not matter for a peer port with a different CA.
     """
-    paths = present_layout(member)
-    path = paths.trusted_ca if port == "client" else paths.peer_trusted_ca
+    if member.tls(port) != "mutual":
+        ca = _server_ca(check.state, member, port)
+        return {CONTROLLER: ca} if ca else {}
+    path = _ca_path(member, port)
     disk = pem.file_content(member, path)
     cas = {} if isinstance(disk, Unknown) else {path: disk}
-    if check.state.cluster.ca is not None and path == paths.trusted_ca:
+    if check.state.cluster.ca is not None and member.tls("client") == "mutual" and path == _ca_path(member, "client"):
         cas[CONTROLLER] = check.state.cluster.ca
     if isinstance(disk, Unknown) and (member.host.error is None or not cas):
         check.doubts.append(disk)
     return cas
 
 
-@check.cluster("ca.expiring", NOTHING, "critical", settings=("etcd_ca_warning_days", "etcd_ca_critical_days"))
+def _ca_path(member: MemberState, port: Port) -> str:
+    paths = present_layout(member)
+    return paths.trusted_ca if port == "client" else paths.peer_trusted_ca
+
+
+@check.cluster(
+    "ca.expiring", NOTHING, "critical", only=_any_with_ca, settings=("etcd_ca_warning_days", "etcd_ca_critical_days")
+)
 def _expiring(check: Check) -> Finding:
     """How long are the CAs valid?
 
@@ -42,7 +83,7 @@ def _expiring(check: Check) -> Finding:
     """
     cas: list[tuple[CertificateInfo, str]] = []
     for member in check.state.members:
-        for port in pem.checked_ports(check):
+        for port in pem.checked_ports(member):
             for place, ca in trusted(check, member, port).items():
                 full_place = place if place == CONTROLLER else f"{place} on {member.name}"
                 in_use = check.maybe(pem.parsed_pem(ca, partial(_in_use, check, member, port), full_place))
@@ -66,14 +107,14 @@ def _rotation_command(state: ClusterState) -> str:
     return f"set etcd_ca to dedicated in the inventory, and {rotate}" if is_general else rotate
 
 
-def _in_use(check: Check, member: MemberState, port: pem.Port, ca: bytes) -> list[CertificateInfo]:
+def _in_use(check: Check, member: MemberState, port: Port, ca: bytes) -> list[CertificateInfo]:
     """Return the CAs in a bundle that have signed a port's certificates; all of them if none has."""
     leaves = [leaf.pem for leaf in pem.port_certificates(replace(check, doubts=[]), member, port)]
     used = [signer for leaf in leaves for signer in trust_anchors(leaf, ca, leaves)]
     return [describe(certificate) for certificate in used or split_certificates(ca)]
 
 
-@check.cluster("ca.shared", HOST, "advice", only=declared, rule=OWN_CA)
+@check.cluster("ca.shared", HOST, "advice", only=_trusts_a_ca, rule=OWN_CA)
 def _shared(check: Check) -> Finding:
     """Does etcd have its own CA?
 
@@ -85,7 +126,7 @@ def _shared(check: Check) -> Finding:
         # Others may keep etcd's own CA elsewhere, and then no general one is known.
         is_general = not member.paths.foreign or path.startswith(f"{member.paths.kube_base_dir}/pki/")
         general = check.maybe(_fingerprints(member, path)) if is_general and not member.host.lacks(path) else None
-        etcds = check.maybe(_trust(member))
+        etcds = check.maybe(_trust(member, check.state))
         if general and etcds and general & etcds:
             shared[member.name] = path
     if shared:
@@ -96,10 +137,10 @@ def _shared(check: Check) -> Finding:
     return check.ok("etcd trusts its own CA")
 
 
-@check.cluster("ca.unequal", HOST, "critical", only=declared)
+@check.cluster("ca.unequal", HOST, "critical", only=_trusts_a_ca)
 def _unequal(check: Check) -> Finding:
     """Do all members trust the same CA?"""
-    trust = {member.name: check.maybe(_trust(member)) for member in check.state.members}
+    trust = {member.name: check.maybe(_trust(member, check.state)) for member in check.state.members}
     bundles = {name: marks for name, marks in trust.items() if marks is not None}
     check = check.showing(**{name: ", ".join(sorted(mark[:16] for mark in marks)) for name, marks in bundles.items()})
     different = set(bundles.values())
@@ -126,16 +167,19 @@ def _rotation(check: Check) -> Finding:
         remedy = "run `nornir-etcd certs rotate-ca`: it continues, or reports what it waits for"
         return check.warning(f"the CA is in a {PHASES[authority.phase]}", remedy)
     for member in check.state.members:
-        check.maybe(_trust(member))
+        check.maybe(_trust(member, check.state))
     return check.ok("no rotation of the CA is running")
 
 
-def _trust(member: MemberState) -> Maybe[frozenset[str]]:
+def _trust(member: MemberState, state: ClusterState) -> Maybe[frozenset[str]]:
     """Return the fingerprints of all CAs that the member trusts, for clients and for peers."""
-    paths = present_layout(member)
-    clients = _fingerprints(member, paths.trusted_ca)
-    peers = clients if isinstance(clients, Unknown) else _fingerprints(member, paths.peer_trusted_ca)
-    return peers if isinstance(clients, Unknown) or isinstance(peers, Unknown) else clients | peers
+    marks = frozenset[str]()
+    for port in _mutual_ports(state):
+        of_port = _fingerprints(member, _ca_path(member, port))
+        if isinstance(of_port, Unknown):
+            return of_port
+        marks |= of_port
+    return marks
 
 
 def _fingerprints(member: MemberState, path: str) -> Maybe[frozenset[str]]:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Literal, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
+from nornir_etcd.etcd.transport import WITH_FILES, Port
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki.certificate import CertificateInfo, days_left, describe, expires_within
 from nornir_etcd.plan.deployment.ansible_role import present_layout
@@ -13,10 +14,10 @@ from nornir_etcd.report.model import Severity
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
+    from nornir_etcd.checks.facts import ClusterFacts
     from nornir_etcd.checks.kinds import Check, Finding, MemberState
 
 T = TypeVar("T")
-Port = Literal["client", "peer"]
 CONTROLLER_FOLDER = "controller_folder"
 """The evidence of a finding if the controller's folder with certificates lacks something."""
 
@@ -30,9 +31,15 @@ class MemberCertificate(NamedTuple):
     info: CertificateInfo
 
 
-def checked_ports(check: Check) -> tuple[Port, ...]:
-    """Return the member's ports to check. Without an inventory, the peer port is unknown."""
-    return ("client", "peer") if check.state.cluster.declared else ("client",)
+def checked_ports(member: MemberState) -> list[Port]:
+    """Return the member's ports that serve a certificate from a file. An endpoint's peer port is unknown."""
+    ports: tuple[Port, ...] = ("client",) if member.peer_port is None else ("client", "peer")
+    return [port for port in ports if member.tls(port) in WITH_FILES]
+
+
+def with_certificates(facts: ClusterFacts, subject: str) -> bool:
+    """Only members that serve a certificate from a file."""
+    return bool(checked_ports(facts.state.member(subject)))
 
 
 def file_content(member: MemberState, path: str) -> Maybe[bytes]:
@@ -64,7 +71,7 @@ def certificate_on_port(member: MemberState, port: Port) -> Maybe[MemberCertific
 
 def member_certificates(check: Check, member: MemberState) -> list[MemberCertificate]:
     """Return the certificates of all checked ports."""
-    return [leaf for port in checked_ports(check) for leaf in port_certificates(check, member, port)]
+    return [leaf for port in checked_ports(member) for leaf in port_certificates(check, member, port)]
 
 
 def port_certificates(check: Check, member: MemberState, port: Port) -> list[MemberCertificate]:

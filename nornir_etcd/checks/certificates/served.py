@@ -7,7 +7,10 @@ from functools import partial
 from itertools import product
 
 from nornir_etcd.checks.certificates import authorities, pem
+from nornir_etcd.checks.certificates.transport import RULES
+from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import BOTH, ENDPOINT, HOST, NOTHING, Check, Checks, declared, managed
+from nornir_etcd.etcd.transport import Port
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.certificate import CertificateInfo, describe, trust_anchors
@@ -17,9 +20,23 @@ from nornir_etcd.unknown import Unknown
 
 PLACE = "run `nornir-etcd certs`, which places the issued certificate"
 DEPLOY = "run `nornir-etcd deploy --dry-run`, which shows what changes, and then `nornir-etcd deploy`"
-RULES = "https://etcd.io/docs/v3.5/op-guide/security/"
 
 check = Checks()
+
+
+def _with_files(facts: ClusterFacts, member: str) -> bool:
+    """Only members of an inventory that have certificate files."""
+    return declared(facts, member) and pem.with_certificates(facts, member)
+
+
+def _any_with_files(facts: ClusterFacts, _cluster: str) -> bool:
+    """Only clusters of an inventory in which a member has certificate files."""
+    return any(_with_files(facts, member.name) for member in facts.state.members)
+
+
+def _needs_client_certificate(facts: ClusterFacts, _cluster: str) -> bool:
+    """Only clusters that the controller asks with a client certificate."""
+    return any(member.tls("client") == "mutual" for member in facts.state.members)
 
 
 @check.member("cert.placed", HOST, "critical", only=managed)
@@ -43,7 +60,7 @@ def _placed(check: Check, member: MemberState) -> Finding:
     return check.warning("the certificate on the host is not the one issued", PLACE)
 
 
-@check.member("cert.exposed", HOST, "critical", only=declared)
+@check.member("cert.exposed", HOST, "critical", only=_with_files)
 def _exposed(check: Check, member: MemberState) -> Finding:
     """Do the files that all users of the host can read contain no private keys?
 
@@ -72,7 +89,9 @@ def _served(check: Check, member: MemberState) -> Iterator[Finding]:
     """Does the port serve the certificate on the host?"""
     if member.host.error is None and not member.has_manifest:
         return  # there is no etcd yet, so there is no certificate to serve
-    port: pem.Port = "client" if check.code.endswith("client") else "peer"
+    port: Port = "client" if check.code.endswith("client") else "peer"
+    if port not in pem.checked_ports(member):
+        return
     served = check.require(pem.certificate_on_port(member, port)).info
     disk = check.require(pem.certificate_on_disk(member, port)).info
     if served.fingerprint == disk.fingerprint:
@@ -87,14 +106,14 @@ def _served(check: Check, member: MemberState) -> Iterator[Finding]:
         yield check.critical(f"the {port} port serves another certificate than the one on the host", remedy)
 
 
-@check.cluster("cert.shared", ENDPOINT, "warning", only=declared)
+@check.cluster("cert.shared", ENDPOINT, "warning", only=_any_with_files)
 def _shared(check: Check) -> Finding:
     """Does each member have its own certificate?
 
     If several members share one, a key stolen from one host impersonates all of them.
     """
     hosts: dict[str, set[str]] = defaultdict(set)
-    for member in check.state.members:
+    for member in filter(pem.checked_ports, check.state.members):
         of_member = replace(check, doubts=[])
         leaves = pem.member_certificates(of_member, member)
         for leaf in leaves:
@@ -110,10 +129,17 @@ def _shared(check: Check) -> Finding:
 
 def _renew(check: Check) -> str:
     managed = "run `nornir-etcd certs`, which renews it"
-    return managed if check.state.cluster.declared else "renew it with the tool that issued it"
+    cluster = check.state.cluster
+    return managed if cluster.declared and cluster.has_mutual_tls else "renew it with the tool that issued it"
 
 
-@check.member("cert.expiring", ENDPOINT, "critical", settings=("etcd_renew_days", "etcd_cert_critical_days"))
+@check.member(
+    "cert.expiring",
+    ENDPOINT,
+    "critical",
+    only=pem.with_certificates,
+    settings=("etcd_renew_days", "etcd_cert_critical_days"),
+)
 def _expiring(check: Check, member: MemberState) -> Finding:
     """How long are the certificates of the client and the peer port valid?
 
@@ -134,7 +160,13 @@ def _judge_lifetime(check: Check, info: CertificateInfo, name: str) -> Finding:
     return pem.judge_lifetime(check, info, name, days, _renew(check))
 
 
-@check.cluster("cert.controller", NOTHING, "critical", settings=("etcd_renew_days", "etcd_cert_critical_days"))
+@check.cluster(
+    "cert.controller",
+    NOTHING,
+    "critical",
+    only=_needs_client_certificate,
+    settings=("etcd_renew_days", "etcd_cert_critical_days"),
+)
 def _controller(check: Check) -> Finding:
     """How long is the controller's client certificate for etcd valid?"""
     if check.facts.client is None:
@@ -143,11 +175,11 @@ def _controller(check: Check) -> Finding:
     return _judge_lifetime(check, info, "the controller's client certificate")
 
 
-@check.member("cert.chain", ENDPOINT, "critical", rule=RULES)
+@check.member("cert.chain", ENDPOINT, "critical", only=authorities.with_ca, rule=RULES)
 def _chain(check: Check, member: MemberState) -> Finding:
     """Are the certificates signed by the CA that etcd and the controller trust?"""
     faults: defaultdict[str, list[str]] = defaultdict(list)
-    for port in pem.checked_ports(check):
+    for port in pem.checked_ports(member):
         leaves = pem.port_certificates(check, member, port)
         cas = authorities.trusted(check, member, port) if leaves else {}
         between = [leaf.pem for leaf in leaves]
@@ -168,14 +200,16 @@ def _chain(check: Check, member: MemberState) -> Finding:
     return check.ok("signed by the trusted CA")
 
 
-@check.member("cert.usages", ENDPOINT, "critical", rule=RULES)
+@check.member("cert.usages", ENDPOINT, "critical", only=pem.with_certificates, rule=RULES)
 def _usages(check: Check, member: MemberState) -> Finding:
     """Do the certificates allow use by servers, clients and peers?
 
     This checks the extended key usages. etcd uses its serving certificate also to connect to its peers.
     """
-    leaves, usages = pem.member_certificates(check, member), ("serverAuth", "clientAuth")
-    lacking = [(leaf, usage) for leaf in leaves for usage in usages if not leaf.info.allows(usage)]
+    leaves = pem.member_certificates(check, member)
+    usages = {"mutual": ("serverAuth", "clientAuth"), "server": ("serverAuth",)}
+    needed = [(leaf, usage) for leaf in leaves for usage in usages[member.tls(leaf.port)]]
+    lacking = [(leaf, usage) for leaf, usage in needed if not leaf.info.allows(usage)]
     message = "; ".join(dict.fromkeys(f"{leaf.place} lacks {usage}" for leaf, usage in lacking))
     check = check.showing(**{leaf.place: ", ".join(leaf.info.usages) for leaf in leaves})
     if any((leaf.port, usage) != ("client", "clientAuth") for leaf, usage in lacking):
@@ -183,14 +217,15 @@ def _usages(check: Check, member: MemberState) -> Finding:
     if lacking:
         # etcd also uses it to connect to itself, for JSON over HTTP (gRPC gateway) and its own endpoint's health.
         return check.warning(f"{message}: etcd's gRPC gateway is refused", _renew(check))
-    return check.ok("for servers and for clients")
+    return check.ok("for servers and for clients" if len(needed) > len(leaves) or not leaves else "for servers")
 
 
-@check.member("cert.sans", ENDPOINT, "critical", settings=("etcd_extra_sans",), rule=RULES)
+@check.member("cert.sans", ENDPOINT, "critical", only=pem.with_certificates, settings=("etcd_extra_sans",), rule=RULES)
 def _sans(check: Check, member: MemberState) -> Finding:
     """Do the certificates contain the member's name and address?"""
     leaves, expected = pem.member_certificates(check, member), [member.address]
-    if check.state.cluster.declared:  # if only the endpoint is known, there is only an address
+    # The others are those that `certs` issues. If only the endpoint is known, there is only an address.
+    if check.state.cluster.declared and check.state.cluster.has_mutual_tls:
         expected += [member.name, "localhost", "127.0.0.1", *member.settings.etcd_extra_sans]
     names = {leaf.place: dict.fromkeys(name for name in expected if not leaf.info.names(name)) for leaf in leaves}
     message = "; ".join(f"{place} does not name {', '.join(missing)}" for place, missing in names.items() if missing)

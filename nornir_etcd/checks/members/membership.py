@@ -54,9 +54,14 @@ def _not_found(check: Check, member: MemberState) -> Finding:
     endpoint, live = member.endpoint, check.state.live
     if isinstance(endpoint.status, Unknown):
         why = endpoint.status.reason
-        if endpoint.client_port is True and (isinstance(endpoint.served_client, Unknown) or endpoint.is_other_server):
+        lacks_tls = isinstance(endpoint.served_client, Unknown) and member.tls("client") != "none"
+        if endpoint.refusal is not None and endpoint.refusal.cause == "scheme":
+            return check.unknown(why)
+        if endpoint.client_port is True and (lacks_tls or endpoint.is_other_server):
             remedy = "give the client URLs of the members, as `etcdctl member list` shows them"
-            return check.critical(f"what answers there is not an etcd with TLS: {why}", remedy)
+            return check.critical(
+                f"what answers there is not an etcd{' with TLS' * (member.tls('client') != 'none')}: {why}", remedy
+            )
         return check.unknown(why)
     if live is None:
         return check.unknown(_no_list(check))
@@ -110,6 +115,8 @@ def _client_urls(check: Check, member: MemberState) -> Finding:
     check = check.showing(found=",".join(entry.client_urls))
     urls = entry.client_urls
     faults = [f"{url} is without TLS" for url in urls if not normal_url(url).startswith("https:")]
+    if member.tls("client") == "none":  # tls.missing reports that
+        faults = []
     if not is_loopback(member.address):
         faults += [f"{url} works only on the host itself" for url in urls if is_loopback(host_in(url))]
     if check.state.cluster.declared:

@@ -12,7 +12,7 @@ from nornir_etcd.report.mesh import links_from
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
-    from nornir_etcd.checks.certificates.pem import Port
+    from nornir_etcd.etcd.transport import Port
 
 MESH = "https://etcd.io/docs/v3.5/op-guide/clustering/: every member dials every other one"
 START = "start the host, or repair its network; if it has a new address, put that into the inventory"

@@ -16,7 +16,7 @@ from nornir_etcd.etcd.urls import CLIENT_PORT, has_url
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.manifest import trusted_ca
-from nornir_etcd.model.own_urls import lost_addresses
+from nornir_etcd.model.own_urls import PEER_URLS, lost_addresses
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.runtimes import runtime
@@ -155,7 +155,8 @@ def mismatch(member: MemberState) -> str:
     if address := _other_address(member):
         return address
     sources = {f"as in {member.starting_file}": member.written_flags, "as its etcd runs": member.flags}
-    variables = {flag: (name, str(getattr(member.settings, name))) for flag, name in _FILES.items()}
+    files = _FILES if member.has_mutual_tls else {}  # otherwise its certificate files are never written
+    variables = {flag: (name, str(getattr(member.settings, name))) for flag, name in files.items()}
     variables["name"] = ("etcd_name", member.etcd_name)
     for source, flags in sources.items():
         if isinstance(flags, Unknown):
@@ -175,7 +176,7 @@ def _is_set_at_start(member: MemberState, flag: str) -> bool:
 def _other_address(member: MemberState) -> str:
     """Return that a member has another peer URL than the inventory, now and after its next start; empty if not."""
     known = [flags for flags in (member.written_flags, member.flags) if not isinstance(flags, Unknown)]
-    urls = [url for flags in known for url in flags.get("initial-advertise-peer-urls", "").split(",")]
+    urls = [url for flags in known for url in flags.get(PEER_URLS, "http://localhost:2380").split(",")]
     if not known or has_url(urls, member.peer_url) or lost_addresses(member):
         return ""
     addresses = " or ".join(dict.fromkeys(filter(None, (urlsplit(url).hostname for url in urls)))) or "none"

@@ -148,7 +148,6 @@ spec:
         ),
         (host(places="/etc/haproxy/haproxy.cfg"), "found a load balancer; pass a control plane host"),
         (host(), "expected a running etcd, found none"),
-        (host(f"etcd {LISTEN}", unit=UNIT), "expected an etcd that serves TLS"),
         (host("etcd --listen-client-urls=https://10.0.0.1:2383", unit=UNIT), "expected a running etcd, found none"),
     ],
 )

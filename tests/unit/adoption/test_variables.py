@@ -115,7 +115,7 @@ def test_the_version_stays_out_so_that_the_tools_of_others_can_change_it() -> No
     assert "etcd_version" not in inventory(found(1), found(2)).groups["etcd"]
 
 
-@pytest.mark.parametrize("url", ["http://10.0.0.1:2380", "https://10.0.0.1:2382"])
+@pytest.mark.parametrize("url", ["unix://10.0.0.1:2380", "https://10.0.0.1:2382"])
 def test_other_peer_urls_are_refused(url: str) -> None:
     with pytest.raises(InventoryError, match=f"member etcd1: expected a peer URL .*, found {url}"):
         check_urls([member(1, url)])

@@ -107,7 +107,7 @@ def test_if_no_client_certificate_is_demanded_none_is_needed(files: dict[str, Pa
 @pytest.mark.parametrize(
     ("text", "line"),
     [
-        ("http://10.0.0.1:2379", "plain HTTP is not supported: etcd must serve TLS there"),
+        ("http://10.0.0.1:2379", "expected https:// together with certificates"),
         ("ftp://10.0.0.1", "expected an endpoint such as"),
         ("https://", "expected an endpoint such as"),
         ("", "expected an endpoint such as"),
@@ -227,7 +227,7 @@ def test_a_certificate_that_may_not_be_a_clients_is_one_line(files: dict[str, Pa
 def test_all_faults_are_reported_at_once(files: dict[str, Path]) -> None:
     files["cacert"].unlink()
     files["key"].write_text("no key")
-    assert len(problems(["http://a", "b:0", "10.0.0.1"], **files)) == 4
+    assert len(problems(["ftp://a", "b:0", "10.0.0.1"], **files)) == 4
 
 
 @given(st.text(max_size=40))

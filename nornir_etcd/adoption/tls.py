@@ -1,0 +1,40 @@
+"""What a workspace needs for a cluster whose ports do not all have mutual TLS. Pure: no I/O."""
+
+from contextlib import suppress
+
+from nornir_etcd.adoption.host_facts import HostFacts
+from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.etcd.transport import Tls, is_plain, tls_in
+from nornir_etcd.exceptions import PkiError
+from nornir_etcd.pki.certificate import split_certificates, trust_anchors
+
+
+def tls_variables(host: HostFacts) -> dict[str, Tls]:
+    """Return the variables for the ports of a running etcd that lack mutual TLS."""
+    variables = {"etcd_client_tls": tls_in(host.flags, "client"), "etcd_peer_tls": tls_in(host.flags, "peer")}
+    return {name: tls for name, tls in variables.items() if tls != "mutual"}
+
+
+def listed_tls_variables(info: MemberInfo) -> dict[str, Tls]:
+    """Return the variables for a member whose host shows nothing: the ports that it advertises without TLS."""
+    urls = {"etcd_client_tls": info.client_urls, "etcd_peer_tls": info.peer_urls}
+    return {name: "none" for name, listed in urls.items() if listed and all(map(is_plain, listed))}
+
+
+def server_ca(name: str, host: HostFacts) -> bytes:
+    """Return what verifies the client port of an etcd that has no trusted CA.
+
+    That is a CA beside its certificate. If there is none, it is the end of the chain in the certificate's own file.
+
+    Raises:
+        PkiError: that file cannot be read.
+    """
+    path = host.flags["cert-file"]
+    if path not in host.certificates:
+        raise PkiError("etcd's certificate", host=name, expected="a certificate in its --cert-file", found=path)
+    chain = host.certificates[path]
+    for content in host.certificates.values():
+        with suppress(PkiError):  # not every .pem has a certificate
+            if anchors := trust_anchors(chain, content):
+                return anchors[-1]
+    return split_certificates(chain)[-1]

@@ -1,0 +1,112 @@
+"""Do the members use TLS with certificates on both sides, and does the inventory know what they use? Pure: no I/O."""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+
+from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.checks.kinds import ENDPOINT, NOTHING, Check, Checks, ClusterState, Finding, MemberState
+from nornir_etcd.etcd.transport import Port, is_local, is_plain, listen_urls, tls_in
+from nornir_etcd.unknown import Unknown
+
+RULES = "https://etcd.io/docs/v3.5/op-guide/security/"
+LACKS = {
+    ("client", "none"): "clients connect without TLS",
+    ("client", "auto"): "clients need no certificate, and cannot verify etcd's self-signed one",
+    ("client", "server"): "clients need no certificate",
+    ("peer", "none"): "peers connect without TLS",
+    ("peer", "auto"): "peers do not verify each other's self-signed certificates",
+    ("peer", "server"): "peers need no certificate",
+}
+_REFUSED_COMMAND = r"`nornir-etcd (apiservers|certs(?! status)|deploy|members (?:apply|plan)|recover|restore|upgrade)\b"
+
+check = Checks()
+
+
+def _lacks_tls(facts: ClusterFacts, _cluster: str) -> bool:
+    """Only clusters with a port that lacks mutual TLS."""
+    return bool(_gaps(facts.state))
+
+
+@check.cluster("tls.missing", NOTHING, "warning", only=_lacks_tls, rule=RULES)
+def _missing(check: Check) -> Finding:
+    """Do all ports use TLS, and require a certificate of clients and peers?"""
+    gaps = _gaps(check.state)
+    everyone = [member.name for member in check.state.members]
+    texts = [gap if names == everyone else f"{gap} ({', '.join(names)})" for gap, names in gaps.items()]
+    risk = "anyone who reaches these ports can read or change the data"
+    if any(member.endpoint.auth is True for member in check.state.members):
+        risk = "only passwords and the network protect the data"
+    remedy = f"set up TLS with certificates on both sides ({RULES}), or accept this in etcd_waivers"
+    return check.warning(f"{'; '.join(texts)}: {risk}", remedy)
+
+
+def _gaps(state: ClusterState) -> dict[str, list[str]]:
+    """Return what is missing, each with the members that lack it."""
+    gaps = defaultdict[str, list[str]](list)
+    for member in state.members:
+        for gap in (*_client_gaps(member, state), *_peer_gaps(member, state)):
+            gaps[gap].append(member.name)
+    return gaps
+
+
+def _client_gaps(member: MemberState, state: ClusterState) -> Iterator[str]:
+    tls = member.tls("client")
+    refusal = member.endpoint.refusal
+    # Of an endpoint, only its answer shows that it is as open as the user has assumed.
+    has_answered = member.status is not None or (refusal is not None and refusal.is_about_user)
+    is_contradicted = refusal is not None and refusal.is_about_tls
+    if tls != "mutual" and (has_answered or (state.cluster.declared and not is_contradicted)):
+        yield LACKS["client", tls]
+    if tls != "none" and _also_listens_plain(member, "client"):
+        yield "clients can also connect without TLS"
+
+
+def _peer_gaps(member: MemberState, state: ClusterState) -> Iterator[str]:
+    tls = member.tls("peer")
+    if not state.cluster.declared:
+        if member.entry is not None and any(map(is_plain, member.entry.peer_urls)):
+            yield LACKS["peer", "none"]
+        return
+    if tls != "mutual" and not _other_peer_url(member, state):
+        yield LACKS["peer", tls]
+    if tls != "none" and _also_listens_plain(member, "peer"):
+        yield "peers can also connect without TLS"
+
+
+def _also_listens_plain(member: MemberState, port: Port) -> bool:
+    """Whether other hosts can bypass a port's TLS at another URL. Many guides leave one on loopback, for etcdctl."""
+    if isinstance(member.flags, Unknown) or tls_in(member.flags, port) == "none":
+        return False
+    return any(is_plain(url) and not is_local(url) for url in listen_urls(member.flags, port))
+
+
+def _other_peer_url(member: MemberState, state: ClusterState) -> str:
+    """Return the member's peer URL in the live list, if only its scheme differs from the inventory."""
+    if member.entry is not None or not state.cluster.declared:
+        return ""
+    place = member.peer_url.partition("://")[2]
+    return next((url for info in state.listed for url in info.peer_urls if url.partition("://")[2] == place), "")
+
+
+def _has_other_scheme(facts: ClusterFacts, member: str) -> bool:
+    """Only members whose peer URL has another scheme than in the inventory."""
+    return bool(_other_peer_url(facts.state.member(member), facts.state))
+
+
+@check.member("tls.peer_scheme", ENDPOINT, "critical", only=_has_other_scheme, settings=("etcd_peer_tls",))
+def _peer_scheme(check: Check, member: MemberState) -> Finding:
+    """Does the member's peer URL have the scheme that the inventory expects?"""
+    url = _other_peer_url(member, check.state)
+    expected, found = ("https", "http") if is_plain(url) else ("http", "https")
+    remedy = "if that is intended, run `nornir-etcd adopt` again with a new --directory"
+    return check.critical(f"expected a peer URL with {expected}:// (etcd_peer_tls), found {found}://", remedy, url=url)
+
+
+def without_refused_advice(finding: Finding, state: ClusterState) -> Finding:
+    """Return a finding that does not send the user to a command that refuses this cluster."""
+    command = re.search(_REFUSED_COMMAND, finding.remedy)
+    if command is None or not state.cluster.declared or state.cluster.has_mutual_tls:
+        return finding
+    limit = f"without mutual TLS, `{command[1]}` refuses this cluster, so make its change by hand"
+    return finding.model_copy(update={"remedy": f"{finding.remedy}; {limit}"})

@@ -1,0 +1,52 @@
+"""A cluster without TLS is adopted, verified, backed up and maintained. Its backup fills a cluster of ours."""
+
+from __future__ import annotations
+
+import shutil
+from typing import TYPE_CHECKING
+
+import pytest
+
+from nornir_etcd.lab.clusters import build
+from tests.lab.conftest import fresh
+from tests.lab.test_adopt import adopt, wrong
+from tests.lab.workspace import Workspace
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from nornir_etcd.lab import Lab
+
+pytestmark = [pytest.mark.lab, pytest.mark.long]
+
+WITHOUT_TLS = r"""
+systemctl stop etcd && rm -rf /var/lib/etcd/member /etc/etcd/pki &&
+sed -Ei 's,https://,http://,g; s/--(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth)=\S*//' \
+    /etc/systemd/system/etcd.service && systemctl daemon-reload
+"""
+
+
+def test_a_plain_cluster_is_read_and_maintained_and_its_backup_is_restored(systemd_lab: Lab, tmp_path: Path) -> None:
+    build(systemd_lab, "systemd")
+    for command in (WITHOUT_TLS, "systemctl start etcd"):
+        systemd_lab.each(lambda node, command=command: systemd_lab.run(node.name, command))  # type: ignore[misc]  # a default
+    systemd_lab.run("node-1", "etcdctl put /service/pg/leader one")
+    done = adopt(systemd_lab, tmp_path)
+    assert done.code == 0, done.err
+    plain = Workspace(systemd_lab, tmp_path / "etcd")
+    for leader, via in (("node-2", "direct"), ("node-3", "ssh")):
+        route = ("--set", f"etcd_via={via}")
+        assert wrong(plain.verify(*route)) == {"tls.missing"}
+        members = plain.run("move-leader", "--to", leader, *route).cluster["members"]
+        assert [member["name"] for member in members if member["role"] == "leader"] == [leader]
+    assert plain.run("nightly").code == 0
+    refused = plain.deploy(code=3).cluster
+    assert (len(refused["refusals"]), refused["plan"], refused["findings"]) == (1, [], [])
+
+    ours = Workspace(fresh(systemd_lab), tmp_path / "ours")
+    ours.inventory(data={"etcd_deploy_mode": "systemd", "etcd_version": "3.5.30-0"})
+    shutil.copytree(plain.directory / "backups", ours.directory / "backups", dirs_exist_ok=True)
+    name = ours.deploy().cluster["name"]
+    restored = ours.run("restore", "--from", "etcd", "--confirm", name)
+    assert restored.code == 0, restored.out + restored.err
+    assert ours.run("usage").cluster["usage"]["keys"] == 1
