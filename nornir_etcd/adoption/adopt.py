@@ -14,7 +14,7 @@ from nornir_etcd.adoption.reading import Credentials, for_all_members, read_refu
 from nornir_etcd.adoption.search import AnsibleHost, read_ansible_hosts, search
 from nornir_etcd.adoption.session import Sessions, SshLogin, Trust, connection_of
 from nornir_etcd.ansible.connection import Connection
-from nornir_etcd.ansible.members import ConvertedInventory
+from nornir_etcd.ansible.members import ConvertedInventory, other_groups_remedy
 from nornir_etcd.ansible.nornir_inventory import inventory_files, left_out
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import load_clusters
@@ -57,6 +57,7 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
     inventories: Sequence[Path] = (),
     ca_key: bool = True,
     trust: Trust = lambda _: False,
+    group: str = "",
 ) -> Adopted:
     """Write a workspace for a cluster that already runs. Nothing is changed on its hosts.
 
@@ -68,6 +69,7 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
         inventories: Ansible inventories with names and SSH settings of the hosts.
         ca_key: also copy the key of etcd's CA, if a host has it. It is needed to renew certificates and to add members.
         trust: decides about host keys that are not in ~/.ssh/known_hosts. By default they are refused.
+        group: the group of the members in `inventories`, if it is not `etcd`.
 
     Raises:
         InventoryError: the directory is in use, or this is no cluster that can be taken over.
@@ -75,8 +77,11 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
     """
     directory = Path(directory)
     with _staged(directory) as stage:
-        ansible_hosts = read_ansible_hosts(inventories)
+        ansible_hosts = read_ansible_hosts(inventories, group)
         targets = hosts or [host.name for host in ansible_hosts if host.is_etcd]
+        if inventories and not targets:
+            fault = "expected a host of the cluster, or hosts in the group etcd, found none"
+            raise InventoryError(f"{fault}; {other_groups_remedy(inventories)}")
         with closing(Sessions(stage, trust)) as sessions:
             logins = connections(targets, ansible_hosts, login)
             origin, members, credentials, doubts = search(sessions, logins, ansible_hosts, stage)

@@ -61,8 +61,8 @@ class ReadHost(NamedTuple):
         return is_default or address in {*self.facts.addresses, self.connection.hostname}
 
 
-def read_ansible_hosts(inventories: Sequence[Path]) -> list[AnsibleHost]:
-    """Return the hosts of the group `etcd`, or all hosts if there is no such group; none without inventories.
+def read_ansible_hosts(inventories: Sequence[Path], group: str = "") -> list[AnsibleHost]:
+    """Return the hosts of a group; by default of `etcd`, or all hosts if there is none; none without inventories.
 
     Only their names, addresses and SSH settings are used.
 
@@ -71,8 +71,8 @@ def read_ansible_hosts(inventories: Sequence[Path]) -> list[AnsibleHost]:
     """
     if not inventories:
         return []
-    is_etcd = bool(Ansible(inventories).inventory("all")[0].get(GROUP))
-    inventory = load_members(inventories, group=GROUP if is_etcd else "all", secrets=False)
+    is_etcd = bool(group or Ansible(inventories).inventory("all")[0].get(GROUP))
+    inventory = load_members(inventories, group=(group or GROUP) if is_etcd else "all", secrets=False)
     shared = inventory.groups.get(GROUP, {})  # an inventory with a single host has its address there
     hosts = []
     for name, member in inventory.members.items():

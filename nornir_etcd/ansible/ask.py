@@ -18,6 +18,8 @@ from nornir_etcd.exceptions import InventoryError
 
 SECONDS = 120
 """Time limit for one command. It takes about one second, or longer if an inventory is fetched."""
+DEEPEST = 100
+"""Levels that Ansible is sure to read. It ends at Python's limit of recursion, after some hundred."""
 _ANSWER = r"(?m)^(\S+) \| (SUCCESS|CHANGED|FAILED!|UNREACHABLE!) => "
 _BEFORE_THE_CAUSE = r"(?s)^.*for '\w+': "
 _OF_A_KEYWORD = r"Error processing keyword '(\w+)': (.*)"
@@ -71,6 +73,11 @@ class Ansible(NamedTuple):
         unread = [f"{path}: Ansible cannot read it" for path in re.findall(_UNREAD, done.stderr)]
         return json.loads(done.stdout), [*filter(None, map(_fault, sources)), *unread]
 
+    def groups(self) -> list[str]:
+        """Return the names of the groups, without reading their variables; none if Ansible fails."""
+        names = re.findall(r"(?m)\|--@(.+):$", self._run("ansible-inventory", "--graph").stdout)
+        return sorted(set(names) - {"ungrouped"})
+
     def values(
         self, hosts: Sequence[str], expressions: Mapping[str, str]
     ) -> tuple[dict[str, dict[str, Any]], dict[tuple[str, str], str]]:
@@ -120,6 +127,11 @@ class Ansible(NamedTuple):
 
     def _reasons(self, errors: str) -> list[str]:
         """Return why Ansible could not read anything. Its other messages may quote files, and so passwords."""
+        if "maximum recursion depth exceeded" in errors:
+            fault = (
+                f"expected groups and values that are nested at most {DEEPEST} deep, found more than Ansible can read"
+            )
+            return [f"{', '.join(map(str, self.inventories))}: {fault}"]
         files = [Path("".join(names)) for names in re.findall(_NAMED, errors)]
         if not files and "YAML parsing failed" in errors:  # in variables, whose file Ansible does not name
             folders = [path if path.is_dir() else path.parent for path in self.inventories]

@@ -10,9 +10,10 @@ from typing import Any
 from nornir_etcd.ansible import playbook, proxy_command
 from nornir_etcd.ansible.ask import Ansible
 from nornir_etcd.ansible.connection import ARGS, READ, SECRETS, SENSITIVE, Connection, read_connection, sudo_variable
-from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.settings.load import ROLE_DEFAULTS
+from nornir_etcd.settings.problems import printable
 
 GROUP = "etcd"
 """The default group for etcd members."""
@@ -23,6 +24,7 @@ _OPTIONS = ("remote_user", "private_key_file", "ssh_args")
 _HIDDEN = "secret: "
 """Begins the names of values that must not be in a ProxyCommand."""
 _NOT_READ = "not-read"
+_MOST_GROUPS = 30
 
 Variables = Mapping[str, Any]
 
@@ -86,7 +88,9 @@ def load_members(
         listing, unread = Ansible(inventories, play.options).inventory(f"{group}:{GROUP}")
         hosts, hosts_of_etcd = _hosts_of(listing, group), _hosts_of(listing, GROUP)
         if not hosts:
-            raise InventoryError(f"expected hosts in the group {group}, the members of etcd, found none")
+            fault = f"expected hosts in the group {group}, the members of etcd, found none"
+            remedy = "" if play.group else other_groups_remedy(inventories, group)
+            raise InventoryError(f"{fault}; {remedy}" if remedy else fault)
         if hosts_of_etcd and set(hosts_of_etcd) != set(hosts):
             raise InventoryError(f"expected the same hosts in the groups {group} and {GROUP}, found others in {GROUP}")
         templates: dict[str, Variables] = {host: listing["_meta"]["hostvars"].get(host, {}) for host in hosts}
@@ -119,11 +123,27 @@ def load_members(
     return inventory
 
 
+def other_groups_remedy(inventories: Sequence[Path], group: str = GROUP) -> str:
+    """Return which other groups there are, those with etcd in their name first, and how to take one of them."""
+    names = [name for name in Ansible(inventories).groups() if name != group]
+    names.sort(key=lambda name: GROUP not in name.lower())
+    listed = ", ".join(map(printable, names[:_MOST_GROUPS])) + (", ..." if len(names) > _MOST_GROUPS else "")
+    has = f"the inventory has the groups {listed}" if names else "the inventory has only the group all"
+    return f"{has}; name the one with the members in {argument('group')}"
+
+
 def _hosts_of(listing: Variables, group: str) -> list[str]:
     """Return the hosts of a group and all its subgroups."""
-    content = listing.get(group, {})
-    hosts = [host for subgroup in content.get("children", ()) for host in _hosts_of(listing, subgroup)]
-    return list(dict.fromkeys([*content.get("hosts", ()), *hosts]))
+    hosts: list[str] = []
+    visited = set()
+    waiting = [group]
+    while waiting:
+        name = waiting.pop()
+        if name not in visited:
+            visited.add(name)
+            hosts += listing.get(name, {}).get("hosts", ())
+            waiting += reversed(listing.get(name, {}).get("children", ()))
+    return list(dict.fromkeys(hosts))
 
 
 def _differences(

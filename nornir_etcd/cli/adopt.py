@@ -14,7 +14,8 @@ import typer
 
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
-from nornir_etcd.exceptions import InventoryError, NornirEtcdError
+from nornir_etcd.exceptions import OPTIONS, InventoryError, NornirEtcdError
+from nornir_etcd.notation.lists import items_in
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.text import harmless
 
@@ -43,7 +44,10 @@ def adopt(
         list[Path] | None,
         typer.Option(metavar="PATH", help="Take names and SSH settings from an Ansible inventory. Repeatable."),
     ] = None,
-    port: Annotated[int | None, typer.Option("-p", "--port", help="SSH port.")] = None,
+    group: Annotated[
+        str, typer.Option(metavar="NAME", help="Group of the members in the Ansible inventory. Default: etcd.")
+    ] = "",
+    port: Annotated[int | None, typer.Option("-p", "--port", min=0, max=65535, help="SSH port.")] = None,
     key: Annotated[Path | None, typer.Option("-i", "--key", metavar="FILE", help="SSH key.")] = None,
     jump: Annotated[str, typer.Option("-J", "--jump", metavar="[USER@]HOST", help="SSH jump host.")] = "",
     ask_sudo_password: Annotated[
@@ -69,7 +73,11 @@ def adopt(
     from nornir_etcd.adoption.session import SshLogin
     from nornir_etcd.report.console import print_view
 
+    OPTIONS.update(group="--group")
+    hosts = items_in(*hosts or ())
     with prompts.errors_reported():
+        if group and not from_ansible:
+            raise InventoryError("--group: requires --from-ansible")
         password = ""
         if ask_sudo_password:
             password = prompts.ask("-K", "password for sudo on the hosts", instead="log in as root")
@@ -77,17 +85,18 @@ def adopt(
         on_interrupt(UNCHANGED, discard_stages, (signal.SIGINT, signal.SIGTERM, signal.SIGHUP))
         login = SshLogin(port, key, jump, password)
         if config := _workspace(directory):
-            in_ansible = read_ansible_hosts(from_ansible or [])
+            in_ansible = read_ansible_hosts(from_ansible or [], group)
             named = connections(hosts, in_ansible, login) if hosts else {}
             selected = named or {host.name: host.connection for host in in_ansible if host.is_etcd}
             if config.parent == directory or not selected or _has_cluster(config, selected):
                 _add(config, named, in_ansible, confirmed=yes)
                 return
         adopted = run(
-            hosts or [],
+            hosts,
             directory,
             login=login,
             inventories=from_ansible or [],
+            group=group,
             ca_key=not no_ca_key,
             trust=partial(_trusted, confirmed=yes),
         )

@@ -6,6 +6,7 @@ import atexit
 import gc
 import json
 import logging
+import os
 import re
 import shlex
 import sys
@@ -27,9 +28,11 @@ from nornir_etcd.cli.options import (
     check_command_options,
     offered,
     option_names,
+    option_values,
     source_file,
 )
 from nornir_etcd.cli.streams import outlive_readers
+from nornir_etcd.cli.words import read_words
 from nornir_etcd.exceptions import OPTIONS, NornirEtcdError
 from nornir_etcd.report.exit_codes import INTERRUPTED, NOT_CHECKED, USAGE
 
@@ -50,7 +53,8 @@ def command(runbook: Callable[..., Report]) -> Callable[..., None]:
     """
     options = offered(runbook)
 
-    def run(**values: Any) -> None:
+    def run(**typed: Any) -> None:
+        values = option_values(options, typed)
         session = CommonOptions(**{name: values.pop(name) for name in CommonOptions._fields if name in values})
         raise _Ended(_run_and_print(runbook, session, values))
 
@@ -109,15 +113,27 @@ def run_app(app: typer.Typer) -> None:
     """
     OPTIONS.update(option_names(), executor="--dask")
     outlive_readers()
+    _read_environment()
+    words, warnings = read_words(app, sys.argv[1:])
+    for warning in warnings:
+        prompts.warn(warning)
     try:
-        app()
+        app(words)
     except _Ended:
         raise
     except SystemExit as end:
-        words = sys.argv[1:]
         if end.code == USAGE and ("--exit-style=nagios" in words or ("--exit-style", "nagios") in pairwise(words)):
             raise SystemExit(_print_failure("nagios", USAGE, "wrong usage: see --help")) from end
         raise
+
+
+def _read_environment() -> None:
+    """Correct variables that would leave the output empty, or create a folder called ~. Units and cron expand no ~."""
+    if not re.fullmatch("[1-9][0-9]{0,4}", os.environ.get("COLUMNS", "")):
+        os.environ.pop("COLUMNS", None)
+    for name in ("XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"):
+        if name in os.environ:
+            os.environ[name] = os.path.expanduser(os.environ[name])  # noqa: PTH111 - Path fails on an unknown user
 
 
 def rarely_collect_garbage() -> None:

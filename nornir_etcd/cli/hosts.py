@@ -13,9 +13,10 @@ from typing import TYPE_CHECKING, Annotated, TypeVar
 import typer
 
 from nornir_etcd.cli.interrupt import answerable, held
-from nornir_etcd.cli.options import ConfigOption, split_names
+from nornir_etcd.cli.options import ConfigOption
 from nornir_etcd.cli.prompts import errors_reported, refuse, say, warn
 from nornir_etcd.exceptions import HostKeyChanged, InventoryError, NornirEtcdError
+from nornir_etcd.notation.lists import items_in
 from nornir_etcd.report.exit_codes import USAGE
 
 if TYPE_CHECKING:
@@ -46,7 +47,9 @@ def _hosts() -> None:
 @app.command()
 def trust(
     config: ConfigOption = Path("config.yaml"),
-    hosts: Annotated[str, typer.Option(metavar="NAME,...", help="Fetch keys from these hosts only.")] = "",
+    hosts: Annotated[
+        list[str] | None, typer.Option(metavar="NAME,...", help="Fetch keys from these hosts only. Repeatable.")
+    ] = None,
     yes: Annotated[bool, typer.Option("--yes", help="Add new keys without asking.")] = False,
 ) -> None:
     """Fetch the SSH host keys, show their fingerprints and add new keys to known_hosts.
@@ -55,7 +58,7 @@ def trust(
     each host.
     """
     with errors_reported():
-        raise SystemExit(_trust(config, split_names(hosts), confirmed=yes))
+        raise SystemExit(_trust(config, items_in(*hosts or ()), confirmed=yes))
 
 
 def _trust(config: Path, names: Sequence[str], *, confirmed: bool) -> int:

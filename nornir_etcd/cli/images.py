@@ -15,9 +15,10 @@ import typer
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.hosts import REFUSED, UNREACHED, side_by_side
 from nornir_etcd.cli.interrupt import on_interrupt
-from nornir_etcd.cli.options import ConfigOption, SettingsOption, read_inventory, split_names
+from nornir_etcd.cli.options import ConfigOption, SettingsOption, read_inventory
 from nornir_etcd.exceptions import ImageError, InventoryError, NornirEtcdError, RemoteError
 from nornir_etcd.images.reference import Reference, parse_reference
+from nornir_etcd.notation.lists import items_in
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -33,7 +34,9 @@ R = TypeVar("R")
 
 app = typer.Typer(help="Distribute images without internet access.", no_args_is_help=True, rich_markup_mode=None)
 
-_From = Annotated[Path, typer.Option("--from", metavar="DIR", help="Directory with image archives (*.tar).")]
+_From = Annotated[
+    list[Path], typer.Option("--from", metavar="DIR", help="Directory with image archives (*.tar). Repeatable.")
+]
 
 
 @app.command("list")
@@ -89,7 +92,9 @@ def load(
     source: _From,
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
-    hosts: Annotated[str, typer.Option(metavar="NAME,...", help="Load images on these hosts only.")] = "",
+    hosts: Annotated[
+        list[str] | None, typer.Option(metavar="NAME,...", help="Load images on these hosts only. Repeatable.")
+    ] = None,
     ask_sudo_password: Annotated[
         bool, typer.Option("-K", "--ask-sudo-password", help="Ask for the sudo password of the hosts.")
     ] = False,
@@ -100,7 +105,7 @@ def load(
     with prompts.errors_reported():
         nr, clusters = read_inventory(config, settings)
         members = {member.name: member for cluster in clusters for member in cluster.members}
-        names = split_names(hosts)
+        names = items_in(*hosts or ())
         if unknown := [name for name in names if name not in members]:
             problem = "is not in the group etcd, or leaves its cluster"
             raise InventoryError(*(f"--hosts: {name} {problem}" for name in unknown))
@@ -118,8 +123,8 @@ def _needed(clusters: Sequence[Cluster]) -> dict[Reference, list[str]]:
     return needed(clusters)
 
 
-def _chosen(expected: Iterable[Reference], directory: Path) -> list[Chosen]:
-    """Return the image in a directory's archives for each reference.
+def _chosen(expected: Iterable[Reference], directories: Sequence[Path]) -> list[Chosen]:
+    """Return the image in the archives of some directories for each reference.
 
     Raises:
         InventoryError: with every unreadable archive, or every missing image.
@@ -127,7 +132,8 @@ def _chosen(expected: Iterable[Reference], directory: Path) -> list[Chosen]:
     from nornir_etcd.images.archive import archives_in, images_in
     from nornir_etcd.images.choice import choose
 
-    images = [image for images_in_archive in _each(images_in, archives_in(directory)) for image in images_in_archive]
+    archives = [archive for directory in dict.fromkeys(directories) for archive in archives_in(directory)]
+    images = [image for images_in_archive in _each(images_in, archives) for image in images_in_archive]
     return _each(lambda reference: choose(reference, images), expected)
 
 

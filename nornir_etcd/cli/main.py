@@ -18,7 +18,7 @@ from nornir_etcd import runbooks
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.command import SETTINGS, command, commands, group, rarely_collect_garbage, run_app
 from nornir_etcd.cli.interrupt import held
-from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.exceptions import OPTIONS, InventoryError
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
@@ -114,6 +114,9 @@ def init(
         list[Path] | None,
         typer.Option(metavar="PATH", help="Import hosts and variables from an Ansible inventory. Repeatable."),
     ] = None,
+    group: Annotated[
+        str, typer.Option(metavar="NAME", help="Group of the members in the Ansible inventory. Default: etcd.")
+    ] = "",
     playbook: Annotated[
         Path | None, typer.Option(metavar="FILE", help="Also import the variables of the etcd plays in this playbook.")
     ] = None,
@@ -145,7 +148,7 @@ def init(
         if is_workspace(directory) and not from_ansible:
             _offer(directory, confirmed=yes)
             return
-        files_of_ansible, not_converted = _of_ansible(from_ansible or [], playbook)
+        files_of_ansible, not_converted = _of_ansible(from_ansible or [], playbook, group)
         with held():
             lay_out(directory, files_of_ansible)
     for line in not_converted:
@@ -193,16 +196,19 @@ def _lay_out_to_verify(directory: Path, config: Path) -> None:
         prompts.say(f"not copied, because it is outside this workspace: {path}")
 
 
-def _of_ansible(inventories: list[Path], playbook: Path | None) -> tuple[dict[str, str], list[str]]:
+def _of_ansible(inventories: list[Path], playbook: Path | None, group: str) -> tuple[dict[str, str], list[str]]:
     """Return workspace files made from an Ansible inventory, and what was not converted."""
     if not inventories:
-        if playbook:
-            raise InventoryError("--playbook: requires --from-ansible")
+        if playbook or group:
+            raise InventoryError(f"{'--playbook' if playbook else '--group'}: requires --from-ansible")
         return {}, []
-    from nornir_etcd.ansible.members import load_members
+    if playbook and group:
+        raise InventoryError("--group: cannot be used with --playbook, whose plays name the group")
+    from nornir_etcd.ansible.members import GROUP, load_members
     from nornir_etcd.ansible.nornir_inventory import inventory_files, left_out
 
-    carried = load_members(inventories, playbook, secrets=False)
+    OPTIONS.update(group="--group")
+    carried = load_members(inventories, playbook, group or GROUP, secrets=False)
     return inventory_files(carried), left_out(carried)
 
 

@@ -1,6 +1,6 @@
 """The options of a runbook's command: those of its arguments, and those that all runbooks have."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import cache
 from inspect import Parameter, signature
@@ -16,6 +16,7 @@ from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 from nornir_etcd.earlier_names import OPTIONS as EARLIER
 from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.notation.lists import items_in
 from nornir_etcd.report.events import EventFile
 from nornir_etcd.report.exit_codes import ExitStyle
 from nornir_etcd.runbooks.arguments import Option, option_of
@@ -33,6 +34,7 @@ SettingsOption = Annotated[
     list[str] | None, typer.Option("--set", metavar="KEY=VALUE", help="Override an inventory variable. Repeatable.")
 ]
 """Options of commands that run no runbook."""
+MOST_PROCESSES = 10000
 _Answer = TypeVar("_Answer")
 NEEDS = (
     {"filters": "hosts", "ask_ca_passphrase": "dry_run"}
@@ -124,7 +126,7 @@ class CommonOptions(NamedTuple):
         if self.endpoints:
             from nornir_etcd.cli.endpoints import nornir_for
 
-            return nornir_for(split_names(self.endpoints), cacert=self.cacert, cert=self.cert, key=self.key)
+            return nornir_for(items_in(self.endpoints), cacert=self.cacert, cert=self.cert, key=self.key)
         from nornir_etcd.run.nornir_config import init_nornir
 
         nr = init_nornir(self.config, (lambda _: None) if self.is_quiet else prompts.warn)
@@ -170,13 +172,15 @@ def _version_problems(version: str | None, values: Mapping[str, Any]) -> Iterato
         settings.etcd_version(version)
     except Unwanted as error:
         yield f"--to: {error.against(shortened(version))}"
-    if any(setting.partition("=")[0] == "etcd_version" for setting in values.get("overrides") or ()):
+    if any(setting.partition("=")[0].strip() == "etcd_version" for setting in values.get("overrides") or ()):
         yield "--to: cannot be used with --set etcd_version"
 
 
 def _session_problems(session: CommonOptions, values: Mapping[str, Any]) -> Iterator[str]:
     if values.get("pause") and not prompts.is_there():
         yield "--pause: there is no terminal to ask on"
+    if (session.processes or 0) > MOST_PROCESSES:
+        yield f"--processes: expected at most {MOST_PROCESSES}, found {session.processes}"
     if session.processes or session.dask:
         option, names = "--dask" if session.dask else "--processes", option_names()
         here = {name: getattr(session, name) for name in ("endpoints", "ask_sudo_password", "ask_ca_passphrase")}
@@ -208,14 +212,17 @@ def arguments_for(
         InventoryError: an option is malformed, or the file for --events cannot be written.
     """
     from nornir_etcd.cli import last_run
+    from nornir_etcd.runbooks.argument_values import read_arguments
 
+    # Functions of users get days too, and they are not wrapped by `runbook`.
+    values = {**values, **read_arguments({name: values[name] for name in ("within",) if name in values})}
     can_ask, get, parameters = prompts.is_there(), values.get, signature(runbook).parameters
     arguments = {**values, "options": SimpleNamespace(**session._asdict(), **values)} | {
-        "hosts": _selected_hosts(nr, split_names(get("hosts") or ""), session.filters),
+        "hosts": _selected_hosts(nr, items_in(get("hosts") or ""), session.filters),
         "overrides": dict(split_pairs("--set", get("overrides"))),
         "events": EventFile(path) if (path := get("events")) else None,
-        "lost": split_names(get("lost") or ""),
-        "remove_joining": split_names(get("remove_joining") or ""),
+        "lost": items_in(get("lost") or ""),
+        "remove_joining": items_in(get("remove_joining") or ""),
         "ask": _asking(nr, prompts.confirm) if can_ask else None,
         "offer": _asking(nr, prompts.offer) if can_ask else None,
         "confirm": get("confirm") or (_asking(nr, prompts.name) if can_ask else None),
@@ -314,15 +321,30 @@ def _typer_option(parameter: Parameter, *, hidden: bool = False) -> Parameter:
     option = option_of(parameter.annotation) or Option("")
     kind = option.kind or get_args(parameter.annotation)[0]
     default = {str: "", bool: False}.get(kind) if option.kind else parameter.default
+    text = option.text
+    if _is_list(option.value):
+        kind = list[str] | None
+        default = None
+        text += " Repeatable."
     typer_option = typer.Option(
         default,
         *_names(parameter),
         metavar=option.value,
-        help=option.text,
+        help=text,
         min=0 if int in (kind, *get_args(kind)) else None,
         hidden=hidden,
     )
     return parameter.replace(kind=Parameter.KEYWORD_ONLY, default=typer_option, annotation=kind)
+
+
+def _is_list(placeholder: str | None) -> bool:
+    return bool(placeholder and placeholder.endswith(",..."))
+
+
+def option_values(options: Sequence[Parameter], typed: Mapping[str, Any]) -> dict[str, Any]:
+    """Return what Typer has read, with each list of names as one text, as the scripts of 927b9dc expect it."""
+    lists = [option.name for option in options if _is_list(option.default.metavar)]
+    return {**typed, **{name: ",".join(typed.get(name) or ()) for name in lists}}
 
 
 def _asking(nr: "Nornir", ask: Callable[[str], _Answer]) -> Callable[[str], _Answer]:
@@ -349,11 +371,6 @@ def read_inventory(config: Path, settings: list[str] | None) -> "tuple[Nornir, t
 
     nr = init_nornir(config, prompts.warn)
     return nr, clusters_in(nr.inventory, dict(split_pairs("--set", settings)))[0]
-
-
-def split_names(text: str) -> list[str]:
-    """Split a comma-separated list."""
-    return [name.strip() for name in text.split(",") if name.strip()]
 
 
 def split_pairs(option: str, texts: list[str] | None) -> list[tuple[str, str]]:

@@ -37,8 +37,11 @@ def safe_to_stop(
         typer.Option("--accept-unknown", help="Accept that an API server, another etcd or a link cannot be checked."),
     ] = False,
     endpoints: Annotated[
-        str, typer.Option(metavar="ADDRESS,...", help="Ask all members at these addresses, without inventory or SSH.")
-    ] = "",
+        list[str] | None,
+        typer.Option(
+            metavar="ADDRESS,...", help="Ask all members at these addresses, without inventory or SSH. Repeatable."
+        ),
+    ] = None,
     cacert: Annotated[Path | None, _file("CA certificate of etcd.")] = None,
     cert: Annotated[Path | None, _file("Client certificate.")] = None,
     key: Annotated[Path | None, _file("Private key of the client certificate.")] = None,
@@ -58,7 +61,8 @@ def safe_to_stop(
 
     OPTIONS.update(hold="--hold", owner="--owner", accept_unknown="--accept-unknown")
     logging.lastResort = logging.NullHandler()  # messages from Nornir and paramiko belong only in the log
-    session = CommonOptions(config, None, endpoints, cacert, cert, key, ask_sudo_password=ask_sudo_password, quiet=True)
+    addresses = ",".join(endpoints or ())
+    session = CommonOptions(config, None, addresses, cacert, cert, key, ask_sudo_password=ask_sudo_password, quiet=True)
     with errors_reported():
         if release and hold is not None:
             raise InventoryError("--release: cannot be used with --hold")

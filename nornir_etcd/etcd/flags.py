@@ -76,9 +76,12 @@ class ValueForm(NamedTuple):
 
 BOOLEAN: Final = ValueForm("true or false", "1|0|t|f|T|F|true|false|TRUE|FALSE|True|False")
 """The spellings of strconv.ParseBool in Go."""
-WHOLE_NUMBER: Final = ValueForm("a whole number", "0|[1-9][0-9_]*|0[xX][0-9a-fA-F_]+")
+WHOLE_NUMBER: Final = ValueForm("a whole number", "0|[1-9](_?[0-9])*|0[xX](_?[0-9a-fA-F])+")
 """etcd reads a leading 0 as the sign of an octal number, so it is left out."""
-DURATION: Final = ValueForm("a duration with a unit, such as 30s", r"0|([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+")
+DURATION: Final = ValueForm(
+    "a duration with a unit, such as 30s", r"0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|[u\xb5\u03bc]s|ms|s|m|h))+"
+)
+"""What time.ParseDuration reads in Go, without a sign."""
 TEXT: Final = ValueForm("text", r".*")
 UNKNOWN: Final = ValueForm("text, a number, true or false", r".*")
 """Of flags that are not in `FLAG_LIVES`."""

@@ -18,7 +18,7 @@ from nornir_etcd.model.own_urls import lost_addresses, own_flags, url_flags
 from nornir_etcd.model.sibling import exchange
 from nornir_etcd.model.uneditable import Uneditable, by_hand
 from nornir_etcd.settings import Settings
-from nornir_etcd.settings.addresses import image_tag
+from nornir_etcd.settings.addresses import image_tag, tag_like
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
@@ -143,7 +143,7 @@ def as_found(member: Member, text: str | None, newest: str = "") -> Settings:
     if is_named:
         name = settings.etcd_image.rpartition(":")[0]
     else:
-        version = _as_tag(version, tag)
+        version = tag_like(version, tag) or version
     if name in OWN_IMAGES:
         version = f"v{re.sub('^v|-[0-9]+$', '', version)}"
     if version == tag and not is_named:
@@ -162,13 +162,6 @@ def newest_tag(members: Iterable[MemberState]) -> str:
 
 def _release(tag: str) -> tuple[int, ...]:
     return version_or_none(tag) or ()
-
-
-def _as_tag(version: str, present: str) -> str:
-    """Return a version that has only numbers in the form of the present tag: 3.5.36-0 beside 3.5.21-0."""
-    if not re.fullmatch(r"[0-9.]+", version) or not re.fullmatch(r"v?[0-9.]+(-[0-9]+)?", present):
-        return version
-    return f"{'v' * present.startswith('v')}{version}{'-0' * ('-' in present)}"
 
 
 def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:

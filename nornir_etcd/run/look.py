@@ -164,6 +164,10 @@ def look_at(nr: Nornir, cluster: Cluster, run: Run, *, deep: bool, host_details:
         observation = replace(observation, milestones=observe_milestones(nr, cluster, observation))
     if deep and ssh and len(cluster.members) > 1:
         observation = observe_handshakes(nr, cluster, store, observation)
+    if "version" in runbook.changes and "etcd_version" in (run.options.overrides or {}):
+        from nornir_etcd.plan.upgrade.tags import with_running_tags  # noqa: PLC0415 - only `upgrade` needs it
+
+        cluster = with_running_tags(cluster, observation)
     desired = desired_state(with_host_details(cluster, observation), run, content, observation)
     look = Look(nr, run, content, observation, desired, deep)
     look.announce("observed")

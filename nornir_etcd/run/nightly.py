@@ -42,8 +42,8 @@ def parts_without(left_out: str | Sequence[str]) -> tuple[Part, ...]:
     Raises:
         InventoryError: a name is not that of a part, or no part is left.
     """
-    texts, parts = [left_out] if isinstance(left_out, str) else left_out, get_args(Part)
-    names = [name.strip() for text in texts for name in text.split(",")]
+    parts = get_args(Part)
+    names = [left_out] if isinstance(left_out, str) else left_out
     if wrong := [name for name in names if name not in parts]:
         raise InventoryError(f"{argument('without')}: expected one of {', '.join(parts)}, found {wrong[0]!r}")
     if set(parts) <= set(names):

@@ -192,7 +192,7 @@ def _notes(progress: Progress) -> Iterator[str]:
     look, run = progress.look, progress.look.run
     yield from look.notes
     yield from progress.notes
-    version = (run.options.overrides or {}).get("etcd_version")
+    version = look.cluster.members[0].settings.etcd_version if look.desired.names_version else None
     in_inventory = look.nr.inventory.hosts[look.cluster.members[0].name].get("etcd_version")
     differs = in_inventory != version if in_inventory else look.cluster.managed  # others' clusters keep their release
     if version and differs and set(running_releases(look.state).values()) == {parse_version(version)}:

@@ -11,6 +11,7 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.deployment.extra_flags import flag_refusals
 from nornir_etcd.plan.deployment.stopped import start_refusals
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.quorum import runtime_fault
@@ -29,8 +30,8 @@ def preflighted(desired: Desired, observation: ClusterObservation, plan: Plan) -
     state = cluster_state(desired.cluster, observation)
     if refusal := access_refusal(state, desired.allowed, plan):
         return Plan(refusals=(refusal,), final=True), []
-    if stopped := tuple(start_refusals(state, plan)):
-        return Plan(refusals=stopped, final=True), []
+    if would_not_start := (*start_refusals(state, plan), *flag_refusals(desired, plan)):
+        return Plan(refusals=would_not_start, final=True), []
     if plan.final:
         return plan, []
     evidence = ClusterFacts(state, {}, desired.now)

@@ -1,5 +1,6 @@
 """`safe-to-stop`: may a machine stop now? A hold keeps that right for a while, so that nobody takes a second member."""
 
+import math
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -15,6 +16,7 @@ from nornir_etcd.apply.locks.holder import Holder, this_run
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import no_quorum
+from nornir_etcd.notation.quantities import seconds_in
 from nornir_etcd.plan.gate.question import SEE
 from nornir_etcd.plan.safe_to_stop import Judgement, judge_stop
 from nornir_etcd.report.exit_codes import NOT_CHECKED
@@ -23,6 +25,7 @@ from nornir_etcd.run.inventory import clusters_in, host_names, whole_inventory
 from nornir_etcd.run.tenants import ObservedMachine, Tenant, machine_named
 from nornir_etcd.settings.problems import shortened
 
+SHORTEST_HOLD = timedelta(seconds=5)
 LONGEST_HOLD = timedelta(days=7)
 NO_HOLD = "there is no hold for it"
 ANSWERS = {
@@ -31,7 +34,6 @@ ANSWERS = {
     None: ("unknown whether {} may stop", NOT_CHECKED),
 }
 """The beginning of the line, and the exit code."""
-_DURATION = r"(?a)(?:(\d{1,4})d)?(?:(\d{1,4})h)?(?:(\d{1,6})m)?(?:(\d{1,8})s)?"
 _OWNER = r"[^\s\x00-\x1f\x7f].{0,99}"
 
 
@@ -253,13 +255,9 @@ def _holder(owner: str | None) -> Holder:
 
 
 def _duration(hold: str | timedelta) -> timedelta:
-    """Return the time of a hold, which is written as for kubectl: 90s, 30m, 1h30m."""
-    duration = hold
-    if not isinstance(duration, timedelta):
-        match = re.fullmatch(_DURATION, str(hold).strip())
-        days, hours, minutes, seconds = map(int, match.groups("0")) if match else (0, 0, 0, 0)
-        duration = timedelta(days=days, hours=hours, minutes=minutes, seconds=seconds)
-    if not timedelta(seconds=5) <= duration <= LONGEST_HOLD:
+    """Return the time of a hold, such as 90s, 1.5h or 1h30m. A number needs a unit."""
+    seconds = seconds_in(hold)
+    if seconds is None or not SHORTEST_HOLD.total_seconds() <= seconds <= LONGEST_HOLD.total_seconds():
         fault = f"expected a time from 5s to {LONGEST_HOLD.days}d, such as 30m or 1h30m, found {shortened(str(hold))}"
         raise InventoryError(f"{argument('hold')}: {fault}")
-    return duration
+    return timedelta(seconds=math.ceil(seconds))  # a lease of etcd has whole seconds

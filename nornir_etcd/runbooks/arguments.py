@@ -4,9 +4,10 @@ An argument is described once, in its annotation: for `help()`, notebooks and `-
 """
 
 from collections.abc import Callable, Iterable, Mapping
+from functools import wraps
 from inspect import cleandoc, signature
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple, TypeVar, get_args
+from typing import TYPE_CHECKING, Annotated, Any, NamedTuple, TypeVar, cast, get_args
 
 from nornir_etcd.report.events import Events
 
@@ -130,7 +131,7 @@ def option_of(annotation: Any) -> Option | None:
 
 
 def runbook(function: _Runbook) -> _Runbook:
-    """Add the descriptions of its arguments to a function's docstring, and show only their types in its signature."""
+    """Return a function that reads its arguments first, describes them in its docstring and shows only their types."""
     lines, shown, parameters = ["Args:", "    nr: Nornir with the inventory."], signature(function), []
     for name, parameter in shown.parameters.items():
         option, annotation = option_of(parameter.annotation), parameter.annotation
@@ -141,4 +142,12 @@ def runbook(function: _Runbook) -> _Runbook:
         parameters.append(parameter.replace(annotation=annotation))
     function.__signature__ = shown.replace(parameters=parameters)  # type: ignore[attr-defined]  # help() reads it
     function.__doc__ = "\n".join([cleandoc(function.__doc__ or ""), "", *lines, "", _RESULT])
-    return function
+    switches = [parameter.name for parameter in parameters if parameter.annotation in (bool, bool | None)]
+
+    @wraps(function)
+    def run(*nornir: Any, **arguments: Any) -> Any:
+        from nornir_etcd.runbooks.argument_values import read_arguments
+
+        return function(*nornir, **read_arguments(arguments, switches))
+
+    return cast("_Runbook", run)

@@ -1,6 +1,6 @@
 """`certs renew`: renew certificates early."""
 
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, cast
 
 from nornir_etcd.runbooks.arguments import (
     Batch,
@@ -30,7 +30,12 @@ def certs_renew(
     overrides: Overrides = None,
     dry_run: DryRun = None,
     within: Annotated[
-        int | None, Option("Renew what expires within this time. Defaults to etcd_renew_days.", "DAYS")
+        int | str | None,
+        Option(
+            "Renew what expires within this time, such as 30 or 4w. Defaults to etcd_renew_days.",
+            "DAYS",
+            kind=str | None,
+        ),
     ] = None,
     force: Annotated[bool, Option("Renew certificates that are not due.")] = False,
     canary: Canary = 0,
@@ -53,4 +58,5 @@ def certs_renew(
 
     renew = Runbook("certs renew", frozenset({"certificates"}), (served.check, authorities.check), deep=False)
     fleet = Fleet(executor, results, canary, batch, max_failures)
-    return run_clusters(renew, nr, Options(hosts, overrides, dry_run, events, renewal=Renewal(within, force)), fleet)
+    renewal = Renewal(cast("int | None", within), force)  # `runbook` has read the days
+    return run_clusters(renew, nr, Options(hosts, overrides, dry_run, events, renewal=renewal), fleet)

@@ -4,7 +4,7 @@ import re
 from ipaddress import IPv4Address, IPv6Address, ip_address
 
 from nornir_etcd.settings.problems import Unwanted
-from nornir_etcd.settings.values import checked_items, matched, matching, string
+from nornir_etcd.settings.values import checked_items, matched, string
 
 _LABEL = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 _ENTRY = r"([^=,\s]+)=(https?)://(\[[^\]\s,]+\]|[^:/\[\]\s,]+):([0-9]{1,5})/?"
@@ -135,6 +135,8 @@ def registry(value: object) -> str:
     https://github.com/distribution/reference/blob/main/normalize.go).
     """
     expected = "a registry as host or host:port, such as registry.example.com"
+    if "/" in string(value, expected):
+        raise Unwanted(expected, "write it without https:// or a slash; a path belongs in registry_project")
     text, host, port = matched(_REGISTRY, value, expected).group(0, 1, 2)
     if port and not 0 < int(port) <= MAX_PORT:
         raise Unwanted(expected)
@@ -147,16 +149,19 @@ def registry(value: object) -> str:
     return text
 
 
-registry_project = matching(
-    rf"(?!.{{201}}){_COMPONENT}(?:/{_COMPONENT})*",
-    "a project in the registry, in lower case, such as ikubeops or team/etcd",
-)
+def registry_project(value: object) -> str:
+    """Return the path of a project in a registry; empty if images are at its top."""
+    if value == "":
+        return ""
+    expected = "a project in the registry, in lower case, such as ikubeops or team/etcd"
+    return matched(rf"(?!.{{201}}){_COMPONENT}(?:/{_COMPONENT})*", value, expected)[0]
 
 
 def image(value: object) -> str:
     """Return a full image reference: registry/path:tag, optionally with a digest."""
     expected = "an image with registry and tag, such as registry.example.com/project/etcd:3.5.16-0"
-    reference = matched(_IMAGE, value, expected)
+    # An empty registry_project leaves two slashes.
+    reference = matched(_IMAGE, re.sub("^([^/]*[^/:])//", r"\1/", string(value, expected)), expected)
     try:
         registry(reference[1])
     except Unwanted as unwanted:
@@ -167,3 +172,12 @@ def image(value: object) -> str:
 def image_tag(reference: str) -> str:
     """Return the tag of a valid image reference."""
     return reference.partition("@")[0].rpartition(":")[2]
+
+
+def tag_like(release: str, tag: str) -> str:
+    """Return a release in the form of a tag: 3.5.36-0 for 3.5.36 beside 3.5.21-0. Empty if that form is unknown."""
+    if not re.fullmatch(r"[0-9.]+", release) or not re.fullmatch(r"v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9]+)?", tag):
+        return ""
+    if re.fullmatch(rf"v?{re.escape(release)}(-.*)?", tag):
+        return tag
+    return f"{'v' * tag.startswith('v')}{release}{'-0' * ('-' in tag)}"

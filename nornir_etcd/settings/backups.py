@@ -1,14 +1,17 @@
 """Validates the variables of backups. Each function returns a normalized value, or raises Unwanted."""
 
 import re
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
+from nornir_etcd.notation.paths import LOCAL_NAME, is_remote
 from nornir_etcd.settings.problems import Unwanted
 from nornir_etcd.settings.values import checked_items, controller_path, matched, string
 
 S3 = "s3://"
 # Bucket names: https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html
 _S3 = r"s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9._-]+)*/?"
+_MOUNTED = ("nfs", "smb", "cifs", "ssh", "sftp", "scp", "rsync", "ftp", "file")
+_MOUNT = "mount a folder of another machine, and set the path of the mount"
 # https://github.com/C2SP/C2SP/blob/main/age.md and the two types of SSH keys that age accepts.
 _RECIPIENTS = "public keys: age1..., ssh-ed25519 ... or ssh-rsa ..."
 _RECIPIENT = r"age1[0-9a-z]{58}|ssh-(ed25519|rsa) [A-Za-z0-9+/]{60,2000}={0,2}( .*)?"
@@ -18,11 +21,21 @@ def backup_location(value: object) -> str:
     """Return where backups are stored: a folder on the controller, or s3://BUCKET/PREFIX."""
     expected = "a folder on the controller, or s3://BUCKET/PREFIX"
     text = string(value, expected)
-    if "://" not in text:
-        return controller_path(text)
-    if not re.fullmatch(_S3, text) or ".." in text:
-        raise Unwanted(expected, "set etcd_backup_endpoint for a store that is not Amazon's" if S3 not in text else "")
-    return text.rstrip("/")
+    scheme, _, place = text.partition(":")
+    if scheme.lower() == "file" and (folder := re.fullmatch(r"(?://(?:localhost)?)?(/[^/].*)", place)):
+        return controller_path(unquote(folder[1]))
+    if scheme.lower() in {"s3", "s3a"} and place:
+        url = f"s3:{place}"
+        if not re.fullmatch(_S3, url) or ".." in url:
+            raise Unwanted(expected, "" if place.startswith("//") else f"write {S3} with two slashes")
+        return url.rstrip("/")
+    if place.startswith("//") and scheme.lower() not in _MOUNTED:
+        raise Unwanted(expected, "set etcd_backup_endpoint for a store that is not Amazon's")
+    if text.startswith("//"):
+        raise Unwanted(expected, f"{_MOUNT}; for a local folder, write one slash")
+    if is_remote(text):
+        raise Unwanted(expected, f"{_MOUNT}; {LOCAL_NAME}")
+    return controller_path(text)
 
 
 def store_url(value: object) -> str:
@@ -42,8 +55,8 @@ def store_url(value: object) -> str:
 
 
 def recipients(value: object) -> tuple[str, ...]:
-    """Return public keys from a list, a JSON list in a string, or a single key."""
-    return checked_items(_recipient, value, _RECIPIENTS)
+    """Return public keys see `list_items`. Keys of SSH have spaces, and any text as their comment."""
+    return checked_items(_recipient, value, _RECIPIENTS, start="age1[0-9a-z]{58}|ssh-[a-z0-9]+ AAAA")
 
 
 def identity(value: object) -> str:

@@ -11,10 +11,10 @@ Name = Annotated[str, BeforeValidator(values.simple_name)]
 NodePath = Annotated[str, BeforeValidator(values.node_path)]
 ControllerPath = Annotated[str, BeforeValidator(values.controller_path)]
 EnvironmentVariable = Annotated[str, BeforeValidator(values.environment_variable)]
-Days = Annotated[int, BeforeValidator(values.whole_number(1, 36500, "days"))]
-Seconds = Annotated[int, BeforeValidator(values.whole_number(1, 86400, "seconds"))]
-Milliseconds = Annotated[int, BeforeValidator(values.whole_number(1, 60000, "milliseconds"))]
-Bytes = Annotated[int, BeforeValidator(values.whole_number(1, 2**63 - 1, "bytes"))]
+Days = Annotated[int, BeforeValidator(values.duration(1, 36500, "days"))]
+Seconds = Annotated[int, BeforeValidator(values.duration(1, 86400, "seconds"))]
+Milliseconds = Annotated[int, BeforeValidator(values.duration(1, 60000, "milliseconds"))]
+Bytes = Annotated[int, BeforeValidator(values.size(1))]
 Entries = Annotated[int, BeforeValidator(values.whole_number(1, 2**63 - 1, "entries"))]
 Preset = Literal["cfssl", "kubeadm", "found"]
 
@@ -39,7 +39,7 @@ class Settings(BaseModel):
     registry: Annotated[str, BeforeValidator(addresses.registry)] = "registry.ikubeops.local"
     """Image registry, as host or host:port."""
     registry_project: Annotated[str, BeforeValidator(addresses.registry_project)] = "ikubeops"
-    """Project in the registry."""
+    """Project in the registry. Empty if it has none, as registry.k8s.io."""
     etcd_image: Annotated[str, BeforeValidator(addresses.image)] = (
         "{{ registry }}/{{ registry_project }}/etcd:{{ etcd_version }}"
     )
@@ -129,7 +129,7 @@ class Settings(BaseModel):
     """Seconds that the controller waits for an answer from a port or a member."""
     etcd_initial_cluster_token: Name = "etcd-{{ deploy_name }}"  # noqa: S105 - no secret
     """Token of the cluster."""
-    etcd_quota_backend_bytes: Annotated[int, BeforeValidator(values.whole_number(2**20, 2**63 - 1, "bytes"))] = 2**31
+    etcd_quota_backend_bytes: Annotated[int, BeforeValidator(values.size(2**20))] = 2**31
     """Size in bytes at which etcd rejects writes. At most 8 GiB is recommended."""
     # Six WAL segments of 64 MiB (SegmentSizeBytes, https://github.com/etcd-io/etcd/blob/v3.5.16/server/storage/wal/wal.go;
     # --max-wals keeps 5, one is allocated ahead) and 128 MiB for snapshots.
@@ -139,10 +139,10 @@ class Settings(BaseModel):
     """Free bytes that ca_dir and kube_base_dir need. etcd's files take some 20 kB."""
     etcd_snapshot_count: Entries = 10000
     """Committed entries after which a member snapshots its log."""
-    etcd_heartbeat_interval: Annotated[int, BeforeValidator(values.whole_number(1, 10000, "milliseconds"))] = 100
+    etcd_heartbeat_interval: Annotated[int, BeforeValidator(values.duration(1, 10000, "milliseconds"))] = 100
     """Milliseconds between the leader's heartbeats."""
     # At most 50000 ms: maxElectionMs, https://github.com/etcd-io/etcd/blob/v3.5.16/server/embed/config.go
-    etcd_election_timeout: Annotated[int, BeforeValidator(values.whole_number(5, 50000, "milliseconds"))] = 1000
+    etcd_election_timeout: Annotated[int, BeforeValidator(values.duration(5, 50000, "milliseconds"))] = 1000
     """Milliseconds without a heartbeat until an election; at least five heartbeats."""
     etcd_tls_min_version: Literal["TLS1.2", "TLS1.3"] = "TLS1.2"
     """Minimum TLS version that etcd accepts."""
@@ -174,7 +174,7 @@ class Settings(BaseModel):
     etcd_health_timeout: Seconds = 150
     """Seconds to wait for the cluster to become healthy."""
     # With less than 2.5 s, a kubelet 1.36 had not forgotten the old Pod in 2 of 8 restarts, and took 15 to 17 s.
-    etcd_restart_pause_ms: Annotated[int, BeforeValidator(values.whole_number(0, 60000, "milliseconds"))] = 3000
+    etcd_restart_pause_ms: Annotated[int, BeforeValidator(values.duration(0, 60000, "milliseconds"))] = 3000
     """Milliseconds for which a restart keeps the manifest of a static Pod out after its container has gone. 0: it is
     replaced in place, which takes twice as long."""
     etcd_snapshot_timeout: Seconds = 600
@@ -207,7 +207,7 @@ class Settings(BaseModel):
     """Number of days of which to keep the newest backup."""
     etcd_backup_keep_weekly: Annotated[int, BeforeValidator(values.whole_number(0, 10000, "backups"))] = 4
     """Number of weeks of which to keep the newest backup."""
-    etcd_backup_warning_hours: Annotated[int, BeforeValidator(values.whole_number(0, 100000, "hours"))] = 0
+    etcd_backup_warning_hours: Annotated[int, BeforeValidator(values.duration(0, 100000, "hours"))] = 0
     """Age in hours above which the newest backup is a warning. 0: none."""
     etcd_rehearsal_host: Name | None = None
     """Inventory name of the host on which `backup check --rehearse` restores backups. Default: the controller."""
@@ -224,7 +224,7 @@ class Settings(BaseModel):
     """99th percentile of a WAL fsync above which the disk is a warning."""
     etcd_backend_commit_warning_ms: Milliseconds = 25
     """99th percentile of a backend commit above which the disk is a warning."""
-    etcd_metrics_window: Annotated[int, BeforeValidator(values.whole_number(0, 300, "seconds"))] | None = None
+    etcd_metrics_window: Annotated[int, BeforeValidator(values.duration(0, 300, "seconds"))] | None = None
     """Least seconds during which verify measures the disk. A longer time finds a slow disk under less load. 0: it is
     not measured. Default: verify only waits, for 2 s, if the disk looks slow."""
     etcd_read_warning_ms: Milliseconds = 500
@@ -233,15 +233,15 @@ class Settings(BaseModel):
     """Entries that a member may be behind in its Raft index, or in applying it."""
     etcd_leader_changes_warning: Annotated[int, BeforeValidator(values.whole_number(1, 1000000, "changes"))] = 10
     """Leader changes per day, on average since the member's start, above which it is a warning."""
-    etcd_quota_warning_percent: Annotated[int, BeforeValidator(values.whole_number(1, 100, "percent"))] = 80
+    etcd_quota_warning_percent: Annotated[int, BeforeValidator(values.percentage(1))] = 80
     """Percentage of the quota above which the size of the database is a warning."""
     # etcd names no threshold. The operator of OpenShift takes 45 % and 100 MiB (maxFragmentedPercentage and
     # minDefragBytes, https://github.com/openshift/cluster-etcd-operator), etcd's mixin alerts at 50 % and 100 MiB.
     etcd_fragmentation_warning_bytes: Bytes = 104857600
     """Free bytes inside the database file above which verify warns and maintain defragments, if the percentage is
     exceeded too."""
-    etcd_fragmentation_warning_percent: Annotated[int, BeforeValidator(values.whole_number(0, 100, "percent"))] = (
-        "{{ 45 if etcd_fragmentation_warning_bytes | int == 104857600 else 0 }}"  # type: ignore[assignment]  # as above
+    etcd_fragmentation_warning_percent: Annotated[int, BeforeValidator(values.percentage(0))] = (
+        "{{ 45 if etcd_fragmentation_warning_bytes | bytes == 104857600 else 0 }}"  # type: ignore[assignment]  # as above
     )
     """The same as a percentage of the file. If only the bytes are changed, they alone decide. 100: only a database that
     is near its quota is defragmented."""

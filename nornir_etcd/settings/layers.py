@@ -12,6 +12,7 @@ from jinja2.exceptions import SecurityError
 from jinja2.runtime import Context
 from jinja2.sandbox import ImmutableSandboxedEnvironment
 
+from nornir_etcd.notation.quantities import bytes_in
 from nornir_etcd.settings.problems import printable, shortened
 
 DEFAULTS = "the role's defaults"
@@ -61,6 +62,7 @@ class _Sandbox(ImmutableSandboxedEnvironment):
 
 _ENVIRONMENT = _Sandbox(undefined=StrictUndefined, keep_trailing_newline=True, autoescape=False)
 _ENVIRONMENT.globals = {"range": _ENVIRONMENT.globals["range"]}  # from the sandbox, which limits it
+_ENVIRONMENT.filters["bytes"] = bytes_in
 
 
 @functools.lru_cache(maxsize=1024)

@@ -89,7 +89,12 @@ def _override_problems(hosts: Sequence[HostVariables], overrides: Mapping[str, s
 
 
 def _layers(host: HostVariables) -> list[tuple[str, Mapping[object, Any]]]:
-    return [(source, data) for source, data in host.layers if isinstance(data, Mapping)]
+    """Return the layers that are mappings. `registry_project:` without a value is empty; Jinja would write None."""
+    return [
+        (source, {**data, "registry_project": ""} if data.get("registry_project", "") is None else data)
+        for source, data in host.layers
+        if isinstance(data, Mapping)
+    ]
 
 
 def _check_host(host: HostVariables, overrides: Mapping[str, str]) -> HostSettings:

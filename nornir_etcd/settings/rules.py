@@ -12,8 +12,10 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd import versions
+from nornir_etcd.etcd.flag_values import MODE, RETENTION, never_compacts
 from nornir_etcd.etcd.flags import refused_with_tls_min
 from nornir_etcd.settings.addresses import image_tag
+from nornir_etcd.settings.backups import S3
 
 if TYPE_CHECKING:
     from nornir_etcd.settings.defaults import Settings
@@ -53,6 +55,13 @@ def recommendations(settings: Settings) -> Problems:
     """Yield values that are allowed, but not recommended."""
     if (quota := settings.etcd_quota_backend_bytes) > ADVISED_QUOTA:
         yield ("etcd_quota_backend_bytes",), f"at most {ADVISED_QUOTA} bytes (8 GiB) are recommended, found {quota}"
+    if never_compacts(settings.etcd_extra_args):
+        fault = f"expected a number of revisions for {RETENTION}, found {settings.etcd_extra_args[RETENTION]}"
+        yield ("etcd_extra_args",), f"{fault}, so etcd never compacts; write a number, or set {MODE} to periodic"
+    store = settings.etcd_backup_store
+    if settings.etcd_backup_endpoint and not store.startswith((S3, "/")):
+        text = f"{store!r} is a folder on the controller, so etcd_backup_endpoint is not used; write {S3}BUCKET/PREFIX"
+        yield ("etcd_backup_store", "etcd_backup_endpoint"), text
 
 
 def _versions_and_times(s: Settings) -> Problems:

@@ -1,19 +1,29 @@
 """Validates variables. Each function returns a normalized value, or raises Unwanted."""
 
-import json
 import posixpath
 import re
 from collections.abc import Callable, Mapping, Sequence
 from datetime import date, datetime
+from fractions import Fraction
 
-from nornir_etcd.etcd import versions
+from nornir_etcd.etcd import flag_values, versions
 from nornir_etcd.etcd.flags import BOOLEAN, OWN_FLAGS, REFUSED_FLAGS, TEXT, UNKNOWN, WHOLE_NUMBER, value_form
+from nornir_etcd.notation import quantities
+from nornir_etcd.notation.lists import items_in
+from nornir_etcd.notation.paths import LOCAL_NAME, is_remote
+from nornir_etcd.notation.quantities import whole
+from nornir_etcd.settings.inline import parsed
 from nornir_etcd.settings.problems import Unwanted, shortened
 
 _VERSION = r"v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]{1,64})?"
-_NUMBER = r"-?[0-9]{1,20}(\.[0-9]{1,20})?([eE]\+?[0-9]{1,2})?"
 _YAML_1_1 = {"yes": "true", "on": "true", "no": "false", "off": "false"}
-"""Words that are true or false in YAML 1.1, and text in YAML 1.2. etcd has no flag with these values."""
+"""Words that are true or false in YAML 1.1, and text in YAML 1.2."""
+_TIME_UNITS = {
+    "milliseconds": quantities.MILLISECOND,
+    "seconds": quantities.SECOND,
+    "hours": quantities.HOUR,
+    "days": quantities.DAY,
+}
 _NODE_PATH = r"(/[A-Za-z0-9._+@=,-]+)+"
 _FLAG = r"[a-z0-9]+(-[a-z0-9]+)*"
 _MAX_PATH = 1024
@@ -57,27 +67,43 @@ simple_name = matching(
 
 
 def whole_number(least: int, most: int, unit: str) -> Callable[[object], int]:
-    """Return a check for an integer within limits."""
+    """Return a check for a count within limits."""
+    return _within(least, most, unit, quantities.number_in)
+
+
+def size(least: int) -> Callable[[object], int]:
+    """Return a check for bytes, or a size with its unit."""
+    return _within(least, 2**63 - 1, "bytes", quantities.bytes_in, "sizes such as 512Mi or 1.5 GiB are read too")
+
+
+def duration(least: int, most: int, unit: str) -> Callable[[object], int]:
+    """Return a check for a number of these units, or a duration that is exactly such a number."""
+
+    def read(value: object) -> Fraction | None:
+        seconds = quantities.seconds_in(value, _TIME_UNITS[unit])
+        return None if seconds is None else seconds / _TIME_UNITS[unit]
+
+    return _within(least, most, unit, read, "the units are ms, s, m, h, d, w and y, as in 1.5h")
+
+
+def percentage(least: int) -> Callable[[object], int]:
+    """Return a check for a percentage, with or without its sign."""
+    return _within(least, 100, "percent", quantities.percent_in, "write 80% or 80, not 0.8")
+
+
+def _within(
+    least: int, most: int, unit: str, read: Callable[[object], Fraction | int | None], notation: str = ""
+) -> Callable[[object], int]:
+    """Return a check for a whole number. `notation` is the remedy for a value that is not just out of range."""
 
     def check(value: object) -> int:
-        number = _integer(value)
-        if number is None or not least <= number <= most:
-            raise Unwanted(f"a whole number of {unit} from {least} to {most}")
-        return number
+        number = read(value)
+        if number is not None and number.denominator == 1 and least <= number <= most:
+            return int(number)
+        is_misread = number is None or (unit == "percent" and 0 < number < 1)
+        raise Unwanted(f"a whole number of {unit} from {least} to {most}", notation if is_misread else "")
 
     return check
-
-
-def _integer(value: object) -> int | None:
-    """Return an integer from any type that inventories give it; None if it is none.
-
-    `1e7` is a float in YAML 1.2 and text in YAML 1.1, which Ansible reads. Rendered values are text, too.
-    """
-    if isinstance(value, str) and re.fullmatch(_NUMBER, value, re.ASCII):
-        value = int(value) if value.removeprefix("-").isdecimal() else float(value)
-    if isinstance(value, float) and value.is_integer():
-        value = int(value)
-    return value if isinstance(value, int) and not isinstance(value, bool) else None
 
 
 def etcd_version(value: object) -> str:
@@ -119,8 +145,8 @@ def node_path(value: object) -> str:
 
 
 def node_paths(value: object) -> tuple[str, ...]:
-    """Return a list of paths on a host (see `node_path`), from a list or a JSON list in a string."""
-    return checked_items(node_path, value, "a list of absolute paths")
+    """Return a list of paths on a host (see `node_path`), see `list_items`."""
+    return checked_items(node_path, value, "a list of absolute paths", start="/")
 
 
 def controller_path(value: object) -> str:
@@ -129,6 +155,10 @@ def controller_path(value: object) -> str:
     text = string(value, expected)
     if text.startswith("~"):
         raise Unwanted(expected, "~ is not expanded: write the path out")
+    if text.startswith("$"):
+        raise Unwanted(expected, "variables of the shell are not expanded: write the path out")
+    if is_remote(text):
+        raise Unwanted(expected, f"if it is on another machine, mount it; {LOCAL_NAME}")
     if not text or text != text.strip() or not text.isprintable() or len(text) > _MAX_PATH:
         raise Unwanted(expected)
     path = posixpath.normpath(text)
@@ -138,11 +168,11 @@ def controller_path(value: object) -> str:
 
 
 def extra_flags(value: object) -> dict[str, str]:
-    """Return etcd flags as name (without dashes) -> value, from a mapping or a JSON object in a string."""
+    """Return etcd flags as name (without dashes) -> value, from a mapping or from its text."""
     expected = "a mapping of flag names (without dashes in front) to values"
-    flags = parsed_json(value, expected)
+    flags = parsed(value, expected)
     if not isinstance(flags, Mapping):
-        raise Unwanted(expected)
+        raise Unwanted(expected, "write it as {log-level: debug, max-txn-ops: 256}")
     return {checked_item(_flag_name, name): _flag_value(name, content) for name, content in flags.items()}
 
 
@@ -151,6 +181,8 @@ def _flag_name(value: object) -> str:
     name = string(value, expected)
     if name.startswith("-"):
         raise Unwanted(expected, "remove the leading dashes")
+    if re.search("[:=]", name):
+        raise Unwanted(expected, "put a colon and a space between name and value")
     matched(_FLAG, name, expected)
     if name in OWN_FLAGS:
         raise Unwanted("flags that the manifest does not set itself", "use the variable for it, if there is one")
@@ -176,31 +208,41 @@ def _flag_value(flag: str, value: object) -> str:
             raise not_text(value, unwanted.expected) if form is TEXT else unwanted
     if form is BOOLEAN:
         text = _YAML_1_1.get(text.lower(), text)
-    elif form is WHOLE_NUMBER and not text.startswith("0"):
-        text = str(_integer(text) or text)
+    elif form is WHOLE_NUMBER and not re.fullmatch(f"0[0-9_]+|{form.pattern}", text):
+        number = quantities.bytes_in(text) if flag.endswith("-bytes") else whole(quantities.number_in(text))
+        text = text if number is None else str(number)
     elif form is UNKNOWN and text.lower() in _YAML_1_1:
         unwanted.remedy = f"write {_YAML_1_1[text.lower()]}"
         raise unwanted
-    if not text.isprintable() or not re.fullmatch(form.pattern, text):
+    if not text.isprintable():
         raise unwanted
+    if expected := flag_values.expected_instead(flag, text):
+        spelling = flag_values.spelling(flag, text)
+        raise Unwanted(f"{expected} for {flag!r} (not {shortened(value)})", spelling and f"write {spelling}")
     return text
 
 
-def list_items(value: object, expected: str) -> Sequence[object]:
-    """Return the items of a list, of a JSON list in a string, or a single one that is not in a list."""
-    content = (
-        parsed_json(value, expected) if isinstance(value, str) and value.lstrip().startswith(("[", "{")) else value
-    )
-    if isinstance(content, (str, Mapping)):
+def list_items(value: object, expected: str, start: str = "") -> Sequence[object]:
+    """Return the items of a list, of its text in YAML or JSON, or of a text with commas or spaces between them.
+
+    Args:
+        value: any of these, or a single item.
+        expected: for errors.
+        start: see `items_in`.
+    """
+    if isinstance(value, str) and not value.lstrip().startswith(("[", "{", "- ")):
+        return items_in(value, start=start) or [value]
+    content = parsed(value, expected)
+    if isinstance(content, Mapping):
         return [content]
     if not isinstance(content, (list, tuple)):
         raise Unwanted(expected)
     return content
 
 
-def checked_items(check: Callable[[object], str], value: object, expected: str) -> tuple[str, ...]:
+def checked_items(check: Callable[[object], str], value: object, expected: str, start: str = "") -> tuple[str, ...]:
     """Return the checked items of a list, see `list_items`, without duplicates."""
-    return tuple(dict.fromkeys(checked_item(check, item) for item in list_items(value, expected)))
+    return tuple(dict.fromkeys(checked_item(check, item) for item in list_items(value, expected, start)))
 
 
 def checked_item(check: Callable[[object], str], item: object) -> str:
@@ -209,13 +251,3 @@ def checked_item(check: Callable[[object], str], item: object) -> str:
         return check(item)
     except Unwanted as unwanted:
         raise Unwanted(f"{unwanted.expected} (not {shortened(item)})", unwanted.remedy) from None
-
-
-def parsed_json(value: object, expected: str) -> object:
-    """Return a string parsed as JSON, because --set and templates provide strings. Other values stay unchanged."""
-    if not isinstance(value, str):
-        return value
-    try:
-        return json.loads(value)
-    except (ValueError, RecursionError):
-        raise Unwanted(f"{expected}, as YAML or as JSON in a string") from None

@@ -34,8 +34,8 @@ class WaiverRule(NamedTuple):
 
 
 def waivers(value: object) -> tuple[WaiverRule, ...]:
-    """Return a host's waivers, from mappings or from JSON in a string."""
-    return tuple(_waiver(item) for item in list_items(value, EXPECTED))
+    """Return a host's waivers, from mappings or from their text in YAML or JSON."""
+    return tuple(_waiver(item) for item in list_items(value, EXPECTED, start="[{]"))
 
 
 def _waiver(item: object) -> WaiverRule:

@@ -231,3 +231,23 @@ def test_a_runbook_takes_ansibles_inventory(tmp_path: Path) -> None:
         2,
         "error: --hosts: nobody is not in the group etcd; it contains master-1, master-2, master-3\n",
     )
+
+
+def test_the_groups_of_an_inventory_are_named_and_one_can_be_taken(tmp_path: Path) -> None:
+    (tmp_path / "hosts.ini").write_text("[db]\nother\n[etcd_cluster]\nm1 ansible_host=127.0.0.1\n", encoding="utf-8")
+    for command in (("init", "new"), ("adopt",)):
+        done = run(PROGRAM, *command, "--from-ansible", "hosts.ini", cwd=tmp_path, env=ENV)
+        assert done.code == 2
+        assert done.err.endswith("has the groups etcd_cluster, db; name the one with the members in --group\n")
+    done = run(PROGRAM, "init", "new", "--from-ansible", "hosts.ini", "--group", "etcd_cluster", cwd=tmp_path, env=ENV)
+    assert done.code == 0, done.err
+    assert run(PROGRAM, "images", "list", cwd=tmp_path / "new").out.split()[3:] == ["m1"]
+
+
+@pytest.mark.long
+def test_a_chain_of_groups_that_ansible_cannot_read_is_one_line_with_file_and_limit(tmp_path: Path) -> None:
+    chain = "".join(f"[g{number + 1}:children]\ng{number}\n" for number in range(1500))
+    (tmp_path / "hosts.ini").write_text(f"[g0]\nm1\n{chain}[etcd:children]\ng1500\n", encoding="utf-8")
+    done = run(PROGRAM, "init", "new", "--from-ansible", "hosts.ini", cwd=tmp_path, env=ENV)
+    (line,) = done.err.splitlines()
+    assert line.startswith("error: hosts.ini: expected groups and values that are nested at most 100 deep")

@@ -9,8 +9,10 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from nornir_etcd.etcd.answers import HashKv
+from nornir_etcd.etcd.flag_values import MODE, RETENTION
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.notation.quantities import seconds_in
 from nornir_etcd.plan.data import space
 from nornir_etcd.unknown import Unknown
 
@@ -19,8 +21,6 @@ HOUR = 60 * MINUTE
 PATIENCE = 15 * MINUTE
 """Seconds after which a compaction is overdue. API servers compact every 5 min, and within 10 min if one of them fails
 (staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go). So does etcd in the mode revision (v3compactor)."""
-RETENTION = "auto-compaction-retention"
-_UNITS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "μs": 1e-6, "ms": 1e-3, "s": 1, "m": MINUTE, "h": HOUR}
 
 
 class Compaction(NamedTuple):
@@ -90,13 +90,13 @@ def _own_promise(member: MemberState, state: ClusterState, history: int) -> _Pro
     """Return how a member compacts by itself; None if it does not (parseCompactionRetention in embed/etcd.go)."""
     retention = member.flag(RETENTION)
     number = int(retention) if re.fullmatch(r"\+?[0-9]{1,18}", retention) else None
-    if member.flag("auto-compaction-mode") == "revision":
+    if member.flag(MODE) == "revision":
         # In this mode, etcd keeps one revision for each nanosecond of a duration, so it never compacts.
         if not number:
             return None
         patience = math.inf if history <= number else PATIENCE
     else:
-        seconds = _seconds(retention) if number is None else number * HOUR
+        seconds = float(seconds_in(retention.removeprefix("+")) or 0) if number is None else number * HOUR
         if not seconds:
             return None
         patience = seconds + min(seconds, HOUR) + PATIENCE  # the first compaction, and one interval
@@ -104,13 +104,6 @@ def _own_promise(member: MemberState, state: ClusterState, history: int) -> _Pro
     if member.name == state.leader or not state.leader or state.member(state.leader).flag(RETENTION) == retention:
         return _Promise(patience, f"that is left to etcd's {flag}: lower it to keep less")
     return _Promise(patience, f"{member.name} has {flag}, but only that of the leader counts: set it on every member")
-
-
-def _seconds(text: str) -> float:
-    """Return the seconds of a duration as Go writes it, such as 1h30m; 0 if it is none."""
-    units = sorted(_UNITS, key=len, reverse=True)
-    parts = re.findall(rf"([0-9]+\.?[0-9]*|\.[0-9]+)({'|'.join(units)})", text)
-    return sum(float(number) * _UNITS[name] for number, name in parts)
 
 
 def _seconds_without_compaction(state: ClusterState) -> float | None:

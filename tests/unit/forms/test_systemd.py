@@ -38,7 +38,10 @@ def test_a_service_has_the_flags_of_a_static_pod(version: str) -> None:
 
 def test_values_with_special_characters_stay_whole() -> None:
     value = 'a b "c" \\d $HOME %n ; e'
-    assert command_flags(rendered(etcd_extra_args=json.dumps({"cors": value})))["cors"] == value
+    assert (
+        command_flags(rendered(etcd_extra_args=json.dumps({"peer-cert-allowed-cn": value})))["peer-cert-allowed-cn"]
+        == value
+    )
 
 
 @pytest.mark.parametrize(

@@ -14,12 +14,15 @@ from nornir_etcd.run.safe_to_stop import LONGEST_HOLD, _duration, _holder
 from tests.unit.run.test_upgrade import nornir
 
 
-@pytest.mark.parametrize(("text", "seconds"), [("90s", 90), ("30m", 1800), (" 1h30m", 5400), ("7d", 604800)])
+@pytest.mark.parametrize(
+    ("text", "seconds"),
+    [("90s", 90), ("30m", 1800), (" 1h30m", 5400), ("7d", 604800), ("1.5h", 5400), ("30 min", 1800)],
+)
 def test_a_time_is_written_as_for_kubectl(text: str, seconds: int) -> None:
     assert _duration(text) == _duration(timedelta(seconds=seconds)) == timedelta(seconds=seconds)
 
 
-@pytest.mark.parametrize("text", ["", "30", "0m", "-5m", "8d", "1.5h", "30 min", "9" * 5000 + "m"])
+@pytest.mark.parametrize("text", ["", "30", "0m", "-5m", "8d", "1,5h", "30 M", "nan", "9" * 5000 + "m"])
 def test_another_time_is_refused_before_any_host_is_asked(text: str) -> None:
     with pytest.raises(InventoryError, match=r"^(--)?hold: expected a time from 5s to 7d, such as 30m .*, found "):
         safe_to_stop(nornir(), "master-1", hold=text)

@@ -414,7 +414,7 @@ BAD = [
         ("registry", value)
         for value in ("", "registry", "https://r.example.com", "r.example.com/x", "r.x:0", "r.x:99999")
     ),
-    *(("registry_project", value) for value in ("", "Team", "/a", "a/", "a//b", "a b", "a" * 300)),
+    *(("registry_project", value) for value in (" ", "Team", "/a", "a/", "a//b", "a b", "a" * 300)),
     *(("etcd_image", value) for value in ("", "etcd:3.5.16-0", "a.b/etcd", "a.b/Etcd:3.5.16-0", "a.b/c@sha256:00")),
     *(("deploy_name", value) for value in ("", "a/b", "..", "-a", "a-", "a b", "a" * 64, "a..b", "ü", 2024)),
     *(("etcd_initial_cluster_token", value) for value in ("", "a b", "a,b", 7)),
@@ -435,12 +435,12 @@ BAD = [
     *(("container_runtime", value) for value in ("Docker", "cri-o", "")),
     *(
         ("etcd_quota_backend_bytes", value)
-        for value in (0, -1, "2G", 1.5, 2**63, 10**5000, "9" * 5000, True, "\uff12147483648")
+        for value in (0, -1, "2X", 1.5, 2**63, 10**5000, "9" * 5000, True, "\uff12147483648")
     ),
     *(("etcd_heartbeat_interval", value) for value in (0, "", 10001)),
     *(("etcd_election_timeout", value) for value in (0, 50001)),
     *(("etcd_cert_days", value) for value in (0, -1, 36501, float("nan"))),
-    *(("etcd_extra_sans", value) for value in ("a, b", "", ["a b"], [1], {"a": 1}, ["*"], ["*.*.a"], 5, [["a"]])),
+    *(("etcd_extra_sans", value) for value in ("a; b", "", ["a b"], [1], {"a": 1}, ["*"], ["*.*.a"], 5, [["a"]])),
     *(
         ("etcd_extra_args", value)
         for value in ("--a=b", ["a"], {"--a": 1}, {1: 2}, {"a": None}, {"a": [1]}, {"A": 1}, {"a": "b\nc"})
@@ -509,6 +509,8 @@ WRONG = (None, True, [], {}, ["a"], {"a": "b"}, 0, -5, 1.5, 10**5000, "a\x00b", 
 @pytest.mark.parametrize("key", [name for name in Settings.model_fields if name not in NOT_SCALAR])
 def test_a_value_of_the_wrong_type_is_a_problem(key: str) -> None:
     for value in WRONG:
+        if (key, value) == ("registry_project", None):  # an empty one
+            continue
         if isinstance(value, int | None) and (key, value) in RIGHT:
             assert load(**{key: value}).model_dump()[key] == value
             continue

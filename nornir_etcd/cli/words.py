@@ -1,0 +1,102 @@
+"""Reads the words of a command line before Typer does, for what Typer would pass over.
+
+Of an option that takes one value, Typer keeps the last. Scripts rely on that to override their own defaults, so it is
+a warning and not an error.
+"""
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+import typer
+from typer.core import TyperGroup, TyperOption
+from typer.main import get_command
+
+from nornir_etcd.notation.lists import items_in
+from nornir_etcd.notation.paths import is_remote
+
+_PATHS = ("FILE", "DIR", "PATH", "BACKUP")
+_SELECTIONS = ("NAME,...", "ADDRESS,...", "ID,...", "ID", "CLUSTER", "BACKUP")
+"""Placeholders of options that choose what a command works on. An unset variable of the shell leaves them empty."""
+
+
+class CommandLine(NamedTuple):
+    """The words for Typer, and what has no effect in them."""
+
+    words: list[str]
+    warnings: list[str]
+
+
+def read_words(app: typer.Typer, words: Sequence[str]) -> CommandLine:
+    """Return a command line with ~ expanded in its paths, which no shell does in --output=~/report.json."""
+    if _is_plain(words):  # building the options a second time takes up to 30 ms
+        return CommandLine(list(words), [])
+    command, rest = _called(app, list(words))
+    repeatable = {parameter.name for parameter in command.params if parameter.multiple}
+    typed = _typed_values(command, rest)
+    paths = [value for parameter, values in typed.items() if parameter.metavar in _PATHS for value in values]
+    options = {parameter: values for parameter, values in typed.items() if isinstance(parameter, TyperOption)}
+    is_quiet = "--quiet" in rest or any(option.name == "only_changes" for option in options)
+    warnings = [] if is_quiet else [*_lost_values(options, repeatable), *_remote_folders(typed)]
+    return CommandLine([_expanded(word, paths) for word in words], warnings)
+
+
+def _is_plain(words: Sequence[str]) -> bool:
+    """Whether no option is repeated, short (it has a second name) or empty, and no path can be odd."""
+    names = [word.partition("=")[0] for word in words if word.startswith("-")]
+    are_different = len(set(names)) == len(names) and all(name.startswith("--") for name in names)
+    values = [word.partition("=")[2] if word.startswith("--") and "=" in word else word for word in words]
+    return are_different and all(items_in(value) and value[0] != "~" and not is_remote(value) for value in values)
+
+
+def _called(app: typer.Typer, words: list[str]) -> tuple[Any, list[str]]:
+    """Return the command that some words call, and the words after its name."""
+    command: Any = get_command(app)
+    while isinstance(command, TyperGroup) and words and not words[0].startswith("-"):
+        context = command.make_context("", [], resilient_parsing=True)
+        _, subcommand, rest = command.resolve_command(context, words)
+        if subcommand is None:
+            break
+        command = subcommand
+        words = rest
+    return command, words
+
+
+def _typed_values(command: Any, words: Sequence[str]) -> dict[Any, list[str]]:
+    """Return all values of each option and argument. The command cannot be run afterwards."""
+    context = command.make_context("", [], resilient_parsing=True)
+    parameters = [parameter for parameter in command.params if not getattr(parameter, "is_flag", False)]
+    for parameter in parameters:
+        parameter.multiple = True
+    parsed = command.make_parser(context).parse_args(list(words))[0]
+    values = {parameter: parsed.get(parameter.name) for parameter in parameters}
+    return {
+        parameter: [value] if isinstance(value, str) else list(value) for parameter, value in values.items() if value
+    }
+
+
+def _lost_values(options: Mapping[Any, Sequence[str]], repeatable: set[str]) -> Iterator[str]:
+    for option, values in options.items():
+        name = max(option.opts, key=len)
+        if option.name not in repeatable and len(set(values)) > 1:
+            yield f"{name}: expected one value, found {', '.join(map(repr, values))}; using the last"
+        elif option.metavar in _SELECTIONS and not items_in(*values):
+            yield f"{name}: expected a value, found an empty one; running as without this option"
+        elif name == "--set":
+            settings = [value.partition("=") for value in dict.fromkeys(values)]
+            keys = [key.strip() for key, _, _ in settings]
+            repeated = [key for key in dict.fromkeys(keys) if keys.count(key) > 1]
+            yield from (f"{name} {key}: expected one value, found several; using the last" for key in repeated)
+
+
+def _remote_folders(typed: Mapping[Any, Sequence[str]]) -> Iterator[str]:
+    folders = [value for parameter, values in typed.items() if parameter.metavar == "DIR" for value in values]
+    for folder in filter(is_remote, folders):
+        yield f"{folder!r} is a folder on this machine; to use one of another machine, mount it"
+
+
+def _expanded(word: str, paths: Sequence[str]) -> str:
+    option, equals, value = word.partition("=") if word.startswith("--") else ("", "", word)
+    if value.startswith("~") and value in paths:
+        return f"{option}{equals}{os.path.expanduser(value)}"  # noqa: PTH111 - Path fails on an unknown user
+    return word

@@ -1,0 +1,117 @@
+"""Values that etcd parses, and then does not start with. Pure: no I/O.
+
+`flags.value_form` has the types of the flags. The rules here are those of Config.Validate, setupLogging and
+parseCompactionRetention in server/embed, and tests/contract/test_flag_values.py tries each on real releases. A flag for
+which etcd accepts any word, such as --metrics, has no rule.
+"""
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from nornir_etcd.etcd.flags import BOOLEAN, DURATION, WHOLE_NUMBER, ValueForm, value_form
+from nornir_etcd.etcd.versions import Version
+from nornir_etcd.notation.quantities import HOUR, MILLISECOND, MINUTE, SECOND, seconds_in
+
+MODE: Final = "auto-compaction-mode"
+RETENTION: Final = "auto-compaction-retention"
+
+_MAX_INT64: Final = 2**63 - 1
+_LARGEST: Final = {
+    **dict.fromkeys(("backend-batch-limit", "compaction-batch-limit", "max-learners"), _MAX_INT64),
+    "distributed-tracing-sampling-rate": _MAX_INT64,
+    "max-concurrent-streams": 2**32 - 1,
+}
+"""The whole numbers that are not of Go's type uint64."""
+_COUNT: Final = r"\+?[0-9]{1,18}"
+_URL: Final = r"(?i:https?)://(\[[^]]+\]|[^:/,]*):[0-9]*|unixs?:[^,]+"
+_URLS: Final = rf" *({_URL}) *(, *({_URL}) *)*"
+_CIPHER: Final = (
+    "TLS_(AES_128_GCM_SHA256|AES_256_GCM_SHA384|CHACHA20_POLY1305_SHA256"
+    "|(RSA|ECDHE_RSA|ECDHE_ECDSA)_WITH_(RC4_128_SHA|AES_128_(CBC_SHA|CBC_SHA256|GCM_SHA256)|AES_256_(CBC_SHA|GCM_SHA384))"
+    "|(RSA|ECDHE_RSA)_WITH_3DES_EDE_CBC_SHA|ECDHE_(RSA|ECDSA)_WITH_CHACHA20_POLY1305(_SHA256)?)"
+)
+"""The constants of Go's crypto/tls."""
+_LEVELS: Final = "debug|info|warn|error|dpanic|panic|fatal"
+_STREAMS: Final = ("default", "stderr", "stdout")
+_PHASES: Final = "not-yet|write-only|write-only-drop-data|gone"
+
+_FORMS: Final = {
+    "auth-token": ValueForm("simple or jwt, with options such as ,ttl=5m", r"((simple|jwt)(,[^,=]*=[^,=]*)*)?"),
+    MODE: ValueForm("periodic or revision", "(periodic|revision)?"),
+    RETENTION: ValueForm("a number, or a duration in h, m or s", f"({_COUNT}|{DURATION.pattern})?"),
+    "cipher-suites": ValueForm("Go's names of cipher suites, with commas and no spaces", f"{_CIPHER}(,{_CIPHER})*"),
+    "cors": ValueForm("*, or URLs with a port and no path", rf"(\*|{_URLS})(,(\*|{_URLS}))*"),
+    "discovery-fallback": ValueForm("exit or proxy", "exit|proxy"),
+    "listen-client-http-urls": ValueForm("URLs with a port and no path", f"({_URLS})?"),
+    "log-format": ValueForm("json or console", "(json|console)?"),
+    "log-level": ValueForm("debug, info, warn, error, panic or fatal", f"(?i)({_LEVELS}|warning)?"),
+    "log-outputs": ValueForm("default alone, or stderr, stdout and files", "default|(?!(.*,)?default(,|$)).+"),
+    "logger": ValueForm("zap", "zap|capnslog"),
+    "proxy": ValueForm("off, readonly or on", "off|readonly|on"),
+    "tls-max-version": ValueForm("TLS1.2 or TLS1.3", r"(TLS1\.[23])?"),
+    "v2-deprecation": ValueForm(
+        "not-yet, write-only, write-only-drop-data or gone", f"{_PHASES}|write-only-skip-check"
+    ),
+}
+"""What any release accepts."""
+_LATER_VALUES: Final = (
+    ("log-level", f"(?!({_LEVELS})$).*", Version(3, 5, 0)),
+    ("log-level", "(?i)warning", Version(3, 7, 0)),
+    ("v2-deprecation", "write-only-skip-check", Version(3, 5, 31)),  # 3.5.30 rejects it, 3.5.33 does not
+)
+"""Flag, values, and a release before which none accepts them."""
+
+
+def expected_instead(flag: str, value: str) -> str:
+    """Return what a flag accepts, if no release starts with this value; otherwise, or if that is unknown, empty."""
+    name = flag.removeprefix("experimental-")
+    form = _FORMS.get(flag, value_form(flag))
+    if not re.fullmatch(form.pattern, value):
+        return form.expected
+    largest = _LARGEST.get(name, 2**64 - 1)
+    if form is WHOLE_NUMBER and (len(value) > len(f"{2**64:_}") or int(value, 0) > largest):
+        return f"a whole number up to {largest}"
+    if (form is DURATION or flag == RETENTION) and value.endswith(("s", "m", "h")):
+        seconds = seconds_in(value)
+        if seconds is None or seconds * 10**9 > _MAX_INT64:
+            return "a duration of at most 292 years"
+    if name == "compact-hash-check-time" and not seconds_in(value, SECOND):
+        return "a duration above 0"
+    return ""
+
+
+def spelling(flag: str, value: str) -> str:
+    """Return how etcd wants a duration that is written in another way, such as 24h for 1d; empty if it is none."""
+    seconds = seconds_in(value, HOUR if flag == RETENTION else None)
+    if not seconds or seconds < 0 or not (flag == RETENTION or value_form(flag) is DURATION):
+        return ""
+    units = {"h": HOUR, "m": MINUTE, "s": SECOND, "ms": MILLISECOND}
+    spellings = (f"{seconds / unit}{name}" for name, unit in units.items() if seconds % unit == 0)
+    return next((text for text in spellings if not expected_instead(flag, text)), "")
+
+
+def never_compacts(flags: Mapping[str, str]) -> bool:
+    """Whether the retention is a duration in the mode revision. etcd starts, and keeps one for each nanosecond."""
+    return flags.get(MODE) == "revision" and bool(seconds_in(flags.get(RETENTION)))
+
+
+def value_faults(flags: Mapping[str, str], version: Version) -> Iterator[tuple[str, str]]:
+    """Yield the flags with whose values a release does not start, because of its age or of the others, and why.
+
+    Args:
+        flags: all flags of a member, by name without dashes.
+        version: the release that would start with them.
+    """
+    for name, pattern, since in _LATER_VALUES:
+        if name in flags and version < since and re.fullmatch(pattern, flags[name]):
+            yield name, f"expected {_FORMS[name].expected} for etcd {version}, found {flags[name]!r}"
+    if flags.get(MODE) == "" and (version.line >= (3, 6) or seconds_in(flags.get(RETENTION))):
+        yield MODE, f"expected {_FORMS[MODE].expected}, found no value"
+    rotates = flags.get("enable-log-rotation", "")
+    files = set(flags.get("log-outputs", "default").split(",")) - set(_STREAMS)
+    is_capnslog = version.line == (3, 4) and flags.get("logger") != "zap"
+    if is_capnslog and flags.get("log-outputs", "default") not in _STREAMS:
+        yield "log-outputs", f"expected one of {', '.join(_STREAMS)} for etcd {version}; set logger to zap for others"
+    if re.fullmatch(BOOLEAN.pattern, rotates) and rotates[0] in "1tT" and len(files) != 1:
+        yield "enable-log-rotation", f"expected one file in --log-outputs, found {len(files)}; name one there"

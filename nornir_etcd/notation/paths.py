@@ -1,0 +1,13 @@
+"""Recognises a path that is meant for another machine."""
+
+import re
+
+LOCAL_NAME = "for a local folder of this name, put ./ in front"
+
+
+def is_remote(path: str) -> bool:
+    """Whether a path has a colon before its first slash (scp, NFS, URLs), or begins like a share of Windows.
+
+    Taken as it is, it would be a local folder with a strange name.
+    """
+    return bool(re.match(r"[^/]*:|\\\\", path))

@@ -1,0 +1,105 @@
+"""Reads numbers, sizes, durations and percentages. Each reader returns None for a value that is not one.
+
+Values come from YAML 1.2, from YAML 1.1 (Ansible), from templates and from the command line, so each reader takes
+numbers and text. A comma is never read: 1,500 is a thousand times as much in one country as in another.
+"""
+
+import math
+import re
+from datetime import timedelta
+from fractions import Fraction
+
+MAX_LENGTH = 100
+"""Characters of a value."""
+
+MILLISECOND = Fraction(1, 1000)
+SECOND = Fraction(1)
+MINUTE = 60 * SECOND
+HOUR = 60 * MINUTE
+DAY = 24 * HOUR
+
+_DECIMAL = r"(?:[0-9]+(?:_[0-9]+)*(?:\.[0-9]*)?|\.[0-9]+)"
+_NUMBER = rf"{_DECIMAL}(?:[eE]\+?[0-9]{{1,2}})?"
+_PREFIXES = "kmgtp"
+_SIZE = rf"(?i)({_NUMBER})\s*(?:([{_PREFIXES}])(i?))?(?:b|bytes?)?"
+_TIME = rf"({_DECIMAL})\s*([^\W\d_]+)\s*"
+_TIME_UNITS = {
+    "ns": MILLISECOND / 10**6,
+    **dict.fromkeys(("us", "\N{MICRO SIGN}s", "\N{GREEK SMALL LETTER MU}s"), MILLISECOND / 1000),
+    **dict.fromkeys(("ms", "msec", "millisecond", "milliseconds"), MILLISECOND),
+    **dict.fromkeys(("s", "sec", "secs", "second", "seconds"), SECOND),
+    **dict.fromkeys(("m", "min", "mins", "minute", "minutes"), MINUTE),
+    **dict.fromkeys(("h", "hr", "hrs", "hour", "hours"), HOUR),
+    **dict.fromkeys(("d", "day", "days"), DAY),
+    **dict.fromkeys(("w", "week", "weeks"), 7 * DAY),
+    **dict.fromkeys(("y", "year", "years"), 365 * DAY),
+}
+"""Go's units, those that Prometheus adds (d, w, y), and their words."""
+_MONTH = "M"
+"""A month for systemd, and a minute for others."""
+
+
+def number_in(value: object) -> Fraction | None:
+    """Return a number without a unit: 10000, 10_000, 1e4, 0.5, -1."""
+    text = _text(value)
+    return Fraction(text.replace("_", "")) if re.fullmatch(f"-?{_NUMBER}", text) else None
+
+
+def whole(number: Fraction | None) -> int | None:
+    """Return a number if it is whole."""
+    return int(number) if number is not None and number.denominator == 1 else None
+
+
+def bytes_in(value: object) -> int | None:
+    """Return the bytes of a size: 8Gi, 8 GiB, 1.5GB, or a number of bytes.
+
+    As in Kubernetes, G is a power of 1000 and Gi one of 1024, and a part of a byte is rounded up.
+    """
+    text = _text(value)
+    size = re.fullmatch(_SIZE, text)
+    if not size or not "".join(text.split()).isascii():  # without case, the Kelvin sign is a k
+        return None
+    digits, prefix, is_binary = size.groups()
+    number = Fraction(digits.replace("_", ""))
+    if not prefix:
+        return whole(number)
+    base = 1024 if is_binary else 1000
+    factor: int = base ** (_PREFIXES.index(prefix.lower()) + 1)
+    return math.ceil(number * factor)
+
+
+def seconds_in(value: object, unit: Fraction | None = None) -> Fraction | None:
+    """Return the seconds of a duration: 5s, 1.5h, 1h 30min, 30 days, or a timedelta.
+
+    Args:
+        value: the duration.
+        unit: the seconds of which a number without a unit is a multiple. None: it needs a unit.
+    """
+    if isinstance(value, timedelta):
+        return Fraction(value // timedelta(microseconds=1), 10**6)
+    if (number := number_in(value)) is not None:
+        return None if unit is None else number * unit
+    text = _text(value)
+    if not re.fullmatch(f"(?:{_TIME})+", text):
+        return None
+    seconds = Fraction(0)
+    for digits, name in re.findall(_TIME, text):
+        if name == _MONTH or name.lower() not in _TIME_UNITS:
+            return None
+        seconds += Fraction(digits.replace("_", "")) * _TIME_UNITS[name.lower()]
+    return seconds
+
+
+def percent_in(value: object) -> Fraction | None:
+    """Return the number of a percentage: 80%, 80 % or 80."""
+    return number_in(_text(value).removesuffix("%"))
+
+
+def _text(value: object) -> str:
+    """Return a number or a string as text without spaces around it; empty for anything else, or if it is too long."""
+    if isinstance(value, bool) or not isinstance(value, (str, int, float)):
+        return ""
+    if isinstance(value, int) and abs(value) >= 10**MAX_LENGTH:  # Python refuses to convert very long integers
+        return ""
+    text = str(value).strip()
+    return text if len(text) <= MAX_LENGTH else ""

@@ -1,0 +1,31 @@
+"""Refuses to start a member with flags from etcd_extra_args that its release rejects. Pure: no I/O.
+
+The settings refuse what no release accepts. The rest is decided here, because in a cluster that others built, only the
+hosts show the release and the other flags.
+"""
+
+from collections import defaultdict
+
+from nornir_etcd.etcd.flag_values import value_faults
+from nornir_etcd.etcd.flags import flag_faults
+from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.step import Plan
+
+
+def flag_refusals(desired: Desired, plan: Plan) -> list[str]:
+    """Return why members whose manifest the plan changes would not start, one line for each flag."""
+    changed = {step.host for step in plan.steps if step.action.touches == "manifest"}
+    hosts = defaultdict[str, list[str]](list)
+    for member in desired.cluster.members:
+        extra = member.settings.etcd_extra_args
+        if not extra or member.name not in changed or not desired.manifests.get(member.name):
+            continue
+        version = parse_version(member.settings.etcd_version)
+        flags = command_flags(desired.manifests[member.name])  # an upgrade may have translated the extra ones
+        faults = [*flag_faults({name: value for name, value in flags.items() if name in extra}, version)]
+        faults += [f"--{name}: {fault}" for name, fault in value_faults(flags, version) if name in extra]
+        for fault in faults:
+            hosts[fault].append(member.name)
+    return [f"{', '.join(names)}: {fault}" for fault, names in hosts.items()]

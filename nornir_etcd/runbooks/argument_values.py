@@ -1,0 +1,104 @@
+"""Reads the arguments of the runbooks, so that a program can pass what a user can type."""
+
+import re
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+from nornir_etcd.exceptions import InventoryError, argument
+from nornir_etcd.notation.lists import items_in
+from nornir_etcd.notation.quantities import DAY, number_in, seconds_in, whole
+from nornir_etcd.settings.problems import Unwanted, shortened
+
+_SWITCHES = {
+    **dict.fromkeys(("true", "yes", "on", "1"), True),
+    **dict.fromkeys(("false", "no", "off", "0", ""), False),
+}
+
+
+def _switch(value: object) -> object:
+    """Python takes the text "false" for true, and so for a confirmation."""
+    if not isinstance(value, str):
+        return value
+    if (switch := _SWITCHES.get(value.strip().lower())) is None:
+        raise Unwanted("True or False")
+    return switch
+
+
+def _names(value: object) -> object:
+    """Hosts of Nornir, and whatever else is not text, are left for the runbook."""
+    if isinstance(value, str):
+        return items_in(value) or value
+    if not isinstance(value, (list, tuple, set, frozenset)):
+        return value
+    return [name for item in value for name in (items_in(item) or [item] if isinstance(item, str) else [item])]
+
+
+def _words(value: object) -> list[str]:
+    texts = list(value) if isinstance(value, Iterable) and not isinstance(value, str) else [value]
+    if not all(isinstance(text, str) for text in texts):
+        raise Unwanted("text, or a list of texts")
+    return [word for text in map(str, texts) for word in items_in(text) or [text]]
+
+
+def _member_ids(value: object) -> list[str]:
+    """Return IDs as `etcdctl member list` prints them."""
+    texts = [text.lower().removeprefix("0x") for text in _words(value) if text]
+    if not all(re.fullmatch("[0-9a-f]{1,16}", text) for text in texts):
+        raise Unwanted("IDs of members, such as 8e9e05c52164694d", "`nornir-etcd members status` shows them")
+    return [text.lstrip("0") for text in texts]
+
+
+def _days(value: object) -> int:
+    seconds = seconds_in(value, DAY)
+    days = None if seconds is None else whole(seconds / DAY)
+    if days is None or days < 0:
+        raise Unwanted("a whole number of days, such as 30, 30d or 4w")
+    return days
+
+
+def _count(value: object) -> object:
+    """The run refuses what is no count."""
+    number = whole(number_in(value))
+    return value if number is None else number
+
+
+def _overrides(value: object) -> object:
+    if value and not isinstance(value, Mapping):
+        raise Unwanted("a mapping of variables to their values")
+    return value
+
+
+_READERS: dict[str, Callable[[object], object]] = {
+    **dict.fromkeys(("hosts", "lost"), _names),
+    **dict.fromkeys(("check", "skip", "without"), _words),
+    **dict.fromkeys(("canary", "batch", "max_failures"), _count),
+    "min_severity": lambda value: value.lower() if isinstance(value, str) else value,
+    "overrides": _overrides,
+    "remove_joining": _member_ids,
+    "within": _days,
+}
+
+
+def read_arguments(arguments: Mapping[str, Any], switches: Iterable[str] = ()) -> dict[str, Any]:
+    """Return the arguments of a runbook with lists split, and text converted to what it means.
+
+    Args:
+        arguments: by name.
+        switches: the names of those that are true or false.
+
+    Raises:
+        InventoryError: with every argument that cannot be read.
+    """
+    readers = _READERS | dict.fromkeys(switches, _switch)
+    values = dict(arguments)
+    problems = []
+    for name, value in arguments.items():
+        if name in readers and value is not None:
+            try:
+                values[name] = readers[name](value)
+            except Unwanted as error:
+                shown = type(value).__name__ if name == "overrides" else shortened(value)  # they may be secret
+                problems.append(f"{argument(name)}: {error.against(shown)}")
+    if problems:
+        raise InventoryError(*problems)
+    return values
