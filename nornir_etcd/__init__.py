@@ -134,11 +134,11 @@ if not TYPE_CHECKING:  # a type checker uses only the names above
 
     def __getattr__(name: str) -> object:
         """Import a public name on first use, so that importing pure modules does not load Nornir and SSH."""
-        if (earlier := f"{__name__}.{name}") in earlier_names.MODULES:
+        if name in _HOMES:
+            return getattr(import_module(f"{__name__}.{_HOMES[name]}"), name)
+        if (earlier := f"{__name__}.{name}") in earlier_names.MODULES or name in earlier_names.TYPES:
             return sys.modules[earlier]
-        if name not in _HOMES:
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        return getattr(import_module(f"{__name__}.{_HOMES[name]}"), name)
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
 earlier_names.add_modules()

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from functools import wraps
 from importlib import import_module
 from types import ModuleType
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar
 
 MODULES = {
     "nornir_etcd.cluster": "nornir_etcd.model.cluster",
@@ -21,6 +21,46 @@ MODULES = {
     "nornir_etcd.snapshots": "nornir_etcd.apply.data.database",
     "nornir_etcd.workflows": "nornir_etcd.runbooks",
 }
+TYPES: dict[str, dict[str, object]] = {
+    "adoption.credentials": {"Credentials": "adoption.reading"},
+    "adoption.found": {"Found": "adoption.members:ClusterMember"},
+    "adoption.host": {"Host": "adoption.host_facts:HostFacts", "Process": "adoption.host_facts:EtcdProcess"},
+    "apiserver": {"ApiServer": "model.apiserver", "Mount": "model.pod"},
+    "etcd.writes": {"KeyRange": "etcd.raft_log", "Kind": "etcd.raft_log:WriteKind", "Write": "etcd.raft_log"},
+    "manifest": {"FirstStart": "model.manifest"},
+    "observation": {
+        **dict.fromkeys(("Alarm", "HashKv", "MemberInfo", "MemberList", "MemberStatus"), "etcd.answers"),
+        **dict.fromkeys(("Metrics", "Probes", "Quantile"), "etcd.answers"),
+        **dict.fromkeys(("ClusterObservation", "EndpointObservation", "HostObservation"), "model.observation"),
+        **dict.fromkeys(("ApiServerState", "ClockOffset", "DataDirectory", "FileState"), "model.observation"),
+        **dict.fromkeys(("Kubelet", "Listener", "Manifests", "Volume"), "model.observation"),
+        **dict.fromkeys(("Maybe", "Unknown"), "unknown"),
+        "Container": "runtimes.container",
+        "Surroundings": "model.observation:HostDetails",
+    },
+    "plan.certs": {"Renewal": "plan.desired"},
+    "settings.model": {
+        **dict.fromkeys(("ControllerPath", "Days", "Name", "NodePath", "Preset", "Seconds"), "settings.defaults"),
+        "KeyType": "pki.keys",
+        "Settings": "settings.defaults",
+        "Signer": Literal["local", "cfssl"],
+        "TlsVersion": Literal["TLS1.2", "TLS1.3"],
+        "Via": Literal["direct", "ssh", "auto"],
+    },
+    "verify": {},  # Python imports a package before its modules
+    "verify.evidence": {"Concern": "checks.facts", "Evidence": "checks.facts:ClusterFacts"},
+    "verify.kinds": {
+        **dict.fromkeys(("Check", "Checks", "OfCluster", "OfMember"), "checks.kinds"),
+        **dict.fromkeys(("Only", "Source", "Sources", "Worst"), "checks.kinds"),
+        "Found": "checks.kinds:Findings",
+        "Options": "checks.kinds:KindOptions",
+    },
+    "workflows.apply": {"Pause": Callable[[str], bool]},
+    "workflows.inventory": {"WholeInventory": "run.inventory"},
+}
+"""The types that public signatures named, by their module in the package, which no longer exists. Each has today's
+module, with `:NAME` if it was renamed, or is the type itself. A module that still exists needs no row: it imports the
+type, or has an alias."""
 KEYWORDS = {"wanted": "expected", "keep_former": None}
 """Arguments of functions with `accepts_earlier_keywords`. None: it is ignored, because it no longer makes a
 difference."""
@@ -32,6 +72,21 @@ _RUNBOOKS = (
 )
 OPTIONS = dict.fromkeys(_RUNBOOKS, ("dry_run", "accept_downtime", "ask_ca_passphrase"))
 """Options that a command accepts without showing them, by the name of its runbook."""
+RESERVED_CODES = """
+    backup.age backup.proven ca.expiring ca.rotation ca.shared ca.unequal cert.chain cert.controller cert.expiring
+    cert.exposed cert.placed cert.sans cert.served.client cert.served.peer cert.shared cert.usages client.unreachable
+    cluster.alarm cluster.hash cluster.leader cluster.quorum cluster.size cluster.storage_version cluster.term
+    container.down container.image container.restarts container.second file.mode flags.unequal host.clock host.kubelet
+    host.leftovers host.ports host.space host.unreachable image.digest manifest.drift manifests.leftover
+    member.client_urls member.data member.db.fragmentation member.db.size member.disk.commit member.disk.fsync
+    member.elections member.errors member.lag member.learner member.missing member.probes member.round_trip member.slow
+    member.unexpected member.unhealthy member.unlisted member.unstarted member.version peer.mesh peer.unreachable
+    preflight.clock preflight.image preflight.kubelet preflight.manifests preflight.peer preflight.port
+    preflight.runtime preflight.space preflight.tools preflight.writable version.bad version.floor version.skew
+    waiver.expired
+"""
+"""The checks of 45a4f7b, the first release in which users could add their own. A user's check may have had any other
+code before this package took it, so then both run. This list never grows."""
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
@@ -45,9 +100,26 @@ class _Module(ModuleType):
         return getattr(import_module(MODULES[self.__name__]), name)
 
 
+class _Types(ModuleType):
+    """A module that no longer exists, with the types that it had. Each is loaded on first use."""
+
+    def __getattr__(self, name: str) -> Any:
+        today = TYPES[self.__name__.removeprefix("nornir_etcd.")].get(name)
+        if today is None:
+            raise AttributeError(f"module {self.__name__!r} has no attribute {name!r}")
+        if not isinstance(today, str):
+            return today
+        module, _, new_name = today.partition(":")
+        return getattr(import_module(f"nornir_etcd.{module}"), new_name or name)
+
+
 def add_modules() -> None:
-    """Make the earlier modules importable."""
+    """Make the earlier modules importable.
+
+    An import hook would also set each as an attribute of its package, and `verify` would no longer be the runbook.
+    """
     sys.modules.update({name: _Module(name) for name in MODULES})
+    sys.modules.update({module.__name__: module for module in (_Types(f"nornir_etcd.{name}") for name in TYPES)})
 
 
 def accepts_earlier_keywords(function: _Function) -> _Function:

@@ -1,29 +1,39 @@
-"""Text files of users: decodes them as people save them, and writes them atomically and through no link of others."""
+"""Text files of users: reads them as people save them, and writes them atomically and through no link of others.
+
+All code reads such files here, so that each has the same limits (docs/limits.md), encodings and errors.
+"""
 
 from __future__ import annotations
 
 import codecs
 import errno
 import os
-import re
+import select
 import stat
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from nornir_etcd.exceptions import InventoryError
 
-if TYPE_CHECKING:
-    from ruamel.yaml.nodes import Node
+MIB = 2**20
+MAX_BYTES = 16 * MIB
+"""The limit for a file, unless its reader has another."""
+STDIN = Path("/dev/stdin")
 
-_MARKS = {codecs.BOM_UTF8: "utf-8", codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}
+_WRITER_SECONDS = 5
+"""How long a named pipe may be without a writer. One that is there may take any time."""
+_MARKS = {
+    codecs.BOM_UTF8: "utf-8",
+    codecs.BOM_UTF32_LE: "utf-32-le",  # it begins like the next but one
+    codecs.BOM_UTF32_BE: "utf-32-be",
+    codecs.BOM_UTF16_LE: "utf-16-le",
+    codecs.BOM_UTF16_BE: "utf-16-be",
+}
 """Byte-order marks: Windows Notepad saves UTF-8 with one, and `>` in Windows PowerShell writes UTF-16."""
-_QUOTED = r"(alias|anchor|from|handle|tag|value) ['\"].*"
-"""The part of YAML's messages that quotes the file: an unquoted password may begin with `*`, `&` or `!`."""
-_TAB = r"character '\t' that cannot start"
-_SECRET = r"(?i)pass|pwd|secret|token|credential|key"  # noqa: S105 - no secret
-"""Part of a name whose value no message shows."""
+_PACKED = {b"\x1f\x8b": "gzip", b"PK\x03\x04": "zip", b"\x28\xb5\x2f\xfd": "zstd", b"\xfd7zXZ\0": "xz"}
+"""How compressed files begin."""
 _MAX_LINKS = 40
 """The same limit as in the kernel (path_resolution(7))."""
 _STREAMS = {"/dev/stdout": 1, "/dev/stderr": 2}
@@ -42,18 +52,25 @@ def decoded(content: bytes, source: object, encoding: str = "utf-8") -> str:
     Raises:
         InventoryError: it has another encoding; with the line. The text is not shown, because it may be a password.
     """
+    if packed := next((name for magic, name in _PACKED.items() if content.startswith(magic)), ""):
+        raise InventoryError(f"{source}: expected text, found a file compressed with {packed}; unpack it")
     mark = byte_order_mark(content)
     encoding = _MARKS.get(mark, encoding)
     remedy = "save the file as UTF-8"
     try:
-        text = content[len(mark) :].decode(encoding)
+        text = str(memoryview(content)[len(mark) :], encoding)
     except UnicodeDecodeError as error:
-        line = error.object[: error.start].count(b"\n") + 1
+        line = error.object.count(b"\n", 0, error.start) + 1
         byte = f"the byte 0x{error.object[error.start]:02x}"
         raise InventoryError(f"{source}: line {line}: expected {encoding} text, found {byte}; {remedy}") from None
+    return _clean(text, source)
+
+
+def _clean(text: str, source: object) -> str:
     if (at := text.find("\0")) >= 0:
         line = text.count("\n", 0, at) + 1
-        raise InventoryError(f"{source}: line {line}: expected text, found a NUL character, as in UTF-16; {remedy}")
+        problem = "expected text, found a NUL character, as in UTF-16; save the file as UTF-8"
+        raise InventoryError(f"{source}: line {line}: {problem}")
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
@@ -62,18 +79,90 @@ def byte_order_mark(content: bytes) -> bytes:
     return next((mark for mark in _MARKS if content.startswith(mark)), b"")
 
 
+def output_text(content: bytes, source: object) -> str:
+    """Return the saved output of a program, like `decoded`, however a shell has encoded it or a crash has ended it.
+
+    This guesses the encoding, so it is only for text in which nothing depends on characters outside of ASCII.
+
+    Raises:
+        InventoryError: it is no text.
+    """
+    mark = byte_order_mark(content)
+    # Without a mark, the first character shows UTF-16: it is ASCII.
+    without_mark = "utf-16-le" if content[1:2] == b"\0" else "utf-16-be" if content[:1] == b"\0" else "utf-8"
+    encoding = _MARKS.get(mark, without_mark)
+    if content.startswith(tuple(_PACKED)):
+        return decoded(content, source)
+    try:
+        text = codecs.getincrementaldecoder(encoding)().decode(content)  # it leaves out a character that is cut off
+    except UnicodeDecodeError:  # Set-Content in Windows PowerShell writes the code page of the system
+        text = content[len(mark) :].decode("cp1252" if encoding == "utf-8" else encoding, "replace")
+    # Each of several joined files has its own mark. After a crash, a file may end with blocks of zeros.
+    return _clean(text.replace("\ufeff", "").rstrip("\0"), source)
+
+
 def read(path: Path, encoding: str = "utf-8") -> str:
     """Return a user's text from a file, see `decoded`.
 
     Raises:
         InventoryError: it cannot be read.
     """
+    with errors_named(path):
+        return decoded(read_bytes(path), path, encoding)
+
+
+@contextmanager
+def errors_named(path: Path) -> Iterator[None]:
+    """Convert the errors of reading a file to one line with its path.
+
+    Raises:
+        InventoryError: the file cannot be read.
+    """
     try:
-        return decoded(path.read_bytes(), path, encoding)
+        yield
     except FileNotFoundError:
         raise InventoryError(f"{path}: expected a file that can be read, found none{nearest(path)}") from None
     except OSError as error:
         raise InventoryError(f"{path}: expected a file that can be read, found: {error.strerror}") from error
+    except MemoryError:
+        raise InventoryError(f"{path}: expected enough memory to read it, found too little") from None
+
+
+def read_bytes(path: Path, limit: int = MAX_BYTES) -> bytes:
+    """Return the content of a user's file, which may be a pipe or `STDIN`.
+
+    Raises:
+        OSError: it cannot be read, has more bytes than the limit, or is an empty pipe. `strerror` is the cause.
+    """
+    # If stdin is a socket, as under ssh, it cannot be opened again. Without O_NONBLOCK, opening a pipe may never end.
+    descriptor = os.dup(0) if path == STDIN else os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+    try:
+        return content_of(descriptor, limit)
+    finally:
+        os.close(descriptor)
+
+
+def content_of(descriptor: int, limit: int = MAX_BYTES) -> bytes:
+    """Return the rest of an open file, which stays open. See `read_bytes`."""
+    state = os.fstat(descriptor)
+    if state.st_size > limit:
+        raise OSError(errno.EFBIG, f"{-(-state.st_size // MIB):,} MiB, and the limit is {limit // MIB} MiB")
+    is_pipe = stat.S_ISFIFO(state.st_mode)
+    if is_pipe:
+        writer = select.poll()
+        writer.register(descriptor, select.POLLIN)
+        writer.poll(_WRITER_SECONDS * 1000)
+    os.set_blocking(descriptor, True)
+    chunks: list[bytes] = []
+    size = 0
+    while chunk := os.read(descriptor, max(state.st_size - size, 2**16)):
+        chunks.append(chunk)
+        size += len(chunk)
+        if size > limit:
+            raise OSError(errno.EFBIG, f"more than the limit of {limit // MIB} MiB")
+    if is_pipe and not size:
+        raise OSError(errno.ENODATA, "a pipe to which nothing was written")
+    return b"".join(chunks)
 
 
 def nearest(path: Path) -> str:
@@ -83,7 +172,9 @@ def nearest(path: Path) -> str:
     """
     from difflib import get_close_matches  # noqa: PLC0415 - only for this message
 
-    names = [beside.name for beside in path.parent.iterdir() if beside.is_file()] if path.parent.is_dir() else []
+    names = []
+    with suppress(OSError):
+        names = [beside.name for beside in path.parent.iterdir() if beside.is_file()]
     similar = get_close_matches(path.name, names, 1, 0.75)
     return f"; nearest is {similar[0]}" if similar else ""
 
@@ -99,61 +190,9 @@ def read_yaml(path: Path, encoding: str = "utf-8", kind: str = "safe") -> Any:
     Raises:
         InventoryError: it cannot be read; with the line and the cause, but without values, because they may be secrets.
     """
-    from ruamel.yaml import YAML  # noqa: PLC0415 - `--help` and completion do not need it
-    from ruamel.yaml.error import MarkedYAMLError  # noqa: PLC0415
-    from ruamel.yaml.reader import ReaderError  # noqa: PLC0415
+    from nornir_etcd.texts.yaml_document import load  # noqa: PLC0415 - `--help` does not need it
 
-    text = read(path, encoding)
-    yaml = YAML(typ=kind)
-    yaml.Constructor = type("Constructor", (_Constructor, yaml.Constructor), {})
-    try:
-        return yaml.load(text)
-    except _RefusedValue as error:
-        at, problem = error.node.start_mark.index, _refused(error.node, text)
-    except MarkedYAMLError as error:
-        at, problem = _syntax(str(error.problem), error.problem_mark.index if error.problem_mark else 0, text)
-    except ReaderError as error:
-        at, problem = error.position, f"expected text, found the control character U+{error.character:04X}; remove it"
-    line = text.count("\n", 0, at) + 1
-    raise InventoryError(f"{path}: line {line}: {problem}")
-
-
-class _RefusedValue(Exception):
-    """A value is not what YAML takes it for, such as a date."""
-
-    def __init__(self, node: Node) -> None:
-        self.node = node
-        super().__init__()
-
-
-class _Constructor:
-    """Adds the value's place to the errors of a YAML constructor."""
-
-    def construct_object(self, node: Node, deep: bool = False) -> Any:
-        try:
-            return super().construct_object(node, deep)  # type: ignore[misc]  # a mixin
-        except (AttributeError, LookupError, TypeError, ValueError):
-            raise _RefusedValue(node) from None
-
-
-def _syntax(cause: str, at: int, text: str) -> tuple[int, str]:
-    """Return the position of a syntax error, and why it is one. A no-break space is only noticed on the next line."""
-    if _TAB in cause:
-        return at, "expected YAML, found a tab; indent with spaces"
-    begin = text.rfind("\n", 0, max(text.rfind("\n", 0, at), 0)) + 1
-    if space := re.search(r"(?m)(^ *|:)\xa0", text[begin : at + 1]):
-        return begin + space.start(), "expected YAML, found a no-break space; replace it with a space"
-    cause = re.sub(_QUOTED, r"\1", " ".join(cause.split()))
-    return at, f"expected YAML, {cause}"
-
-
-def _refused(node: Node, text: str) -> str:
-    """Return why a value is refused. It is only shown if its name is on the same line and is not that of a secret."""
-    kinds = {"timestamp": "a date that exists", "int": "a number", "float": "a number"}
-    expected = kinds.get(str(node.tag).rpartition(":")[2], "a value that fits its tag")
-    name, is_named, _ = text[: node.start_mark.index].rpartition("\n")[2].rpartition(":")
-    value = repr(node.value)[:40] if is_named and not re.search(_SECRET, name) else "something else"
-    return f"expected {expected}, found {value}; put it in quotes if it is text"
+    return load(read(path, encoding), path, kind)
 
 
 @contextmanager

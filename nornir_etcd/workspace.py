@@ -117,7 +117,7 @@ def _saved(path: Path) -> bytes:
     try:
         return textfile.read(path).encode()
     except InventoryError:  # somebody has changed it
-        return path.read_bytes()
+        return b"\0"  # no release has such a file
 
 
 def accept(directory: Path, offered: Offer) -> None:

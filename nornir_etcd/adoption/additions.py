@@ -122,7 +122,8 @@ def append_hosts(additions: Additions) -> None:
         InventoryError: a file cannot be written, or has a form that a host cannot be appended to.
     """
     for path, text in reversed([*additions.texts.items()]):
-        present = path.read_bytes() if path.exists() else b""
+        with textfile.errors_named(path):
+            present = textfile.read_bytes(path) if path.exists() else b""
         content = present + b"\n" * (present[-1:] not in {b"", b"\n"}) + text.encode()
         if path.suffix == ".yaml" and not _adds_only(present, content, additions.hosts):
             raise InventoryError(f"{path}: expected hosts as keys without indentation; add this by hand:", text)
@@ -194,7 +195,7 @@ def _connection(host: Host) -> Connection:
 
 def _texts(members: Mapping[str, ClusterMember], cluster: Cluster, first: Host, host_file: Path) -> dict[Path, str]:
     """Return what to append to the inventory and, for sessions through a jump host, to its ssh config."""
-    present: dict[str, Any] = YAML(typ="safe").load(host_file)
+    present: dict[str, Any] = textfile.read_yaml(host_file)
     shared = common_items([present[member.name].get("data") or {} for member in cluster.members])
     shared = {name: value for name, value in shared.items() if name not in OF_ONE_HOST}
     entries, config = {}, ""

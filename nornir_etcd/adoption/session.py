@@ -48,6 +48,10 @@ class SshLogin(NamedTuple):
     sudo_password: str = ""
 
 
+Login = SshLogin
+"""Its earlier name."""
+
+
 def connection_of(target: str, login: SshLogin) -> Connection:
     """Return how `ssh TARGET` connects, with the user's own configuration of ssh.
 

@@ -163,7 +163,7 @@ def _fault(path: Path) -> str:
         textfile.read_yaml(path, kind="rt") if path.suffix in _YAML else textfile.read(path)
     except InventoryError as error:
         return str(error)
-    mark = textfile.byte_order_mark(path.read_bytes())
+    mark = textfile.byte_order_mark(textfile.read_bytes(path))
     if mark and not (path.suffix in _YAML and mark == BOM_UTF8):
         expected = "expected text that Ansible can read, found a byte-order mark"
         return f"{path}: {expected}; save the file as UTF-8 without BOM"

@@ -7,6 +7,7 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 from shlex import quote
+from typing import Any
 
 import typer
 from shellingham import ShellDetectionFailure, detect_shell
@@ -54,10 +55,17 @@ def _hosts(config: Path, start: str) -> list[str]:
     """Return the lists of hosts that begin like this, from the inventory files. Loading Nornir would take too long."""
     import yaml
 
+    from nornir_etcd.texts.yaml_limits import check_limits
+
+    def content(path: Path) -> Any:
+        text = textfile.read(path)
+        check_limits(text, path)
+        return yaml.load(text, yaml.CSafeLoader)
+
     chosen, comma, last = start.rpartition(",")
     try:
-        options = yaml.safe_load(textfile.read(config))["inventory"]["options"]
-        names = yaml.load(textfile.read(config.parent / options["host_file"]), yaml.CSafeLoader)
+        options = content(config)["inventory"]["options"]
+        names = content(config.parent / options["host_file"])
         return [f"{chosen}{comma}{name}" for name in names if name.startswith(last) and name not in chosen.split(",")]
     except Exception:  # noqa: BLE001 - another inventory plugin, or a file that is being edited
         return []

@@ -9,6 +9,8 @@ from pathlib import Path
 
 from nornir_etcd import textfile
 from nornir_etcd.report.model import ClusterReport, Report
+from nornir_etcd.report.outputs import has_shipped_format
+from nornir_etcd.run.checks_list import added_kinds
 from nornir_etcd.run.interruption import interrupt
 
 
@@ -59,15 +61,18 @@ class Lines:
         whole: keep the reports, although no other output needs more than a runbook then returns.
 
     Attributes:
-        paths: the .jsonl files.
+        paths: the .jsonl files; none if a user has a format for this suffix, which gets the whole report at the end.
         failures: why one could not be written, by its path.
     """
 
     def __init__(self, outputs: Sequence[Path], *, whole: bool) -> None:
-        self.paths = {path: path.absolute() for path in outputs if path.suffix.lower() == ".jsonl"}
+        if any(path.suffix.lower() == ".jsonl" for path in outputs):
+            added_kinds()  # the module with a package's checks may also declare formats
+        formats = {path: path.suffix.lower() if has_shipped_format(path) else "of a user" for path in outputs}
+        self.paths = {path: path.absolute() for path in outputs if formats[path] == ".jsonl"}
         self.failures: dict[Path, str] = {}
         self.has_begun = False
-        self._keeps = whole or any(path.suffix.lower() not in {".jsonl", ".html"} for path in outputs)
+        self._keeps = whole or not set(formats.values()) <= {".jsonl", ".html"}
         self._kept: dict[str, ClusterReport] = {}
 
     def __call__(self, report: Report) -> None:

@@ -40,7 +40,7 @@ def news_since(path: Path, report: Report) -> Iterator[list[str]]:
         yield [report.headline, f"the run works again; before: {error}", *work(report)]
     else:
         yield news(before, report)
-    save_report(report, path)
+    save_report(report, path, as_json=True)
 
 
 def is_new_failure(path: Path, runbook: str, lines: Sequence[str]) -> bool:
@@ -51,16 +51,16 @@ def is_new_failure(path: Path, runbook: str, lines: Sequence[str]) -> bool:
         tool="nornir-etcd", runbook=runbook, dry_run=False, started_at=now, finished_at=now, clusters=[failed]
     )
     with suppress(NornirEtcdError):  # then it is reported again
-        save_report(report, path)
+        save_report(report, path, as_json=True)
     return before is None or _failure(before) != error
 
 
 def read(path: Path) -> Report | None:
     """Return the last report; None if there is none, or it cannot be read. Then every problem is new."""
-    from nornir_etcd.report.document import from_json
+    from nornir_etcd.report.saved import read_report
 
-    with suppress(InventoryError, ValueError):
-        return from_json(textfile.read(path))
+    with suppress(InventoryError):
+        return read_report(path, lambda _: None)  # this run replaces the file
     return None
 
 

@@ -191,7 +191,7 @@ def _session_problems(session: CommonOptions, values: Mapping[str, Any]) -> Iter
         yield from (f"{option}: requires --endpoints" for option, path in files.items() if path)
         return
     is_unverified = "etcd_client_tls=auto" in (values.get("overrides") or ())
-    if not session.cacert and not is_unverified and not all(map(is_plain, split_names(session.endpoints))):
+    if not session.cacert and not is_unverified and not all(map(is_plain, items_in(*session.endpoints))):
         yield "--endpoints: requires --cacert, the CA certificate of etcd; if etcd has no TLS, write http://ADDRESS"
     if (session.cert is None) != (session.key is None):
         yield "--endpoints: pass both --cert and --key, or neither"
@@ -247,17 +247,14 @@ def source_file(values: Mapping[str, Any]) -> Path | None:
 
 def _earlier_report(path: Path, session: CommonOptions) -> "Report | None":
     """Return the report that --since names. It may be missing if this run writes it, as the first of a series does."""
-    from nornir_etcd import textfile
-    from nornir_etcd.report.document import from_json
+    from nornir_etcd.report.saved import read_report
 
     if path in (session.output or ()) and not path.exists():
         return None
     try:
-        return from_json(textfile.read(path))
+        return read_report(path, prompts.warn)
     except InventoryError as error:
         raise InventoryError(f"--since: {error}") from error
-    except ValueError as error:
-        raise InventoryError(f"--since: {path}: expected a report of nornir-etcd, found {error}") from error
 
 
 def _annotated(runbook: Callable[..., Any]) -> dict[str, Parameter]:

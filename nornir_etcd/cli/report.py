@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import json
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Literal
 
 import typer
 
-from nornir_etcd.cli.prompts import refuse
-from nornir_etcd.report.exit_codes import USAGE
+from nornir_etcd.cli import prompts
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
@@ -22,26 +25,29 @@ app = typer.Typer(help="Show and compare saved reports.", no_args_is_help=True, 
 
 @app.command()
 def show(
-    report: Annotated[typer.FileText, typer.Argument(help="JSON report written by --output, or - for stdin.")],
+    report: Annotated[Path, typer.Argument(readable=False, help="JSON report written by --output, or - for stdin.")],
     verbose: Annotated[bool, typer.Option("-v", "--verbose", help="Show all findings and all diffs.")] = False,
 ) -> None:
     """Show a saved report."""
     from nornir_etcd.report.console import print_report
 
-    print_report(_read(report), verbose=verbose)
+    with _errors_reported(report):
+        print_report(_read(report), verbose=verbose)
 
 
 @app.command()
 def diff(
-    before: Annotated[typer.FileText, typer.Argument(help="Earlier report.")],
-    after: Annotated[typer.FileText, typer.Argument(help="Later report.")],
+    before: Annotated[Path, typer.Argument(readable=False, help="Earlier report.")],
+    after: Annotated[Path, typer.Argument(readable=False, help="Later report.")],
     form: Annotated[Literal["text", "json"], typer.Option("--format", help="Output format.")] = "text",
 ) -> None:
     """Compare two reports and show what got better or worse. The exit code is 1 if anything got worse."""
     from nornir_etcd.report.diff import differences, differences_to_json, got_worse, to_text
 
-    changes = differences(_read(before), _read(after))
-    sys.stdout.write((differences_to_json if form == "json" else to_text)(changes))
+    with _errors_reported(before, after):
+        changes = differences(_read(before), _read(after))
+        sys.stdout.write((differences_to_json if form == "json" else to_text)(changes))
+        sys.stdout.flush()
     raise SystemExit(WORSE if got_worse(changes) else 0)
 
 
@@ -53,11 +59,21 @@ def schema() -> None:
     print(json.dumps(report_schema(), indent=2))  # noqa: T201 - requested by the user
 
 
-def _read(file: typer.FileText) -> Report:
-    from nornir_etcd.report.document import from_json
+def _read(path: Path) -> Report:
+    from nornir_etcd import textfile
+    from nornir_etcd.report.saved import read_report
 
-    try:
-        return from_json(file.read())
-    except ValueError as error:
-        line = f"{file.name}: expected a report of nornir-etcd, found {error}"
-        raise SystemExit(refuse(USAGE, line)) from error
+    return read_report(textfile.STDIN if str(path) == "-" else path, prompts.warn)
+
+
+@contextmanager
+def _errors_reported(*paths: Path) -> Iterator[None]:
+    """Exit with one line and the code 2 after any error. Python's own code is 1, which means "got worse"."""
+    with prompts.errors_reported():
+        try:
+            yield
+        except NornirEtcdError:
+            raise
+        except Exception as error:
+            cause = "too little memory" if isinstance(error, MemoryError) else one_line(error)
+            raise InventoryError(f"{' and '.join(map(str, paths))}: cannot be shown: {cause}") from error

@@ -68,6 +68,10 @@ class LogEntry:
     write: Write | None  # None: it changes no key, such as a new leader's first entry
 
 
+Entry = LogEntry
+"""Its earlier name."""
+
+
 @dataclass(frozen=True)
 class RaftLog:
     """The raft log of one member, from the files that were read.

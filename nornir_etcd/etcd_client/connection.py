@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, get_args
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 
+from nornir_etcd import textfile
 from nornir_etcd.etcd.transport import WITH_FILES, Tls
 from nornir_etcd.etcd.urls import CLIENT_PORT, url_host
 from nornir_etcd.exceptions import InventoryError, PkiError
@@ -200,7 +201,7 @@ def load_pem_file(host: str, path: str, load: Callable[[bytes], T]) -> T:
         PkiError: the file is missing or unreadable, or `load` refuses its content.
     """
     try:
-        return load(pem.text(Path(path).expanduser().read_bytes(), path))
+        return load(pem.text(textfile.read_bytes(Path(path).expanduser()), path))
     except OSError as error:
         reason = error.strerror or str(error)
         raise PkiError(f"file {path}", host=host, expected="a readable PEM file", found=reason, remedy=FILES) from error

@@ -78,7 +78,7 @@ def load_trust(text: bytes, where: str) -> Trust:
         is_valid = all(isinstance(name, str) and re.fullmatch(_NAME, name) for name in (signer, *trusted))
         if is_valid and 1 <= len(set(trusted)) == len(trusted) <= _MAX_TRUSTED and signer in trusted:
             return Trust(signer, tuple(trusted))
-    except (ValueError, TypeError, KeyError):
+    except (ValueError, TypeError, KeyError, RecursionError):
         pass
     raise PkiError(
         where,

@@ -1,15 +1,28 @@
 """The report as JSON, and its JSON Schema."""
 
 import json
-from typing import Any
+import re
+import warnings
+from collections.abc import Callable, Iterator
+from functools import reduce
+from operator import getitem
+from typing import Any, TypeVar
 
 from pydantic import ValidationError
+from pydantic_core import ErrorDetails
 
-from nornir_etcd.report.model import Report
+from nornir_etcd.report.model import SCHEMA_VERSION, ClusterReport, Report
 from nornir_etcd.report.summary import summary_line
 
 DERIVED = ("changed", "exit_code", "summary")
 """Fields for readers, computed from the others."""
+MAX_DEPTH = 100
+"""Levels of lists and objects. A report has fewer than ten."""
+
+_START = r"""(?:\{\s*(?:["}]|\Z)|\[\s*[\[\]{])"""
+"""How an object or a list of them begins, and no line of a log such as `[INFO] ...`."""
+_TOO_DEEP = f"no JSON within the limit of {MAX_DEPTH} levels of nesting"
+_Model = TypeVar("_Model", Report, ClusterReport)
 
 
 def to_json(report: Report) -> str:
@@ -28,32 +41,129 @@ def _document(report: Report) -> dict[str, Any]:
     return report.model_dump(mode="json") | derived
 
 
-def from_json(text: str) -> Report:
-    """Return a report from the output of `to_json` or `to_json_lines`.
+def from_json(text: str, warn: Callable[[str], None] = warnings.warn) -> Report:
+    """Return a report from the output of `to_json` or `to_json_lines`. Fields of later releases are ignored.
+
+    Several reports, one after the other or in a list, are one: it has the last report of each cluster.
+
+    Args:
+        text: the reports, with any other lines around them. The last line may be cut off.
+        warn: called with a line for each kind of text that is left out.
 
     Raises:
-        ValueError: the text is not such a report. The message has one line.
+        ValueError: the text has no such report, or a damaged one. The message has one line.
     """
-    lines = text.strip().split("\n")
-    if len(lines) == 1 or not all(line.startswith('{"') for line in lines):
-        return _report(text)
-    parts = list(map(_report, lines))
-    return parts[-1].model_copy(update={"clusters": [cluster for part in parts for cluster in part.clusters]})
+    notes: list[str] = []
+    parts = [_report(document) for document in _documents(text.removeprefix("\ufeff"), notes)]
+    report = parts[-1]
+    if len(parts) > 1:
+        clusters = {cluster.name: cluster for part in parts for cluster in part.clusters}
+        if len(clusters) < sum(len(part.clusters) for part in parts):
+            notes.append("it has several reports of the same cluster; only the last of each is used")
+        report = report.model_copy(update={"clusters": list(clusters.values())})
+    for note in notes:
+        warn(note)
+    return report
 
 
-def _report(text: str) -> Report:
-    try:
-        document = json.loads(text)
-    except (json.JSONDecodeError, RecursionError) as error:
-        raise ValueError("no JSON") from error
-    if not isinstance(document, dict):
+def _documents(text: str, notes: list[str]) -> Iterator[dict[str, Any]]:
+    """Yield the objects that are meant as reports, at least one, and add a note about the rest of the text."""
+    decoder = json.JSONDecoder()
+    directly = re.compile(rf"\s*(?={_START})")
+    on_a_later_line = re.compile(rf"(?m)^[ \t]*(?={_START})")
+    others: list[object] = []  # only the first
+    skipped: list[int] = []  # positions
+    has_report = False
+    at = 0
+    while start := directly.match(text, at) or on_a_later_line.search(text, at):
+        if text[at : start.end()].strip():
+            skipped.append(at)
+        try:
+            value, at = decoder.raw_decode(text, start.end())
+        except RecursionError:
+            raise ValueError(_TOO_DEEP) from None
+        except ValueError as error:
+            if not has_report or "\n" in text[start.end() :].rstrip():
+                raise ValueError(_damage(text, start.end(), error)) from None
+            notes.append(f"line {_line(text, start.end())} is cut off, as when a run is killed, and is left out")
+            at = len(text)
+            break
+        _check_depth(value)
+        for document in value if isinstance(value, list) and value else [value]:
+            if isinstance(document, dict) and {"clusters", "schema_version"} & document.keys():
+                has_report = True
+                yield document
+            else:
+                others = others or [document]
+                skipped.append(start.end())
+    if not has_report:
+        yield _only_object(others)
+    skipped += [at] if text[at:].strip() else []
+    if skipped:
+        notes.append(f"text that is no report is left out, first in line {_line(text, skipped[0])}")
+
+
+def _line(text: str, at: int) -> int:
+    """Return the number of the first line with text from a position on."""
+    word = re.compile(r"\S|\Z").search(text, at)
+    return text.count("\n", 0, word.start() if word else at) + 1
+
+
+def _damage(text: str, start: int, error: ValueError) -> str:
+    """Return where JSON that begins at a position is damaged."""
+    if not isinstance(error, json.JSONDecodeError):  # Python's limit, see sys.set_int_max_str_digits
+        return f"a number with too many digits, in the JSON that begins in line {_line(text, start)}"
+    if "\n" not in text[error.pos :].rstrip() and not text.rstrip().endswith("\n}"):
+        return f"JSON that is cut off in line {_line(text, len(text.rstrip()) - 1)}"
+    return f"JSON that is damaged in line {error.lineno}"
+
+
+def _only_object(values: list[object]) -> dict[str, Any]:
+    if not values:
+        raise ValueError("no JSON")
+    if not isinstance(values[0], dict):
         raise ValueError("JSON that is no object")  # noqa: TRY004 - one error for any invalid text
+    if {"event", "runbook"} <= values[0].keys():
+        raise ValueError("the events of a run; pass the file that --output has written")
+    return values[0]
+
+
+def _check_depth(value: object) -> None:
+    level = [value]
+    for _ in range(MAX_DEPTH):
+        parts = (whole.values() if isinstance(whole, dict) else whole for whole in level)
+        level = [part for group in parts for part in group if isinstance(part, dict | list)]  # type: ignore[attr-defined]  # each is a list or an object
+        if not level:
+            return
+    raise ValueError(_TOO_DEEP)
+
+
+def _report(document: dict[str, Any]) -> Report:
+    """Return the report of an object, which is used up: each cluster's JSON is freed as soon as it is converted."""
+    version = str(document.get("schema_version", SCHEMA_VERSION))
+    if re.fullmatch(r"[0-9.]{1,9}", version) and version != SCHEMA_VERSION:
+        raise ValueError(f"one of format {version}, and this release reads format {SCHEMA_VERSION}; update nornir-etcd")
+    if isinstance(clusters := document.get("clusters"), list):
+        for index, cluster in enumerate(clusters):
+            clusters[index] = _validated(ClusterReport, cluster, "clusters", index)
+    return _validated(Report, {key: value for key, value in document.items() if key not in DERIVED})
+
+
+def _validated(model: type[_Model], document: Any, *place: str | int) -> _Model:
+    """Return a part of a report without the fields of later releases. The models refuse those, as typing errors."""
     try:
-        return Report.model_validate({key: value for key, value in document.items() if key not in DERIVED})
+        return model.model_validate(document)
     except ValidationError as error:
-        first = error.errors(include_url=False, include_input=False)[0]
-        field = ".".join(map(str, first["loc"]))
-        raise ValueError(f"{error.error_count()} differences from its schema, first {field}: {first['msg']}") from error
+        problems: list[ErrorDetails] = error.errors(include_url=False)
+    differences = [problem for problem in problems if problem["type"] != "extra_forbidden"]
+    if not differences:
+        for *path, name in (problem["loc"] for problem in problems):
+            del reduce(getitem, path, document)[name]
+        return model.model_validate(document)
+    if any(isinstance(problem["input"], str) and problem["input"].startswith("@{") for problem in differences):
+        raise ValueError("one that PowerShell has shortened; pass -Depth 100 to ConvertTo-Json")
+    field = ".".join(map(str, (*place, *differences[0]["loc"])))
+    raise ValueError(f"{len(differences)} differences from its schema, first {field}: {differences[0]['msg']}")
 
 
 def report_schema() -> dict[str, Any]:
@@ -63,4 +173,7 @@ def report_schema() -> dict[str, Any]:
     exit_code = {"type": "integer", "enum": [0, 1, 3, 4]}
     document["properties"] |= {"changed": {"type": "boolean"}, "exit_code": exit_code, "summary": {"type": "string"}}
     document["required"] = sorted([*document["required"], *DERIVED])
+    for part in (document, *document["$defs"].values()):
+        if "properties" in part:
+            part["additionalProperties"] = True  # later releases add fields within the same schema_version
     return document

@@ -3,7 +3,7 @@
 import logging
 import os
 from collections.abc import Callable, Iterator, Sequence
-from importlib.metadata import entry_points
+from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
 
 from nornir_etcd import textfile
@@ -60,8 +60,10 @@ FORMS: dict[str, Callable[[Report], str]] = {
     ".prom": _prometheus,
 }
 """Suffix -> format. `.xml` is JUnit; `.prom` is for the textfile collector of Prometheus' node exporter."""
+_SHIPPED = dict(FORMS)
 GROUP = "nornir_etcd.outputs"
-"""Formats of other packages. The entry point's name is the suffix without its dot; it returns a `Report` as text."""
+"""Formats of other packages. The entry point's name is the suffix without its dot; it returns a `Report` as text.
+They take precedence over those of this package, which may get more formats in later releases."""
 PROM_MODE = 0o644
 """The node exporter runs as a different user. It must be able to read the file, regardless of the run's umask."""
 
@@ -80,15 +82,26 @@ def output(suffix: str) -> Callable[[Callable[[Report], str]], Callable[[Report]
     return declare
 
 
-def save_report(report: Report, path: Path) -> None:
+def has_shipped_format(path: Path) -> bool:
+    """Return whether a file gets a format of this package, and not that of a user or of another package."""
+    suffix = path.suffix.lower()
+    return suffix in _SHIPPED and FORMS[suffix] is _SHIPPED[suffix] and suffix not in _plugins()
+
+
+def save_report(report: Report, path: Path, *, as_json: bool = False) -> None:
     """Write a report to one file.
+
+    Args:
+        report: the report.
+        path: the file.
+        as_json: write what `from_json` reads, whichever format a user has for the suffix.
 
     Raises:
         NornirEtcdError: there is no format for this suffix, or the file cannot be written.
     """
     if problem := _problem(path):
         raise InventoryError(problem)
-    if error := _write(path, report):
+    if error := _write(path, report, _json if as_json else None):
         raise NornirEtcdError(str(path), expected="a file that can be written", found=error)
 
 
@@ -110,10 +123,10 @@ def write_outputs(paths: Sequence[Path], report: Report) -> Iterator[str]:
             yield f"{argument('output')}: {path}: {error}"
 
 
-def _write(path: Path, report: Report) -> str:
+def _write(path: Path, report: Report, form: Callable[[Report], str] | None = None) -> str:
     """Write one file. Return why it could not be written, or an empty string."""
     try:
-        form = FORMS.get(path.suffix.lower(), FORMS[".json"])
+        form = form or FORMS.get(path.suffix.lower(), FORMS[".json"])
         text = _prometheus(report, path) if form is _prometheus else form(report)
         if textfile.is_device(path):
             with os.fdopen(textfile.opened(path, os.O_WRONLY), "w", encoding="utf-8") as stream:
@@ -140,14 +153,21 @@ def _problem(path: Path) -> str:
         return "" if os.access(path, os.W_OK) else f"expected something that can be written to, found {path}"
     if path.is_dir() or not writable:
         return f"expected a file in a folder that can be written, found {path}"
-    return "" if path.suffix.lower() in FORMS else _load_format(path)
+    return _load_format(path)
+
+
+def _plugins() -> dict[str, EntryPoint]:
+    return {f".{entry.name.lower()}": entry for entry in entry_points(group=GROUP)}
 
 
 def _load_format(path: Path) -> str:
-    """Load the format of another package for a path. Return the problem if there is none."""
-    suffix, plugins = path.suffix.lower(), {f".{entry.name}": entry for entry in entry_points(group=GROUP)}
+    """Load the format of another package for a path, if there is one. Return the problem if the path has no format."""
+    suffix = path.suffix.lower()
+    if FORMS.get(suffix) is not _SHIPPED.get(suffix):  # it is loaded, or a program has declared it
+        return ""
+    plugins = _plugins()
     if suffix not in plugins:
-        return f"expected a name that ends in {', '.join([*FORMS, *plugins])}, found {path}"
+        return "" if suffix in FORMS else f"expected a name that ends in {', '.join(FORMS | plugins)}, found {path}"
     try:
         FORMS[suffix] = plugins[suffix].load()
     except Exception as error:  # noqa: BLE001 - the module of another package may raise anything

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.checks import KINDS, plugins
 from nornir_etcd.checks.kinds import Kind
+from nornir_etcd.earlier_names import RESERVED_CODES
 from nornir_etcd.exceptions import InventoryError, one_line
 from nornir_etcd.settings.defaults import Settings
 
@@ -21,7 +22,7 @@ def added_kinds() -> tuple[Kind, ...]:
     """Return the kinds of findings that users and other packages declare.
 
     Raises:
-        InventoryError: lists the entry points that cannot be loaded, and codes that are already in use.
+        InventoryError: lists the entry points that cannot be loaded, and codes that are reserved.
     """
     problems = []
     for entry in entry_points(group=GROUP):
@@ -30,7 +31,7 @@ def added_kinds() -> tuple[Kind, ...]:
         except Exception as error:  # noqa: BLE001, PERF203 - the module of another package may raise anything
             reason = f"{type(error).__name__}: {one_line(error)}"
             problems.append(f"the checks in {entry.value} cannot be loaded: {reason}; repair or uninstall them")
-    codes = {kind.code for kind in KINDS}
+    codes = RESERVED_CODES.split()
     text = "expected a code of its own, found one that nornir-etcd uses"
     problems += [f"check {kind.code}: {text}" for kind in plugins.check.kinds if kind.code in codes]
     if problems:

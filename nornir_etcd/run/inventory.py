@@ -16,6 +16,7 @@ from nornir_etcd.model.cluster import Cluster, endpoint_cluster, load_clusters
 from nornir_etcd.observe.connect import variables_of
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.run import log
+from nornir_etcd.run.groups import check_groups
 from nornir_etcd.signers.private_files import SNAPSHOTS, ignore
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.workspace import workspace_folder
@@ -99,6 +100,7 @@ def clusters_in(
         ca = load_pem_file("", extras["cacert"], only_certificates) if "cacert" in extras else None
         cluster, warnings = endpoint_cluster(hosts, ca, overrides)
         return (cluster,), warnings
+    check_groups(inventory)
     members = [variables_of(host) for host in inventory.hosts.values() if host.has_parent_group(GROUP)]
     clusters, warnings = load_clusters(members, overrides or {})
     for cluster in clusters:
@@ -164,6 +166,7 @@ def check_selection(inventory: Inventory, hosts: Collection[str], option: str = 
     Raises:
         InventoryError: lists every name that is not a member.
     """
+    check_groups(inventory)
     members = [name for name, host in inventory.hosts.items() if host.has_parent_group(GROUP)]
     some = f"{', '.join(members[:_MOST_NAMES])}{', ...' if len(members) > _MOST_NAMES else ''}"
     known, names = f"in the group {GROUP}; it contains {some}", set(members)

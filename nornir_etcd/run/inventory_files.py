@@ -5,7 +5,7 @@ not exist causes a bare KeyError.
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from graphlib import CycleError, TopologicalSorter
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +14,7 @@ from pydantic_core import ErrorDetails
 
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.run.groups import group_problem
 
 
 class _Place(BaseModel):
@@ -82,6 +83,7 @@ _REMEDIES = {
     ),
 }
 """What to do about a value, by pydantic's problem and the value's type."""
+_MOST_NAMES = 30
 
 
 def check_files(options: Mapping[str, Any], folder: Path, warn: Callable[[str], None]) -> None:
@@ -103,19 +105,28 @@ def check_files(options: Mapping[str, Any], folder: Path, warn: Callable[[str], 
                 warn(f"{missing}; create it, or remove {option} from the configuration")
             continue
         try:
-            content[option] = textfile.read_yaml(path, encoding) or {}
-            path.read_text(encoding=encoding)  # as Nornir does
+            content[option] = _content(path, encoding)
         except InventoryError as error:
             problems += error.problems
-        except UnicodeDecodeError:
-            problems.append(f"{path}: expected {encoding} text, found UTF-16; save the file as UTF-8")
     try:
         files = _Files.model_validate(content)
-        problems += [] if problems else _group_faults(files.host_file, files.group_file)
+        problems += [] if problems else _group_faults(files.host_file, files.group_file, paths)
     except ValidationError as error:
         problems += (_fault(paths, error_details) for error_details in error.errors(include_url=False))
     if problems:
         raise InventoryError(*problems)
+
+
+def _content(path: Path, encoding: str) -> object:
+    """Return the content of a file, if Nornir can read it too."""
+    if textfile.is_device(path) and not path.is_char_device():  # /dev/null is an empty file each time
+        raise InventoryError(f"{path}: expected a file, found a pipe, which can only be read once; save it in a file")
+    content = textfile.read_yaml(path, encoding)
+    try:
+        textfile.read_bytes(path).decode(encoding)  # Nornir does not look for a byte-order mark
+    except UnicodeDecodeError:
+        raise InventoryError(f"{path}: expected {encoding} text, found UTF-16; save the file as UTF-8") from None
+    return content or {}
 
 
 def _fault(paths: Mapping[str, Path], error: ErrorDetails) -> str:
@@ -129,15 +140,16 @@ def _fault(paths: Mapping[str, Path], error: ErrorDetails) -> str:
     return f"{place}: expected {WANTED.get(error['type'], error['msg'])}, found {KINDS.get(kind, kind)}{remedy}"
 
 
-def _group_faults(hosts: Mapping[str, _Element], groups: Mapping[str, _Element]) -> Iterator[str]:
-    """Yield groups that do not exist, and groups that are their own ancestors, which would make Nornir loop forever."""
+def _group_faults(
+    hosts: Mapping[str, _Element], groups: Mapping[str, _Element], paths: Mapping[str, Path]
+) -> Iterator[str]:
+    """Yield groups that do not exist, and groups that Nornir cannot follow to their end."""
+    existing = ", ".join(islice(groups, _MOST_NAMES)) + (", ..." if len(groups) > _MOST_NAMES else "") or "none"
     for kind, elements in (("host", hosts), ("group", groups)):
         for name, element in elements.items():
             for group in element.groups or ():
                 if group not in groups:
-                    existing = ", ".join(groups) or "none"
                     yield f"{kind} {name}: groups: expected a group of the inventory ({existing}), found '{group}'"
-    try:
-        TopologicalSorter({name: element.groups or () for name, element in groups.items()}).prepare()
-    except CycleError as error:
-        yield f"groups: expected no cycle, found {' in '.join(reversed(error.args[1]))}"
+    parents = ({name: element.groups or () for name, element in elements.items()} for elements in (hosts, groups))
+    if problem := group_problem(*parents):
+        yield f"{problem}; correct {paths['group_file']}"

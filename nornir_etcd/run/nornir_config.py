@@ -13,6 +13,7 @@ from nornir.core.inventory import Defaults, Host
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import OPTIONS, InventoryError, one_line
 from nornir_etcd.run import log
+from nornir_etcd.run.groups import check_groups
 from nornir_etcd.run.inventory import WholeInventory
 from nornir_etcd.run.inventory_files import FILES, check_files
 from nornir_etcd.settings.load import WORKSPACE
@@ -51,6 +52,9 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
     Raises:
         InventoryError: the configuration or the inventory cannot be read; with every problem in its files.
     """
+    if path.exists() and not path.is_file():
+        kind = "a folder; pass the config.yaml in it" if path.is_dir() else "a pipe or a device; save it in a file"
+        raise InventoryError(f"{path}: expected the file with Nornir's configuration, found {kind}")
     if not path.is_file():
         remedy = "; pass its path with --config" if OPTIONS else "; pass the folder that `nornir-etcd init` created"
         raise InventoryError(
@@ -70,6 +74,7 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
         raise  # has one line for each problem; a program may turn warnings into errors
     except Exception as error:  # a Nornir plugin may raise anything at its start
         raise InventoryError(f"{path}: Nornir cannot use it: {one_line(error)}") from error
+    check_groups(nr.inventory)
     log.make_readable(nr.config.logging.loggers)
     whole = nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
     whole.config_file = path.absolute()

@@ -38,7 +38,7 @@ def files_of(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], list[Path]]:
         PkiError: the controller's certificates cannot be read, or it has no client certificate yet.
     """
     sources = {config, *PARTS, *_of_the_inventory(nr), *_of_sessions(nr)}
-    contents = {path: path.read_bytes() for source in sources for path in _files(source)}
+    contents = {path: _content(path) for source in sources for path in _files(source)}
     # Binary data may be a key in DER or PKCS#12 format. Verify needs no binary files.
     if with_keys := [path for path, content in contents.items() if keys.contains_key(content) or b"\0" in content]:
         text = "expected neither a private key nor binary data, found one; keep it in a separate file"
@@ -47,6 +47,11 @@ def files_of(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], list[Path]]:
         contents |= store_of(cluster).for_client()
     inside = {relative: content for path, content in contents.items() if (relative := _inside(path))}
     return inside, sorted(path for path in contents if not _inside(path))
+
+
+def _content(path: Path) -> bytes:
+    with textfile.errors_named(path):
+        return textfile.read_bytes(path)
 
 
 def write_verifier_workspace(directory: Path, files: Mapping[Path, bytes]) -> None:

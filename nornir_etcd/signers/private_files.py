@@ -143,8 +143,7 @@ def read_private_file(path: Path, *, secret: bool = False) -> bytes | None:
                 raise PkiError(f"{path}", expected="a file", found=_kind(state))
             if secret:
                 _check_private(path, state, expected_mode=0o600)
-            with os.fdopen(descriptor, "rb", closefd=False) as file:
-                return file.read()
+            return textfile.content_of(descriptor)
     except FileNotFoundError:
         return None
     except OSError as error:

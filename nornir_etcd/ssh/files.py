@@ -2,12 +2,14 @@
 
 import logging
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
+from nornir_etcd import textfile
 from nornir_etcd.exceptions import AuthenticationFailed, InventoryError
 from nornir_etcd.ssh.known_hosts import OWN, damaged_lines, read_known_hosts
 from nornir_etcd.ssh.options import look_up_destination, merged_options
@@ -56,5 +58,9 @@ def _config_problem(path: str) -> str:
     try:
         look_up_destination("localhost", None, None, path)
     except InventoryError as error:
+        with suppress(OSError):
+            if textfile.byte_order_mark(textfile.read_bytes(Path(path).expanduser())):
+                expected = "expected text that ssh can read, found a byte-order mark"
+                return f"{path}: {expected}; save the file as UTF-8 without BOM"
         return str(error).removeprefix("localhost: ")
     return ""

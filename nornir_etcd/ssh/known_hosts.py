@@ -24,6 +24,8 @@ from nornir_etcd.pki import keys as private_keys
 OWN = Path("~/.ssh/known_hosts")
 """The user's own file, which ssh reads by default."""
 MODE = 0o644
+MAX_BYTES = 128 * textfile.MIB
+"""A host with keys of three types takes about 1 kB, and the file may be that of a whole company."""
 REVOKED, AUTHORITY = "@revoked", "@cert-authority"
 _ADD_LOCK = threading.Lock()
 
@@ -236,7 +238,13 @@ def read_known_hosts(path: Path) -> str:
     Raises:
         InventoryError: it cannot be read.
     """
-    return _read_with_state(path)[0].removeprefix(codecs.BOM_UTF8).decode("latin-1")
+    return _as_ssh_reads(_read_with_state(path)[0], path).removeprefix(codecs.BOM_UTF8).decode("latin-1")
+
+
+def _as_ssh_reads(content: bytes, path: Path) -> bytes:
+    """Return a file's content, in UTF-8 if it is in UTF-16, as after `ssh-keyscan > known_hosts` in PowerShell."""
+    is_wide = textfile.byte_order_mark(content) not in {b"", codecs.BOM_UTF8}
+    return textfile.decoded(content, path).encode() if is_wide else content
 
 
 def add_host_keys(path: Path, keys: Iterable[HostKey]) -> None:
@@ -248,6 +256,7 @@ def add_host_keys(path: Path, keys: Iterable[HostKey]) -> None:
     lines = "".join(dict.fromkeys(key.line for key in keys)).encode()
     with _ADD_LOCK:
         content, state = _read_with_state(path)
+        content = _as_ssh_reads(content, path)
         if private_keys.contains_key(content):
             raise InventoryError(f"{path}: expected a known_hosts file, found a private key; correct alt_key_file")
         content += b"\n" if content and not content.endswith(b"\n") else b""
@@ -263,9 +272,13 @@ def _read_with_state(path: Path) -> tuple[bytes, os.stat_result | None]:
     """Return a file's content and owner. Both are from the same file, even if another user replaces it meanwhile."""
     try:
         descriptor = textfile.opened(path, os.O_RDONLY | os.O_NONBLOCK)
-        with os.fdopen(descriptor, "rb") as stream:
-            return stream.read(), os.fstat(descriptor)
+        try:
+            return textfile.content_of(descriptor, MAX_BYTES), os.fstat(descriptor)
+        finally:
+            os.close(descriptor)
     except FileNotFoundError:
         return b"", None
     except OSError as cause:
-        raise InventoryError(f"{path}: expected a known_hosts file that can be read, found: {cause}") from cause
+        raise InventoryError(
+            f"{path}: expected a known_hosts file that can be read, found: {cause.strerror}"
+        ) from cause

@@ -6,6 +6,7 @@ Configure hosts as for nornir_netmiko (`connection_options.netmiko`). `connect` 
 from __future__ import annotations
 
 import getpass
+import io
 import logging
 import random
 import socket
@@ -24,6 +25,7 @@ from nornir.core.plugins.connections import ConnectionPlugin
 from nornir_netmiko.connections import CONNECTION_NAME as NETMIKO
 from nornir_netmiko.connections import Netmiko
 
+from nornir_etcd import textfile
 from nornir_etcd.exceptions import AuthenticationFailed, HostRefused, HostUnreachable, InventoryError, RemoteError
 from nornir_etcd.ssh.known_hosts import HostKeyCheck
 from nornir_etcd.ssh.options import OPTIONS_NAME, Destination, host_key_check_of, merged_options, resolve_options
@@ -276,6 +278,10 @@ def usable_session(host: Host) -> ConnectionPlugin | None:
     return plugin
 
 
+def _key_text(path: str) -> str:
+    return textfile.output_text(textfile.read_bytes(Path(path)), path)
+
+
 def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
     """Return the private key in a file, with its certificate if there is one.
 
@@ -285,17 +291,21 @@ def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
     problem = f"no key of type Ed25519, ECDSA or RSA in it{', or one with another passphrase' if passphrase else ''}"
     for kind in (paramiko.Ed25519Key, paramiko.ECDSAKey, paramiko.RSAKey):
         try:
-            key = kind.from_private_key_file(path, passphrase)
+            key = kind.from_private_key(io.StringIO(_key_text(path)), passphrase)
         except OSError as cause:
             problem = (cause.strerror or "unreadable").lower()
             break
         except paramiko.PasswordRequiredException:
             problem = "it is encrypted and no passphrase is set"
             break
-        except (paramiko.SSHException, ValueError):
+        except (paramiko.SSHException, ValueError, IndexError, InventoryError):
             continue
-        if Path(f"{path}-cert.pub").is_file():
-            key.load_certificate(f"{path}-cert.pub")
+        if Path(certificate := f"{path}-cert.pub").is_file():
+            try:
+                key.load_certificate(_key_text(certificate))
+            except (OSError, ValueError, InventoryError):
+                problem = f"one whose certificate {certificate} cannot be read"
+                break
         return key
     raise AuthenticationFailed(
         f"key file {path} cannot be used",

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from datetime import timezone
 from pathlib import Path
-from typing import Any
 
 import jsonschema
 import pytest
@@ -88,11 +87,15 @@ def test_the_exit_code_and_whether_anything_changed_are_written_for_readers() ->
     assert document["changed"] is True
 
 
-def test_nothing_can_be_added_that_the_model_does_not_have() -> None:
-    def closed(part: dict[str, Any]) -> bool:
-        return "properties" not in part or part["additionalProperties"] is False
+def test_the_schema_allows_fields_of_later_releases_everywhere() -> None:
+    parts = [part for part in [report_schema(), *report_schema()["$defs"].values()] if "properties" in part]
+    assert len(parts) > 10
+    assert all(part["additionalProperties"] is True for part in parts)
 
-    assert all(closed(part) for part in [report_schema(), *report_schema()["$defs"].values()])
+
+def test_a_program_cannot_add_a_field_that_the_model_does_not_have() -> None:
+    with pytest.raises(ValueError, match="Extra inputs"):
+        MemberReport(name="a", address="b", ssh="ok", helthy=True)  # type: ignore[call-arg]  # the typing error
 
 
 def test_no_field_is_for_key_material() -> None:
@@ -111,7 +114,7 @@ def test_no_field_is_for_key_material() -> None:
         ("[" * 100_000, "no JSON"),
         ("[]", "JSON that is no object"),
         ("{}", "first tool: Field required"),
-        ('{"schema_version": "2"}', "first schema_version: Input should be '1'"),
+        ('{"schema_version": "2"}', "one of format 2, and this release reads format 1; update nornir-etcd"),
     ],
     ids=["empty", "binary", "deep", "list", "object", "version"],
 )
