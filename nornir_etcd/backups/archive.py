@@ -21,9 +21,8 @@ else:
 
 from nornir_etcd.backups.files import Output
 from nornir_etcd.backups.store import Store
+from nornir_etcd.backups.stream import CHUNK
 
-CHUNK = 1024 * 1024
-"""Bytes to read at once."""
 COPY = "manifest.json"
 """The copy of the manifest at the end of the archive, for people who unpack it by hand."""
 _END = 2 * tarfile.BLOCKSIZE

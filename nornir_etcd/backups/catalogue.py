@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta, timezone
 from typing import NamedTuple
@@ -11,7 +11,7 @@ from pydantic import ValidationError
 
 from nornir_etcd.backups.files import ABANDONED
 from nornir_etcd.backups.line import History, Start, lines_of
-from nornir_etcd.backups.manifest import Backup, Manifest, Proof
+from nornir_etcd.backups.manifest import NEWEST, Backup, Manifest, Proof, as_written
 from nornir_etcd.backups.store import Store
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.settings.defaults import Settings
@@ -72,6 +72,11 @@ def backups(store: Store, cluster: str) -> tuple[Backup, ...]:
     return _backups_with(".json", _files(cluster, store.names(cluster)))
 
 
+def named_backup(complete: Sequence[Backup], name: str) -> Backup | None:
+    """Return the backup with an ID, or the last one for `NEWEST`; None if there is none. See `backups`."""
+    return next((backup for backup in reversed(complete) if name in {backup.id, NEWEST}), None)
+
+
 def manifest_of(store: Store, backup: Backup) -> Manifest:
     """Return the manifest of a backup.
 
@@ -96,7 +101,7 @@ def proof_of(store: Store, backup: Backup) -> Proof | None:
         BackupError: the store does not work.
     """
     with suppress(BackupDamaged, ValidationError):
-        return Proof.model_validate_json(store.read(backup.proof))
+        return Proof.model_validate_json(as_written(store.read(backup.proof)))
     return None
 
 
@@ -151,7 +156,7 @@ def _starts(store: Store, cluster: str, names: Iterable[str]) -> dict[str, Start
     for name in names:
         if name.endswith(_START):
             with suppress(BackupDamaged, ValidationError):
-                start = Start.model_validate_json(store.read(f"{cluster}/{name}"))
+                start = Start.model_validate_json(as_written(store.read(f"{cluster}/{name}")))
                 starts[start.cluster_id] = start
     return starts
 

@@ -11,6 +11,11 @@ _UNIT = 512
 a file (hasChecksum in etcdutl/snapshot/v3_snapshot.go)."""
 
 
+def checksum_size(size: int) -> int:
+    """Return how many bytes at the end of a database file of this size are its checksum."""
+    return _TRAILER if size > _TRAILER and size % _UNIT == _TRAILER else 0
+
+
 class Checksum:
     """Hashes a stream, and checks whether it ends with the SHA-256 of the data before it, as snapshots of etcd do.
 
@@ -49,7 +54,7 @@ class Checksum:
 
     @property
     def _has_size_of_snapshot(self) -> bool:
-        return self.size > _TRAILER and self.size % _UNIT == _TRAILER
+        return bool(checksum_size(self.size))
 
     def check(self, path: Path) -> None:
         """Check that the stream is a complete snapshot.

@@ -7,18 +7,16 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from itertools import chain, islice
-from typing import BinaryIO
 
-from nornir_etcd.backups.archive import CHUNK
-from nornir_etcd.backups.checksum import Checksum
-from nornir_etcd.backups.database import no_room
-from nornir_etcd.etcd.database import compact_revision, is_whole
+from nornir_etcd.backups.checksum import Checksum, checksum_size
+from nornir_etcd.backups.snapshot import Snapshot
+from nornir_etcd.backups.stream import CHUNK, no_room
+from nornir_etcd.etcd.database import compact_revision, lease_count
 from nornir_etcd.etcd.keys import StoredKey
+from nornir_etcd.etcd.prefixes import Prefixes
 from nornir_etcd.etcd.revisions import revisions
 from nornir_etcd.exceptions import BackupDamaged
 
-_TRAILER, _UNIT = 32, 512
-"""A snapshot is whole pages and their SHA-256."""
 _TOGETHER = 300
 """Rows in one statement, which is twice as fast as executemany. SQLite before 3.32 takes 999 values."""
 _KEYS = """
@@ -37,32 +35,33 @@ class Contents:
     not grow. These files have names of keys and no values.
 
     Args:
-        file: the database.
-        name: what it is, for errors.
+        snapshot: the database.
         tell: called with the bytes of the file that have been read.
 
     Attributes:
         size: bytes of the database.
         revision: its newest revision, once the keys are read.
         compact_revision: the oldest one that it keeps; 0 if it was never compacted.
+        lease_count: its leases.
+        prefixes: those of API servers, known before the first key.
     """
 
-    def __init__(self, file: BinaryIO, name: str, tell: Callable[[int], None]) -> None:
-        self._descriptor, self._name, self._tell = file.fileno(), name, tell
-        length = os.fstat(self._descriptor).st_size
-        self._has_checksum = length % _UNIT == _TRAILER
-        self.size = length - _TRAILER * self._has_checksum
-        self.revision = self.compact_revision = 0
+    def __init__(self, snapshot: Snapshot, tell: Callable[[int], None]) -> None:
+        self._descriptor = snapshot.file.fileno()
+        self._name = snapshot.name
+        self._has_checksum = snapshot.has_checksum
+        self._tell = tell
+        self.size = snapshot.size - checksum_size(snapshot.size)
+        self.revision = self.compact_revision = self.lease_count = 0
+        self.prefixes = Prefixes()
 
     def __iter__(self) -> Iterator[StoredKey]:
         """Yield the keys in order, also deleted ones.
 
         Raises:
-            BackupError: the file is no database or damaged, or TMPDIR is full.
+            BackupError: the file is damaged, or TMPDIR is full.
             OSError: it cannot be read.
         """
-        if not is_whole(self._read, self.size):
-            raise self._damaged("another file, or a truncated one")
         try:
             with closing(sqlite3.connect("")) as index:
                 index.executescript("PRAGMA journal_mode = OFF; CREATE TABLE revisions (key, revision, size)")
@@ -82,7 +81,8 @@ class Contents:
             matches = pool.submit(self._matches_checksum, stop)
             try:
                 self.compact_revision = compact_revision(self._read)
-                rows = revisions(self._read, self.size)
+                self.lease_count = lease_count(self._read)
+                rows = revisions(self._read, self.size, self.prefixes.learn)
                 while values := list(chain.from_iterable(islice(rows, _TOGETHER))):
                     index.execute(f"INSERT INTO revisions VALUES {','.join(['(?,?,?)'] * (len(values) // 3))}", values)  # noqa: S608 - only placeholders
                 if not matches.result():

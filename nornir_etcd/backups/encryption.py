@@ -20,6 +20,7 @@ from nornir_etcd.signers import private_files
 from nornir_etcd.textfile import decoded
 
 IDENTITY = "etcd_backup_identity"
+UNDECRYPTABLE = "the archive cannot be decrypted"
 _PRIVATE = "AGE-SECRET-KEY-"
 
 
@@ -61,7 +62,11 @@ def decrypt(chunks: Iterable[bytes], target: Output, identities: Sequence[Any]) 
             remedy = "the backup is damaged: use another one"
             if "No matching keys" in str(error):  # without a manifest, `identities_in` cannot compare the keys
                 remedy = f"set {IDENTITY} to the key of a recipient; if it is one, {remedy}"
-            raise BackupDamaged("the archive cannot be decrypted", found=str(error), remedy=remedy) from error
+            elif "truncated" in str(error) or "failed to fill" in str(error):
+                remedy = "it is truncated: copy it again, or use another one"
+            elif "ecryption error" in str(error):  # age cannot tell these apart within a chunk
+                remedy = "it is truncated or damaged: copy it again, or use another one"
+            raise BackupDamaged(UNDECRYPTABLE, found=str(error), remedy=remedy) from error
 
 
 def identities_in(path: Path | None, recipients: Sequence[str]) -> list[Any]:

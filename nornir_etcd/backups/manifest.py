@@ -14,7 +14,8 @@ from typing import Literal, NamedTuple
 
 from pydantic import BaseModel, ConfigDict, Field
 
-from nornir_etcd.exceptions import BackupDamaged
+from nornir_etcd.exceptions import BackupDamaged, InventoryError
+from nornir_etcd.textfile import decoded
 
 DATABASE = "etcd.db"
 """The name of the snapshot in the archive. Like `etcdctl snapshot save`, it ends with its SHA-256."""
@@ -22,6 +23,9 @@ CONTROLLER = "controller"
 """The folder of the archive with the CAs from the controller's folder."""
 FULL = "if its database fills the quota, restore it with a higher etcd_quota_backend_bytes, then defragment"
 """The remedy if a restored etcd refuses writes."""
+
+NEWEST = "newest"
+"""Names the newest backup of a cluster, wherever an ID can be passed."""
 
 _TIME = "%Y%m%dT%H%M%SZ"
 _REMEDIES = {"CORRUPT": ": its data may be damaged, so prefer an older backup", "NOSPACE": f": {FULL}"}
@@ -196,6 +200,7 @@ class Manifest(_Part):
         Raises:
             BackupDamaged: it is damaged, or of a later release of this program.
         """
+        content = as_written(content)
         try:
             manifest = cls.model_validate(json.loads(content))
         except (ValueError, RecursionError) as error:
@@ -206,6 +211,14 @@ class Manifest(_Part):
             expected = "a manifest that matches its SHA-256"
             raise BackupDamaged(path, expected=expected, found="another", remedy=_DAMAGED)
         return manifest
+
+
+def as_written(content: bytes) -> bytes:
+    """Return a text file of a store as this program wrote it, also if an editor on Windows has saved it since."""
+    try:
+        return decoded(content, "").rstrip("\n").encode() + b"\n"
+    except InventoryError:  # the caller finds that it is damaged
+        return content
 
 
 def _with_sha256(body: bytes) -> bytes:

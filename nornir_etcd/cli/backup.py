@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from datetime import datetime, timezone
@@ -15,9 +16,10 @@ from nornir_etcd import runbooks
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.command import commands
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
-from nornir_etcd.cli.options import ConfigOption, SettingsOption, read_inventory
+from nornir_etcd.cli.options import ConfigOption, SettingsOption, read_inventory, split_pairs
 from nornir_etcd.exceptions import BackupDamaged, BackupError, InventoryError, NornirEtcdError
 from nornir_etcd.report.exit_codes import NOT_CHECKED, USAGE
+from nornir_etcd.runbooks.usage import names_backup
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -74,7 +76,11 @@ def list_(
 @app.command()
 def check(
     backup_id: Annotated[
-        str, typer.Argument(metavar="[ID]", help="Backup to verify. Default: the newest one of each cluster.")
+        str,
+        typer.Argument(
+            metavar="[ID]",
+            help="Backup to verify: its ID, newest (the default), or a file with a snapshot.",
+        ),
     ] = "",
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
@@ -84,9 +90,12 @@ def check(
     ] = False,
 ) -> None:
     """Read backups and verify them completely. Encrypted ones need the private key in etcd_backup_identity."""
-    from nornir_etcd.backups.catalogue import backups, history_of
+    from nornir_etcd.backups.catalogue import backups, history_of, named_backup
+    from nornir_etcd.backups.manifest import NEWEST
     from nornir_etcd.cli.progress import Transfers
 
+    if backup_id and not names_backup(backup_id) and (os.path.lexists(backup_id) or {"/", "."} & set(backup_id)):
+        raise SystemExit(_check_file(Path(backup_id), config, settings, rehearse=rehearse))
     places = _places(config, settings)
     outcome = _Outcome()
     selection: list[tuple[_Place, Backup]] = []
@@ -95,12 +104,13 @@ def check(
             saved = backups(place.store, place.cluster)
             if not saved:
                 raise BackupDamaged(f"{place.cluster}: no backup in {place.store.place}")
-            newest = saved if every else saved[-1:]
-            selected = [backup for backup in saved if backup.id == backup_id] if backup_id else newest
+            selected = saved if every else saved[-1:]
+            if backup_id:
+                selected = (named,) if (named := named_backup(saved, backup_id)) else ()
             selection += [(place, backup) for backup in selected]
             breaks = history_of(place.store, place.cluster).breaks
             _say_breaks(place.cluster, [gap for gap in breaks if selected and gap.after < selected[-1].id])
-    if backup_id and not selection:
+    if backup_id not in {"", NEWEST} and not selection:
         remedy = "`nornir-etcd backup list` shows all"
         outcome.code = max(outcome.code, prompts.refuse(USAGE, f"no cluster has the backup {backup_id}; {remedy}"))
     with Transfers("reading") as transfers:
@@ -202,6 +212,39 @@ def _check(place: _Place, backup: Backup, transfers: Transfers) -> None:
         prompts.say(f"{name}: verified, {size(total)}")
     else:
         prompts.say(f"{name}: archive verified, {size(total)}; set etcd_backup_identity to verify its files, too")
+
+
+def _check_file(path: Path, config: Path, settings: list[str] | None, *, rehearse: bool) -> int:
+    """Verify the snapshot in a file or folder, print the result, and return the exit code. It needs no workspace."""
+    from nornir_etcd.backups.contents import Contents
+    from nornir_etcd.backups.folder import file_errors
+    from nornir_etcd.backups.snapshot import open_snapshot
+    from nornir_etcd.cli.progress import Transfers
+    from nornir_etcd.report.figures import plural, size
+    from nornir_etcd.run.saved_usage import identities_of
+
+    if rehearse:
+        remedy = "pass the ID of a backup, or verify the file without it"
+        return prompts.refuse(USAGE, f"--rehearse compares the data with a manifest, which {path} lacks; {remedy}")
+
+    def identities() -> list[Any]:
+        nr = read_inventory(config, settings)[0] if config.exists() else None
+        return identities_of(nr, dict(split_pairs("--set", settings)))
+
+    name = f"file {path}"
+    try:
+        with Transfers("reading") as transfers, file_errors(path):
+            on_interrupt(UNCHANGED, transfers.interrupted)
+            tell = transfers.begin(name, path.stat().st_size)
+            with open_snapshot(path, name, identities, tell) as snapshot:
+                contents = Contents(snapshot, lambda _: None)
+                key_count = sum(key_size > 0 for _, key_size, _, _ in contents)
+    except NornirEtcdError as error:
+        return prompts.refuse(DAMAGED if isinstance(error, BackupDamaged) else USAGE, str(error))
+    result = "verified" if snapshot.has_checksum else "its keys can be read, but it has no checksum"
+    facts = f"{size(contents.size)}, revision {contents.revision}, {plural(key_count, 'key')}"
+    prompts.say(f"{snapshot.name}: {result}, {facts}{'; only for big-endian hosts' if snapshot.is_big_endian else ''}")
+    return 0
 
 
 def _rehearse(place: _Place, backup: Backup, transfers: Transfers) -> None:

@@ -191,7 +191,7 @@ def _session_problems(session: CommonOptions, values: Mapping[str, Any]) -> Iter
         yield from (f"{option}: requires --endpoints" for option, path in files.items() if path)
         return
     is_unverified = "etcd_client_tls=auto" in (values.get("overrides") or ())
-    if not session.cacert and not is_unverified and not all(map(is_plain, items_in(*session.endpoints))):
+    if not session.cacert and not is_unverified and not all(map(is_plain, items_in(session.endpoints))):
         yield "--endpoints: requires --cacert, the CA certificate of etcd; if etcd has no TLS, write http://ADDRESS"
     if (session.cert is None) != (session.key is None):
         yield "--endpoints: pass both --cert and --key, or neither"

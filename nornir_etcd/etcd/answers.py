@@ -107,6 +107,7 @@ class Scrape(NamedTuple):
     singles: dict[str, float]  # by name
     at: float = 0.0  # seconds since the epoch, by the controller's clock
     connected: Maybe[frozenset[int]] = NOT_READ  # see `Metrics`
+    gauges: dict[str, int] = {}  # noqa: RUF012 - never changed; watchers and memory, by name
 
 
 class Metrics(NamedTuple):

@@ -1,13 +1,14 @@
 """Reads a member's database file, which may be large and on another machine. Pure: no I/O.
 
 The file is one of bbolt (go.etcd.io/bbolt: page.go, bucket.go, node.go): a B+ tree of pages. Two meta pages at its
-beginning name the tree's root; the one of the later transaction holds.
+beginning name the tree's root; the one of the later transaction holds. Its numbers have the byte order of the machine
+that wrote it.
 """
 
 import json
 import struct
 from collections.abc import Callable, Iterator
-from typing import BinaryIO, Final
+from typing import BinaryIO, Final, NamedTuple
 
 from nornir_etcd.etcd.answers import MemberInfo
 
@@ -15,15 +16,40 @@ Read = Callable[[int, int], bytes]
 """Returns `size` bytes of the file from `offset` on; fewer at its end."""
 
 _MAGIC: Final = 0xED0CDAED
-# magic, version, page size, flags, root, sequence, freelist, pages, txid, checksum
-_META = struct.Struct("<IIIIQQQQQQ")
-HEAD = struct.Struct("<QHHI")  # page ID, flags, number of elements, number of further pages that belong to it
-BRANCH = struct.Struct("<IIQ")  # position of the key, its size, page ID
-LEAF = struct.Struct("<IIII")  # flags, position of the key, size of key and value
-_BUCKET = struct.Struct("<QQ")  # root page, sequence; root 0: the page follows
 IS_BRANCH: Final = 1
 _PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)  # bbolt takes the one of the machine that created the file
 _DEPTH: Final = 16
+
+
+class Layout(NamedTuple):
+    """The structures of a file in one byte order."""
+
+    is_big_endian: bool
+    meta: struct.Struct  # magic, version, page size, flags, root, sequence, freelist, pages, txid, checksum
+    head: struct.Struct  # page ID, flags, number of elements, number of further pages that belong to it
+    branch: struct.Struct  # position of the key, its size, page ID
+    leaf: struct.Struct  # flags, position of the key, size of key and value
+    bucket: struct.Struct  # root page, sequence; root 0: the page follows
+
+
+LITTLE_ENDIAN, BIG_ENDIAN = (
+    Layout(order == ">", *(struct.Struct(order + fields) for fields in ("IIIIQQQQQQ", "QHHI", "IIQ", "IIII", "QQ")))
+    for order in "<>"
+)
+
+
+class Meta(NamedTuple):
+    """What the meta page of the latest transaction has."""
+
+    layout: Layout
+    page_size: int
+    root: int  # a page
+    pages: int
+
+    @property
+    def size(self) -> int:
+        """Bytes of all pages. The file may be larger."""
+        return self.page_size * self.pages
 
 
 def reader(file: BinaryIO) -> Read:
@@ -71,18 +97,17 @@ def members_in_database(read: Read) -> tuple[MemberInfo, ...]:
     return tuple(infos)
 
 
-def is_whole(read: Read, length: int) -> bool:
-    """Whether a file is a database with all of its pages. The one of a data directory has no checksum.
-
-    Args:
-        read: see `last_applied_entry`.
-        length: size of the file in bytes.
-    """
+def is_of_etcd(read: Read) -> bool:
+    """Whether a database has the bucket of etcd's keys. Other programs use bbolt too. See `last_applied_entry`."""
     try:
-        page_size, _, pages = _read_meta(read)
-    except ValueError:
-        return False
-    return length >= page_size * pages and not length % page_size
+        return bool(bucket_root(read, b"key")[1])
+    except struct.error as error:
+        raise ValueError("a damaged database: its first page of buckets is incomplete") from error
+
+
+def lease_count(read: Read) -> int:
+    """Return the number of leases in a database. See `last_applied_entry`."""
+    return sum(1 for _ in _read_bucket(read, b"lease"))
 
 
 def compact_revision(read: Read) -> int:
@@ -90,43 +115,48 @@ def compact_revision(read: Read) -> int:
     return int.from_bytes(dict(_read_bucket(read, b"meta")).get(b"finishedCompactRev", b"")[:8], "big")
 
 
-def bucket_root(read: Read, name: bytes) -> tuple[int, bytes]:
-    """Return the page size, and the first page of a bucket's tree; an empty one if there is no such bucket.
+def bucket_root(read: Read, name: bytes) -> tuple[Meta, bytes]:
+    """Return the meta page, and the first page of a bucket's tree; an empty one if there is no such bucket.
 
     Raises:
         ValueError, struct.error: the file is no database, or damaged.
     """
-    page_size, root, _ = _read_meta(read)
-    buckets = dict(_walk_tree(read, page_size, read_page(read, page_size, root), _DEPTH))
+    meta = read_meta(read)
+    buckets = dict(_walk_tree(read, meta, read_page(read, meta, meta.root), _DEPTH))
     if name not in buckets:
-        return page_size, b""
-    root, _ = _BUCKET.unpack_from(buckets[name])
-    return page_size, read_page(read, page_size, root) if root else buckets[name][_BUCKET.size :]
+        return meta, b""
+    root, _ = meta.layout.bucket.unpack_from(buckets[name])
+    return meta, read_page(read, meta, root) if root else buckets[name][meta.layout.bucket.size :]
 
 
-def _read_bucket(read: Read, name: bytes) -> list[tuple[bytes, bytes]]:
-    """Return keys and values of a small bucket."""
+def _read_bucket(read: Read, name: bytes) -> Iterator[tuple[bytes, bytes]]:
+    """Yield the keys and values of a bucket."""
     try:
-        page_size, page = bucket_root(read, name)
-        return list(_walk_tree(read, page_size, page, _DEPTH)) if page else []
+        meta, page = bucket_root(read, name)
+        yield from _walk_tree(read, meta, page, _DEPTH) if page else ()
     except struct.error as error:
         raise ValueError(f"not a database of etcd, or a damaged one: {error}") from error
 
 
-def _read_meta(read: Read) -> tuple[int, int, int]:
-    """Return the page size, and of the latest transaction the root page and the number of pages."""
-    metas = []
+def read_meta(read: Read) -> Meta:
+    """Return the meta page of the latest transaction.
+
+    Raises:
+        ValueError: the file is no database, or both of its meta pages are damaged.
+    """
+    metas: dict[int, Meta] = {}
     for offset in (0, *_PAGE_SIZES):
-        content = read(offset + HEAD.size, _META.size)
-        if len(content) == _META.size:
-            magic, _, page_size, _, root, _, _, pages, transaction, checksum = _META.unpack(content)
-            if magic == _MAGIC and checksum == _fnv(content[:-8]):
-                metas.append((transaction, page_size, root, pages))
+        content = read(offset + LITTLE_ENDIAN.head.size, LITTLE_ENDIAN.meta.size)
+        layout = BIG_ENDIAN if content.startswith(_MAGIC.to_bytes(4, "big")) else LITTLE_ENDIAN
+        if len(content) == layout.meta.size:
+            magic, _, page_size, _, root, _, _, pages, transaction, checksum = layout.meta.unpack(content)
+            if magic == _MAGIC and page_size and offset in {0, page_size} and checksum == _fnv(content[:-8]):
+                metas[transaction] = Meta(layout, page_size, root, pages)
                 if offset:
                     break
     if not metas:
         raise ValueError("not a database of etcd: it has no valid meta page")
-    return max(metas)[1:]
+    return metas[max(metas)]
 
 
 def _fnv(content: bytes) -> int:
@@ -137,24 +167,27 @@ def _fnv(content: bytes) -> int:
     return checksum
 
 
-def read_page(read: Read, page_size: int, number: int) -> bytes:
+def read_page(read: Read, meta: Meta, number: int) -> bytes:
     """Return a page with the further ones that belong to it."""
-    page = read(number * page_size, page_size)
-    *_, further_pages = HEAD.unpack_from(page)
-    return page + read((number + 1) * page_size, further_pages * page_size) if further_pages else page
+    page = read(number * meta.page_size, meta.page_size)
+    *_, further_pages = meta.layout.head.unpack_from(page)
+    if further_pages >= meta.pages:  # it would be read into memory
+        raise ValueError(f"a damaged database of etcd: page {number} is larger than the file")
+    return page + read((number + 1) * meta.page_size, further_pages * meta.page_size) if further_pages else page
 
 
-def _walk_tree(read: Read, page_size: int, page: bytes, depth: int) -> Iterator[tuple[bytes, bytes]]:
+def _walk_tree(read: Read, meta: Meta, page: bytes, depth: int) -> Iterator[tuple[bytes, bytes]]:
     """Yield the keys and values in the tree below a page."""
     if not depth:
         raise ValueError("a damaged database of etcd: its tree has no end")
-    _, flags, count, _ = HEAD.unpack_from(page)
-    elements = BRANCH if flags & IS_BRANCH else LEAF
-    for position in range(HEAD.size, HEAD.size + count * elements.size, elements.size):
+    layout = meta.layout
+    _, flags, count, _ = layout.head.unpack_from(page)
+    elements = layout.branch if flags & IS_BRANCH else layout.leaf
+    for position in range(layout.head.size, layout.head.size + count * elements.size, elements.size):
         if flags & IS_BRANCH:
-            *_, child = BRANCH.unpack_from(page, position)
-            yield from _walk_tree(read, page_size, read_page(read, page_size, child), depth - 1)
+            *_, child = layout.branch.unpack_from(page, position)
+            yield from _walk_tree(read, meta, read_page(read, meta, child), depth - 1)
         else:
-            _, offset, key_size, value_size = LEAF.unpack_from(page, position)
+            _, offset, key_size, value_size = layout.leaf.unpack_from(page, position)
             value = position + offset + key_size
             yield page[position + offset : value], page[value : value + value_size]

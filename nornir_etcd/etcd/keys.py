@@ -5,22 +5,15 @@ An API server stores an object as PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME. Only
 
 from typing import NamedTuple
 
-PREFIXES = (b"/registry/", b"/kubernetes.io/", b"/openshift.io/")
-"""The default of --etcd-prefix, and those of OpenShift."""
+from nornir_etcd.etcd.prefixes import Prefixes
+from nornir_etcd.etcd.resources import OPENSHIFT, RENAMED, RENAMED_IN_OPENSHIFT
+
 HELM = b"sh.helm.release.v1."
 """How the names of the secrets begin in which Helm keeps each revision of a release."""
 TOP = "(top level)"
 """The resource of keys that are in no folder."""
 LONGEST = 300
 """Bytes of a name that are shown. The name of an object has at most 253."""
-_RENAMED = {
-    b"minions": b"nodes",
-    b"controllers": b"replicationcontrollers",
-    b"ingress": b"ingresses",
-    b"services/specs": b"services",
-    b"services/endpoints": b"endpoints",
-}
-"""The resources that are stored under another name."""
 
 StoredKey = tuple[bytes, int, int, int]
 """What a database keeps of a key: its name; the bytes of its newest revision as an mvccpb.KeyValue, or 0 if it is
@@ -41,15 +34,22 @@ class Place(NamedTuple):
     is_kubernetes: bool
 
 
-def place_of(key: bytes) -> Place:
-    """Return where a key belongs. What follows its last slash does not matter."""
-    if key.startswith(PREFIXES) and (folders := key.split(b"/", 5)[2:-1]) and folders[0]:
+def place_of(key: bytes, prefix: bytes | None = None) -> Place:
+    """Return where a key belongs. What follows its last slash does not matter.
+
+    Args:
+        key: its name.
+        prefix: that of the API server that wrote it; empty if none did. By default, only the usual ones count.
+    """
+    prefix = Prefixes().of(key) if prefix is None else prefix
+    if prefix and (folders := key[len(prefix) :].split(b"/", 3)[:-1]) and folders[0]:
+        renamed = RENAMED_IN_OPENSHIFT if prefix == OPENSHIFT else RENAMED
         resource, *rest = folders
         if rest and b"." in resource:
             resource = rest.pop(0) + b"." + resource
-        elif rest and resource + b"/" + rest[0] in _RENAMED:
+        elif rest and resource + b"/" + rest[0] in renamed:
             resource += b"/" + rest.pop(0)
-        return Place(key_text(_RENAMED.get(resource, resource)), key_text(b"".join(rest[:1])), is_kubernetes=True)
+        return Place(key_text(renamed.get(resource, resource)), key_text(b"".join(rest[:1])), is_kubernetes=True)
     root = b"/" if key.startswith(b"/") else b""
     folders = key.removeprefix(root).split(b"/", 2)[:-1]
     resource_name = key_text(root + folders[0]) + "/" if folders else TOP

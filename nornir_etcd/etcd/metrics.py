@@ -23,6 +23,10 @@ QUOTA = "etcd_server_quota_backend_bytes"
 ACTIVE_PEERS = "etcd_network_active_peers"
 COMPACTED_AT = "etcd_debugging_mvcc_db_compaction_last"
 COMPACTIONS = "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count"
+WATCHERS = "etcd_debugging_mvcc_watcher_total"
+SLOW_WATCHERS = "etcd_debugging_mvcc_slow_watcher_total"
+WATCH_STREAMS = "etcd_debugging_mvcc_watch_stream_total"
+MEMORY = "process_resident_memory_bytes"
 
 QUANTILE = 0.99
 ENOUGH = 10
@@ -59,7 +63,7 @@ def parse_metrics(body: bytes, at: float = 0.0) -> Maybe[Scrape]:
         at: when it arrived, in seconds since the epoch.
     """
     try:
-        return _build_scrape(body)._replace(at=at, connected=connected_peers(body))
+        return _build_scrape(body)._replace(at=at, connected=connected_peers(body), gauges=_gauges(body))
     except ValueError as error:
         return Unknown(f"/metrics is not in the format of etcd: {error}")
 
@@ -71,6 +75,13 @@ def connected_peers(body: bytes) -> Maybe[frozenset[int]]:
     if not samples:
         return Unknown(f"/metrics has no {ACTIVE_PEERS}")
     return frozenset(int(peer, 16) for peer, count in samples if count != b"0")
+
+
+def _gauges(body: bytes) -> dict[str, int]:
+    """Return watchers and memory. No check depends on them, so an impossible value, such as -1, is only left out."""
+    pattern = rf"\n({WATCHERS}|{SLOW_WATCHERS}|{WATCH_STREAMS}|{MEMORY}) ({_NUMBER})(?!\S)".encode()
+    values = {name.decode(): float(value) for name, value in re.findall(pattern, b"\n" + body)}
+    return {name: int(value) for name, value in values.items() if 0 <= value <= _LIMIT}
 
 
 def server_id(body: bytes) -> int | None:

@@ -5,10 +5,11 @@ bytes for the position in the transaction, and `t` if the key was deleted (serve
 """
 
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
-from nornir_etcd.etcd.database import BRANCH, HEAD, IS_BRANCH, LEAF, Read, bucket_root, read_page
+from nornir_etcd.etcd.database import IS_BRANCH, Meta, Read, bucket_root, read_page
+from nornir_etcd.etcd.prefixes import SAMPLE_BYTES
 
 Revision = tuple[bytearray, int, int]
 """A key, a revision of it, and the bytes of that. They are negative if it deletes the key. sqlite3 takes a bytearray
@@ -20,83 +21,120 @@ _REVISION = struct.Struct(">Q9xBB")  # and the first bytes of the value, unless 
 _LENGTH: Final = 17
 _KEY_FIELD: Final = 0x0A  # field 1, with a length
 _MORE: Final = 0x80  # of a varint
+_VALUE_FIELD: Final = 0x2A  # field 5, with a length
+_MOST_FOLDERS: Final = 50_000
 _DAMAGED: Final = "a damaged database of etcd"
 
 
-def revisions(read: Read, length: int) -> Iterator[Revision]:
+def revisions(read: Read, length: int, sample: Callable[[bytes, bytes], None]) -> Iterator[Revision]:
     """Yield all revisions of all keys. This takes one byte of memory for each page of the file.
 
     Args:
         read: reads from the file.
         length: its size in bytes.
+        sample: called with a key and the beginning of its value, at least once for each folder of keys.
 
     Raises:
         ValueError: the file is no database of etcd, or damaged.
     """
-    entry, revision_at = LEAF.unpack_from, _REVISION.unpack_from
+    sampled: set[bytes] = set()
     try:
-        for pages, first, count in _leaves(read, length):
-            for position in range(first, first + count * LEAF.size, LEAF.size):
+        meta, root = bucket_root(read, b"key")
+        entry = meta.layout.leaf.unpack_from
+        entry_size = meta.layout.leaf.size
+        revision_at = _REVISION.unpack_from
+        for pages, first, count in _leaves(read, meta, root, length):
+            for position in range(first, first + count * entry_size, entry_size):
                 _, offset, key_size, size = entry(pages, position)
                 revision, field, key_length = revision_at(pages, position + offset)
                 value = position + offset + key_size
                 if key_size == _LENGTH and field == _KEY_FIELD and key_length < _MORE and key_length < size:
-                    yield pages[value + 2 : value + 2 + key_length], revision, size
+                    key = pages[value + 2 : value + 2 + key_length]
                 elif key_size in {_LENGTH, _LENGTH + 1}:
-                    yield _key(pages[value : value + size]), revision, size if key_size == _LENGTH else -size
+                    key = _key(pages[value : value + size])
                 else:
                     raise ValueError(f"{_DAMAGED}: a revision has {key_size} bytes")
+                if key_size == _LENGTH and (folder := bytes(key.rpartition(b"/")[0])) not in sampled:
+                    if len(sampled) == _MOST_FOLDERS:
+                        sampled.clear()
+                    sampled.add(folder)
+                    sample(bytes(key), _value(pages[value : value + min(size, len(key) + 2 * SAMPLE_BYTES)]))
+                yield key, revision, size if key_size == _LENGTH else -size
     except (struct.error, IndexError) as error:
         raise ValueError(f"{_DAMAGED}: a page points outside of the file") from error
 
 
 def _key(value: bytearray) -> bytearray:
     """Return the key of an mvccpb.KeyValue, which is its first field."""
-    length = 0
-    for position, byte in enumerate(value[1:6]):
-        length |= byte % _MORE << 7 * position
-        if byte < _MORE and value[0] == _KEY_FIELD and position + 2 + length <= len(value):
-            return value[position + 2 : position + 2 + length]
-    raise ValueError(f"{_DAMAGED}: a revision has no key")
+    length, start = _varint(value, 1)
+    if value[0] != _KEY_FIELD or start + length > len(value):
+        raise ValueError(f"{_DAMAGED}: a revision has no key")
+    return value[start : start + length]
 
 
-def _leaves(read: Read, length: int) -> Iterator[tuple[bytearray, int, int]]:
+def _value(pair: bytearray) -> bytes:
+    """Return the beginning of the value, from that of an mvccpb.KeyValue. Only numbers are between key and value."""
+    position = 0
+    while position < len(pair):
+        field = pair[position]
+        number, position = _varint(pair, position + 1)
+        if field == _VALUE_FIELD:
+            return bytes(pair[position : position + min(number, SAMPLE_BYTES)])
+        if field == _KEY_FIELD:
+            position += number
+    return b""
+
+
+def _varint(data: bytearray, start: int) -> tuple[int, int]:
+    """Return a number of protobuf, and the position after it."""
+    number = 0
+    for position, byte in enumerate(data[start : start + 10]):
+        number |= byte % _MORE << 7 * position
+        if byte < _MORE:
+            return number, start + position + 1
+    raise ValueError(f"{_DAMAGED}: a number in a revision has no end")
+
+
+def _leaves(read: Read, meta: Meta, root: bytes, length: int) -> Iterator[tuple[bytearray, int, int]]:
     """Yield each leaf of the bucket: bytes that contain it, where its elements begin in them, and their number."""
-    page_size, root = bucket_root(read, b"key")
     if not root:
         raise ValueError("a database without etcd's keys")
-    _, flags, count, _ = HEAD.unpack_from(root)
+    head = meta.layout.head
+    page_size = meta.page_size
+    _, flags, count, _ = head.unpack_from(root)
     if not flags & IS_BRANCH:
-        yield bytearray(root), HEAD.size, count
+        yield bytearray(root), head.size, count
         return
-    is_leaf = _leaf_numbers(read, page_size, root, length // page_size)
+    is_leaf = _leaf_numbers(read, meta, root, length // page_size)
     pages, begin, number = bytearray(), 0, 0
     while (number := is_leaf.find(_IS_LEAF, number + 1)) > 0:
         start = number * page_size - begin
         if start >= len(pages):
             pages, begin, start = bytearray(read(begin + start, _WINDOW)), begin + start, 0
-        own_number, flags, count, further_pages = HEAD.unpack_from(pages, start)
+        own_number, flags, count, further_pages = head.unpack_from(pages, start)
         if own_number != number or flags != _IS_LEAF or number + further_pages >= len(is_leaf):
             raise ValueError(f"{_DAMAGED}: page {number} is no leaf")
         if (missing := start + (1 + further_pages) * page_size - len(pages)) > 0:
             pages += read(begin + len(pages), missing)
-        yield pages, start + HEAD.size, count
+        yield pages, start + head.size, count
 
 
-def _leaf_numbers(read: Read, page_size: int, root: bytes, pages: int) -> bytearray:
+def _leaf_numbers(read: Read, meta: Meta, root: bytes, pages: int) -> bytearray:
     """Return a byte for each page, which marks the leaves. They all have the same depth, so only branches are read."""
-    marks, level = bytearray(pages), [HEAD.unpack_from(root)[0]]
+    head = meta.layout.head
+    branch = meta.layout.branch
+    marks, level = bytearray(pages), [head.unpack_from(root)[0]]
     while level:
         branches, level, kind = sorted(level), [], 0
         for number in branches:
-            page = read_page(read, page_size, number)
-            own_number, flags, count, _ = HEAD.unpack_from(page)
+            page = read_page(read, meta, number)
+            own_number, flags, count, _ = head.unpack_from(page)
             if own_number != number or flags != IS_BRANCH:
                 raise ValueError(f"{_DAMAGED}: page {number} is no branch")
-            for *_, child in BRANCH.iter_unpack(page[HEAD.size : HEAD.size + count * BRANCH.size]):
+            for *_, child in branch.iter_unpack(page[head.size : head.size + count * branch.size]):
                 if marks[child] or not child:
                     raise ValueError(f"{_DAMAGED}: page {child} is used twice")
-                kind = kind or (HEAD.unpack(read(child * page_size, HEAD.size))[1] & IS_BRANCH) or _IS_LEAF
+                kind = kind or (head.unpack(read(child * meta.page_size, head.size))[1] & IS_BRANCH) or _IS_LEAF
                 marks[child] = kind
                 if kind == IS_BRANCH:
                     level.append(child)

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nornir_etcd.etcd_client.rpc import call_etcd
+from nornir_etcd.etcd_client.scan import TOO_LARGE
 from nornir_etcd.exceptions import EtcdRefused
 
 if TYPE_CHECKING:
@@ -12,6 +14,7 @@ if TYPE_CHECKING:
 
 _COMPARE_MOD = 2  # Compare.CompareTarget in etcd's api/etcdserverpb/rpc.proto; the expected result EQUAL is 0
 _LEASE_EXISTS = "lease already exists"  # etcd's api/v3rpc/rpctypes/error.go
+_LISTED_BYTES = 12  # of a lease in their list: 3, and 9 for an ID that etcd has chosen
 
 
 class LeasedKey(NamedTuple):
@@ -71,6 +74,24 @@ def revoke(client: MultiEndpointEtcd3Client, lease: int, *, timeout: float) -> N
         EtcdError: one of its subclasses; EtcdRefused if there is no such lease.
     """
     call_etcd(client, "Lease/LeaseRevoke", timeout, ID=lease)
+
+
+def count_leases(client: MultiEndpointEtcd3Client, *, timeout: float) -> tuple[int, bool]:
+    """Return the number of leases, and whether it is estimated: from the size of a list that exceeds one answer.
+
+    Args:
+        client: `connection` of the plugin `etcd`.
+        timeout: seconds.
+
+    Raises:
+        EtcdError: one of its subclasses.
+    """
+    try:
+        return len(call_etcd(client, "Lease/LeaseLeases", timeout).leases), False
+    except EtcdRefused as error:
+        if not (too_large := re.match(TOO_LARGE, error.found)):
+            raise
+        return int(too_large[1]) // _LISTED_BYTES, True
 
 
 def read_key(client: MultiEndpointEtcd3Client, key: bytes, *, timeout: float) -> LeasedKey | None:

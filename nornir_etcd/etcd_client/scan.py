@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.etcd.keys import StoredKey
 from nornir_etcd.etcd.pages import MOST_KEYS, Page
+from nornir_etcd.etcd.prefixes import SAMPLE_BYTES, Prefixes
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.exceptions import EtcdRefused
@@ -22,7 +23,7 @@ PAUSE = 2
 LONGEST_PAUSE = 1.0
 ATTEMPTS = 5
 """Compactions while one page is read. An API server compacts every five minutes."""
-_TOO_LARGE = r"RESOURCE_EXHAUSTED .*larger than max \((\d+) vs"
+TOO_LARGE = r"RESOURCE_EXHAUSTED .*larger than max \((\d+) vs"
 """gRPC takes answers of up to 4 MiB."""
 
 
@@ -38,6 +39,7 @@ class Scan:
         revision: at which the first keys are read.
         last_revision: at which the last keys were read.
         compact_revision: the oldest one that the member keeps; 0 if it was never compacted.
+        prefixes: those of API servers, for the keys that were yielded.
 
     Raises:
         EtcdError: one of its subclasses.
@@ -46,6 +48,8 @@ class Scan:
     def __init__(self, client: MultiEndpointEtcd3Client, *, timeout: float, tell: Callable[[int], None]) -> None:
         self._client, self._timeout, self._tell = client, timeout, tell
         self._round_trip, self.last_revision = timeout, 0
+        self.prefixes = Prefixes()
+        self._folder = b""
         self._find_revisions()
         self.revision = self.last_revision
 
@@ -83,7 +87,7 @@ class Scan:
         try:
             answer = self._range(**request)
         except EtcdRefused as error:
-            if not (too_large := re.match(_TOO_LARGE, error.found)):
+            if not (too_large := re.match(TOO_LARGE, error.found)):
                 raise
             if page.limit > 1:
                 return self._read(page._replace(limit=1))
@@ -94,6 +98,9 @@ class Scan:
         keys = []
         for pair in pairs:
             key, size = pair.key, pair.ByteSize() + value_size
+            if (folder := key.rpartition(b"/")[0]) != self._folder:
+                self._folder = folder
+                self.prefixes.learn(key, pair.value[:SAMPLE_BYTES])
             former = 0 if pair.mod_revision <= oldest else pair.version - versions.get(key, 1)
             keys.append((key, size, former + 1, former * size))
         return page, keys, answer.count

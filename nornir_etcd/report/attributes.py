@@ -106,6 +106,8 @@ def _column(member: MemberReport) -> dict[str, Cell]:
         "WAL fsync, p99": _number(member.wal_fsync_p99_seconds, figures.duration, window),
         "backend commit, p99": _number(member.backend_commit_p99_seconds, figures.duration, window),
         "leader changes seen": _number(member.leader_changes),
+        "watchers": _number(member.usage.watchers if member.usage else None),
+        "memory": _number(member.usage.memory if member.usage else None, figures.size),
         "clock against the controller's": _number(member.clock_offset_seconds, _signed_duration),
     }
 

@@ -25,7 +25,14 @@ from nornir_etcd.report.table import Table as Rows
 from nornir_etcd.report.tables import cell_text
 from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.model import UsageReport
-from nornir_etcd.report.usage.text import FIGURES, usage_facts, usage_growth, usage_sections, usage_sentence
+from nornir_etcd.report.usage.text import (
+    FIGURES,
+    member_section,
+    usage_facts,
+    usage_growth,
+    usage_sections,
+    usage_sentence,
+)
 
 STYLES = {
     **dict.fromkeys(("ok", "unchanged", "done", "open", "healthy"), "green"),
@@ -146,6 +153,8 @@ def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> Render
         blocks.append([_one_line(problem) for problem in minor if problem.waiver or not in_heading])
     if ok := [[", ".join(problem.codes), problem.text] for problem in remaining if problem.severity is Severity.OK]:
         blocks.append([TableView(["ok", "message"], ok)])
+    if verbose and (watchers := member_section([member.usage for member in cluster.members if member.usage])).rows:
+        blocks.append([TableView(watchers.headings, watchers.rows, right=FIGURES)])
     if verbose and cluster.mesh:
         blocks.append([TableView(*mesh_table(cluster))])
     if with_certificates and cluster.owned:
@@ -165,6 +174,7 @@ def _usage(usage: UsageReport, shown: Sequence[str], *, tables: bool, full: bool
     for section in usage_sections(usage, full=full) if tables else ():
         yield [TableView(section.headings, section.rows, SPARE_USAGE, FIGURES)]
     yield [Text(f"→ {part.name}: {line}", style="cyan") for part in usage.resources for line in part.advice]
+    yield [Text(f"→ {line}", style="cyan") for line in usage.advice]
     if tables:
         yield [Text(f"· {line}", style="dim") for line in usage_facts(usage)]
 

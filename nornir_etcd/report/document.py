@@ -9,7 +9,6 @@ from operator import getitem
 from typing import Any, TypeVar
 
 from pydantic import ValidationError
-from pydantic_core import ErrorDetails
 
 from nornir_etcd.report.model import SCHEMA_VERSION, ClusterReport, Report
 from nornir_etcd.report.summary import summary_line
@@ -154,8 +153,8 @@ def _validated(model: type[_Model], document: Any, *place: str | int) -> _Model:
     try:
         return model.model_validate(document)
     except ValidationError as error:
-        problems: list[ErrorDetails] = error.errors(include_url=False)
-    differences = [problem for problem in problems if problem["type"] != "extra_forbidden"]
+        problems = error.errors(include_url=False)
+        differences = [problem for problem in problems if problem["type"] != "extra_forbidden"]
     if not differences:
         for *path, name in (problem["loc"] for problem in problems):
             del reduce(getitem, path, document)[name]

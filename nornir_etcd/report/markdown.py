@@ -83,7 +83,7 @@ def _cluster(cluster: ClusterReport, now: datetime) -> Iterator[str]:
 def _usage(usage: UsageReport) -> Iterator[str]:
     yield "### Usage"
     advice = (f"- **{escape(part.name)}:** {escape(line)}" for part in usage.resources for line in part.advice)
-    yield "\n".join([*(f"- {escape(line)}" for line in usage_facts(usage)), *advice])
+    yield "\n".join([*(f"- {escape(line)}" for line in (*usage_facts(usage), *usage.advice)), *advice])
     yield from (text_table(section.headings, section.rows) for section in usage_sections(usage, full=True))
 
 

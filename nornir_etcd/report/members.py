@@ -14,6 +14,7 @@ from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy
 from nornir_etcd.pki.certificate import CertificateInfo, days_left, describe, split_certificates
 from nornir_etcd.report.disk_counters import disk_counters
 from nornir_etcd.report.model import CertificateReport, MemberReport
+from nornir_etcd.report.usage.clients import member_usage
 from nornir_etcd.unknown import Maybe, Unknown
 
 T = TypeVar("T")
@@ -86,6 +87,7 @@ def _row(member: MemberState, state: ClusterState, *, changed: bool, now: dateti
         clock_offset_seconds=(offset.low + offset.high) / 2 if offset else None,
         image=_image(member),
         disk_counters=disk_counters(metrics.scrape),
+        usage=member_usage(member.name, metrics.scrape) if metrics.scrape else None,
         **fields,
     )
 

@@ -16,7 +16,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.part import Part
 from nornir_etcd.report.table import Table
 from nornir_etcd.report.text import harmless
-from nornir_etcd.report.usage.model import UsageReport
+from nornir_etcd.report.usage.model import MemberUsage, UsageReport
 
 SCHEMA_VERSION: Literal["1"] = "1"
 
@@ -205,6 +205,7 @@ class MemberReport(Part):
     ] = None
     image: Annotated[str, Field(description="Tag, or digest if the tag is unknown")] = ""
     disk_counters: DiskCounters | None = None
+    usage: Annotated[MemberUsage | None, Field(description="Watchers and memory; null if metrics were not read")] = None
 
 
 class Link(Part):

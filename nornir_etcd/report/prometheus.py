@@ -160,6 +160,17 @@ def _usage(usage: UsageReport) -> Iterator[Sample]:
     yield f"{prefix}_largest_key_bytes", "Size of the largest key with its value.", largest, {}
     most = max((key.revisions for key in usage.most_revised), default=min(1, usage.total.key_count))
     yield f"{prefix}_most_revisions", "Revisions that are kept of the key that has the most.", most, {}
+    if usage.lease_count is not None:
+        yield f"{prefix}_leases", "Leases of etcd.", usage.lease_count, {}
+    for member in usage.members:
+        for name, meaning, value in (
+            ("watchers", "Watchers of the member.", member.watchers),
+            ("slow_watchers", "Those that are behind the newest revision.", member.slow_watchers),
+            ("watch_streams", "Streams that have these watchers.", member.watch_streams),
+            ("memory_bytes", "Resident memory of the member.", member.memory),
+        ):
+            if value is not None:
+                yield f"{prefix}_{name}", meaning, value, {"member": member.name}
     estimated = {"estimated": str(usage.live).lower()}
     for kind, shares in (("resource", usage.resources), ("namespace", usage.namespaces)):
         for share in shares:

@@ -60,7 +60,7 @@ class _Layout(NamedTuple):
 TABLES = {
     "members": _Layout(
         _members,
-        [name for name in MemberReport.model_fields if name not in {"certificates", "disk_counters"}],
+        [name for name in MemberReport.model_fields if name not in {"certificates", "disk_counters", "usage"}],
         ("name", "address", "healthy", "role", "version", "db_size", "db_quota", "alarms"),
     ),
     "findings": _Layout(

@@ -1,6 +1,7 @@
 """What a runbook is, the options of a run, and what all clusters of a run share."""
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import ExitStack
 from functools import cache
 from importlib.metadata import version
 from pathlib import Path
@@ -98,11 +99,13 @@ class RestoreSource(NamedTuple):
         backup: ID of the backup; the newest one if None.
         file: a snapshot, or a copy of member/snap/db, to restore instead of a backup.
         cluster: the cluster whose backup to restore; the cluster itself if None.
+        opened: keeps what was unpacked from `file` until the run ends.
     """
 
     backup: str | None = None
     file: str | Path | None = None
     cluster: str | None = None
+    opened: ExitStack | None = None
 
 
 class FindingFilter(NamedTuple):

@@ -1,22 +1,20 @@
 """Counts what fills a backup, a snapshot or a copy of a database. No host or member is contacted."""
 
-import os
-import stat
 from collections.abc import Callable, Mapping
-from contextlib import ExitStack
 from datetime import datetime, timezone
 from functools import partial
 from pathlib import Path
-from typing import BinaryIO
+from typing import Any
 
 from nornir.core import Nornir
 
-from nornir_etcd.backups.catalogue import backups, history_of, manifest_of
+from nornir_etcd.backups.catalogue import backups, history_of, manifest_of, named_backup
 from nornir_etcd.backups.contents import Contents
-from nornir_etcd.backups.database import AGE, ZSTD, unpacked_database
 from nornir_etcd.backups.encryption import IDENTITY, identities_in
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.line import break_text
+from nornir_etcd.backups.manifest import NEWEST
+from nornir_etcd.backups.snapshot import Snapshot, open_snapshot, unpack_snapshot
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.cluster import Cluster
@@ -42,23 +40,24 @@ def backup_usage(cluster: Cluster, run: Run) -> ClusterReport:
     """
     settings = cluster.members[0].settings
     store = backup_store(settings)
-    saved = {backup.id: backup for backup in backups(store, cluster.name)}
-    backup_id = run.options.source.backup or ""
-    backup_id = max(saved, default="") if backup_id == "newest" else backup_id
-    if backup_id not in saved:
-        expected = f"{f'the backup {backup_id}' if backup_id else 'a backup'} of {cluster.name}"
-        remedy = f"the newest is {max(saved)}" if saved else "save one with `nornir-etcd backup create`"
+    saved = backups(store, cluster.name)
+    backup_name = run.options.source.backup or NEWEST
+    backup = named_backup(saved, backup_name)
+    if backup is None:
+        expected = f"{'a backup' if backup_name == NEWEST else f'the backup {backup_name}'} of {cluster.name}"
+        remedy = f"the newest is {saved[-1].id}" if saved else "save one with `nornir-etcd backup create`"
         raise BackupError(store.place, expected=expected, found="none", remedy=remedy)
-    manifest, name = manifest_of(store, saved[backup_id]), f"backup {backup_id}"
+    manifest = manifest_of(store, backup)
+    name = f"backup {backup.id}"
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
-    keys = identities_in(identity, manifest.recipients) if manifest.recipients else []
+    identities = partial(identities_in, identity, manifest.recipients)
     begin = partial(teller, run.announcer(cluster), cluster.name, interrupted=run.interrupted)
     with (
-        store.reading(manifest.backup.archive(encrypted=bool(keys))) as archive,
-        unpacked_database(archive, name, keys, begin(manifest.archive.size if manifest.archive else 0)) as database,
+        store.reading(backup.archive(encrypted=bool(manifest.recipients))) as archive,
+        unpack_snapshot(archive, name, identities, begin(manifest.archive.size if manifest.archive else 0)) as snapshot,
     ):
-        usage = _counted(database, name, manifest.created_at, begin)
-    breaks = [gap for gap in history_of(store, cluster.name).breaks if gap.after < backup_id]
+        usage = _counted(snapshot, name, manifest.created_at, begin)
+    breaks = [gap for gap in history_of(store, cluster.name).breaks if gap.after < backup.id]
     notes = [f"{name} is of a new line: it does not continue {break_text(breaks)}"] if breaks else []
     return ClusterReport(name=cluster.name, outcome=Outcome.CHECKED, members=[], usage=usage, notes=notes)
 
@@ -75,33 +74,35 @@ def file_usage(nr: Nornir | None, options: Options) -> Report:
     cluster = harmless(path.name)
     begin = partial(teller, announce._replace(cluster=cluster), cluster, interrupted=bool)
     announce("run-started", total=1)
-    with file_errors(path), ExitStack() as stack:
-        if not stat.S_ISREG((status := path.stat()).st_mode):  # opening a pipe would wait
-            raise BackupError(name, expected="a regular file", found="a folder, pipe or device")
-        file: BinaryIO = stack.enter_context(path.open("rb"))
-        if (magic := os.pread(file.fileno(), len(ZSTD), 0)) in {ZSTD, AGE}:
-            keys = identities_in(_identity(nr, options.overrides or {}), ()) if magic == AGE else []
-            file = stack.enter_context(unpacked_database(file, name, keys, begin(status.st_size)))
-        usage = _counted(file, name, datetime.fromtimestamp(status.st_mtime, timezone.utc), begin)
+    with file_errors(path):
+        status = path.stat()
+        identities = partial(identities_of, nr, options.overrides or {})
+        with open_snapshot(path, name, identities, begin(status.st_size)) as snapshot:
+            written = (snapshot.path if path.is_dir() and snapshot.path.is_relative_to(path) else path).stat().st_mtime
+            usage = _counted(snapshot, name, datetime.fromtimestamp(written, timezone.utc), begin)
     announce("run-finished", status="0")
     clusters = [ClusterReport(name=cluster, outcome=Outcome.CHECKED, members=[], usage=usage)]
     now = datetime.now(tz=timezone.utc)
     return Report(tool=tool(), runbook="usage", dry_run=False, started_at=started, finished_at=now, clusters=clusters)
 
 
-def _identity(nr: Nornir | None, overrides: Mapping[str, str]) -> Path | None:
-    """Return the file with the private key: that of the overrides, or of the first cluster that has one."""
+def identities_of(nr: Nornir | None, overrides: Mapping[str, str]) -> list[Any]:
+    """Return the private keys for a file: those of the overrides, or of the first cluster that has any.
+
+    Raises:
+        BackupError: there are none.
+    """
     paths = [overrides.get(IDENTITY)]
     if not paths[0] and nr and nr.inventory.hosts:
         clusters, _ = clusters_in(whole_inventory(nr), overrides)
         selected = (cluster for cluster in clusters if any(host.name in nr.inventory.hosts for host in cluster.hosts))
         paths = [cluster.members[0].settings.etcd_backup_identity for cluster in selected]
-    return next((Path(path).expanduser() for path in paths if path), None)
+    return identities_in(next((Path(path).expanduser() for path in paths if path), None), ())
 
 
-def _counted(database: BinaryIO, name: str, taken_at: datetime, begin: _Teller) -> UsageReport:
-    contents = Contents(database, name, begin(os.fstat(database.fileno()).st_size))
-    usage = Tally(contents).report(
+def _counted(snapshot: Snapshot, name: str, taken_at: datetime, begin: _Teller) -> UsageReport:
+    contents = Contents(snapshot, begin(snapshot.size))
+    usage = Tally(contents, contents.prefixes).report(
         source=name,
         live=False,
         taken_at=taken_at,
@@ -109,5 +110,6 @@ def _counted(database: BinaryIO, name: str, taken_at: datetime, begin: _Teller) 
         last_revision=contents.revision,
         compact_revision=contents.compact_revision,
         db_size=contents.size,
+        lease_count=contents.lease_count,
     )
     return with_advice(usage)

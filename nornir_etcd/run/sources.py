@@ -1,18 +1,23 @@
 """Finds the data that a run restores: a backup, a snapshot, or the newest disk of a cluster without quorum."""
 
+import os
 import secrets
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
-from nornir_etcd.backups.catalogue import backups, history_of, manifest_of
-from nornir_etcd.backups.checksum import Checksum
+from nornir_etcd.apply.data.restore_data import check_byte_order
+from nornir_etcd.backups.catalogue import backups, history_of, manifest_of, named_backup
+from nornir_etcd.backups.encryption import identities_in
 from nornir_etcd.backups.line import History, break_text, lines_of
-from nornir_etcd.backups.manifest import DATABASE, Backup, Manifest
+from nornir_etcd.backups.manifest import DATABASE, NEWEST, Backup, Manifest
+from nornir_etcd.backups.snapshot import Snapshot, open_snapshot
 from nornir_etcd.backups.store import Store, backup_store
-from nornir_etcd.etcd.database import is_whole, reader
-from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError, argument
+from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError, StepFailed, argument
+from nornir_etcd.images.provide import platform_of
+from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.disks import observe_raft_logs
 from nornir_etcd.plan.data.progress import source_in_progress
 from nornir_etcd.plan.data.recovery import disk_lines, rebuilt_member, source_of
@@ -20,8 +25,6 @@ from nornir_etcd.plan.data.restore import age_of, restore_token
 from nornir_etcd.plan.desired import Restoration
 from nornir_etcd.report.figures import plural
 from nornir_etcd.run.look import Look
-
-_CHUNK = 1024 * 1024
 
 
 def with_disks(look: Look) -> Look:
@@ -93,23 +96,43 @@ def _highest_revision(store: Store, cluster: str) -> int:
 
 
 def _snapshot(look: Look) -> Restoration:
-    """Return a snapshot or the database of a data directory, which is on the controller and is read to its end."""
-    path, checksum = Path(str(look.run.options.source.file)), Checksum()
-    try:
-        with path.open("rb") as stream:
-            while chunk := stream.read(_CHUNK):
-                checksum.update(chunk)
-            has_checksum = checksum.is_snapshot or not is_whole(reader(stream), checksum.size)
-    except OSError as error:
-        raise BackupError(str(path), expected="a snapshot", found=error.strerror or type(error).__name__) from error
-    if has_checksum:
-        checksum.check(path)
-    snapshot = Restoration(f"snapshot {path}", "", checksum.size, checksum.sha256, file=str(path))
-    snapshot = snapshot._replace(checksum=has_checksum)
+    """Return the snapshot in a file or folder on the controller. It is unpacked once, and read to its end."""
+    source = look.run.options.source
+    settings = look.cluster.members[0].settings
+    path = Path(str(source.file))
+    name = f"snapshot {path}"
+    is_backup_name = str(path) == NEWEST or (Backup.of("", str(path)) is not None and not path.suffix)
+    if is_backup_name and not path.exists():
+        raise BackupError(name, expected="a file", found="none", remedy=f"pass a backup with {argument('backup')}")
+    identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
+
+    def check_interrupt(_: int) -> None:
+        if look.run.interrupted():
+            raise StepFailed(f"reading {name} was interrupted", remedy="run the same command again")
+
+    with ExitStack() as opened:
+        snapshot = opened.enter_context(
+            open_snapshot(path, name, partial(identities_in, identity, ()), check_interrupt)
+        )
+        _check_hosts(look, snapshot)
+        sha256 = snapshot.verified_sha256(check_interrupt)
+        if source.opened is not None:
+            source.opened.push(opened.pop_all())
+    file = str(snapshot.path)
+    restoration = Restoration(snapshot.name, "", snapshot.size, sha256, file=file, checksum=snapshot.has_checksum)
     with suppress(BackupError):  # a snapshot can be restored without any store
-        store = backup_store(look.cluster.members[0].settings)
-        return snapshot._replace(newest=_highest_revision(store, look.cluster.name))
-    return snapshot
+        return restoration._replace(newest=_highest_revision(backup_store(settings), look.cluster.name))
+    return restoration
+
+
+def _check_hosts(look: Look, snapshot: Snapshot) -> None:
+    """Refuse a snapshot that a host cannot use. One that does not answer is asked again before its upload."""
+    members = {member.name for member in look.cluster.members}
+    hosts = [name for name, host in look.observation.hosts.items() if host.error is None and name in members]
+    platforms = run_on_hosts(look.nr, lambda task: platform_of(task.host, task.nornir.config), hosts=hosts)
+    for host, platform in sorted(platforms.items()):
+        if isinstance(platform, str):
+            check_byte_order(host, platform, snapshot.name, is_big_endian=snapshot.is_big_endian)
 
 
 def _backup(look: Look) -> Restoration:
@@ -122,11 +145,13 @@ def _backup(look: Look) -> Restoration:
         remedy = f"pass {argument('from_cluster')} to restore one of {names}" if names else "set etcd_backup_store"
         raise BackupError(store.place, expected=f"a backup of {cluster}", found="none", remedy=remedy)
     newest, in_progress = max(saved), source_in_progress(look.state)
-    backup_id = source.backup or (in_progress if in_progress in saved else newest)
-    if backup_id not in saved:
-        remedy = f"the newest is {newest}"
-        raise BackupError(store.place, expected=f"the backup {backup_id} of {cluster}", found="none", remedy=remedy)
-    manifest = manifest_of(store, saved[backup_id])
+    backup_name = source.backup or (in_progress if in_progress in saved else newest)
+    backup = named_backup(tuple(saved.values()), backup_name)
+    if backup is None:
+        remedy = f"pass a file with {argument('file')}" if os.path.exists(backup_name) else f"the newest is {newest}"  # noqa: PTH110 - it raises for no name
+        raise BackupError(store.place, expected=f"the backup {backup_name} of {cluster}", found="none", remedy=remedy)
+    backup_id = backup.id
+    manifest = manifest_of(store, backup)
     database = next((file for file in manifest.files if file.name == DATABASE), None)
     if database is None:
         remedy = "use another backup"

@@ -4,19 +4,27 @@ import time
 from collections.abc import Callable
 from datetime import datetime, timezone
 
+from nornir.core.task import Task
+
+from nornir_etcd.etcd.answers import Scrape
+from nornir_etcd.etcd_client.lease import count_leases
 from nornir_etcd.etcd_client.rpc import member_status
 from nornir_etcd.etcd_client.scan import Scan
 from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable, StepFailed
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, hiding_refusal
-from nornir_etcd.observe.connect import etcd_client
+from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.connect import Route, etcd_client, maybe
+from nornir_etcd.observe.metrics import scrape
 from nornir_etcd.plan.data.backup import sender
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.usage.advice import with_advice
-from nornir_etcd.report.usage.model import UsageReport
+from nornir_etcd.report.usage.clients import member_usage
+from nornir_etcd.report.usage.model import MemberUsage, UsageReport
 from nornir_etcd.report.usage.tally import Tally
 from nornir_etcd.run.look import Look
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.ssh.tunnel import opened_tunnel
+from nornir_etcd.unknown import Maybe, Unknown
 
 PATIENCE = 10
 """A page may take this many times etcd_timeout: the member may have to read large values from its disk."""
@@ -36,9 +44,13 @@ def live_usage(look: Look) -> UsageReport:
     timeout = member.settings.etcd_timeout * PATIENCE
     status = member_status(client, timeout=timeout)
     tell = teller(look.announce, member.name, status.db_size_in_use, look.run.interrupted)
+    # Before the keys are read, which takes memory of that member.
+    members = _member_usages(look)
+    leases = maybe(lambda: count_leases(client, timeout=member.settings.etcd_timeout))
+    lease_count, is_estimated = (None, False) if isinstance(leases, Unknown) else leases
     scan = Scan(client, timeout=timeout, tell=tell)
     compact_revision = scan.compact_revision
-    usage = Tally(scan).report(
+    usage = Tally(scan, scan.prefixes).report(
         source=f"member {member.name}",
         live=True,
         taken_at=now,
@@ -47,8 +59,24 @@ def live_usage(look: Look) -> UsageReport:
         compact_revision=compact_revision,
         db_size=status.db_size,
         db_size_in_use=status.db_size_in_use,
+        lease_count=lease_count,
+        is_lease_count_estimated=is_estimated,
+        members=members,
     )
     return with_advice(usage)
+
+
+def _member_usages(look: Look) -> list[MemberUsage]:
+    """Return the watchers and the memory of each member. Those that gave no status are not asked again."""
+
+    def read(task: Task) -> Maybe[Scrape]:
+        route = Route(task.host, task.nornir.config, look.cluster.member(task.host.name), opened_tunnel(task.host))
+        return maybe(lambda: scrape(route))
+
+    answering = [member.name for member in look.state.members if member.status]
+    scrapes = run_on_hosts(look.nr, read, hosts=answering)
+    known = {name: result for name, result in scrapes.items() if isinstance(result, Scrape)}
+    return [member_usage(member.name, known.get(member.name)) for member in look.state.members]
 
 
 def teller(announce: Announcer, host: str, total: int, interrupted: Callable[[], bool]) -> Callable[[int], None]:

@@ -1,5 +1,6 @@
 """`restore`: replace the data of a cluster with a backup."""
 
+from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -19,11 +20,16 @@ def restore(
     overrides: Overrides = None,
     dry_run: DryRun = None,
     backup: Annotated[
-        str | None, Option("Restore this backup. Defaults to the newest one of an unbroken line.", "ID")
+        str | None,
+        Option("Restore this backup: its ID, or newest. Defaults to the newest one of an unbroken line.", "ID"),
     ] = None,
     file: Annotated[
         str | Path | None,
-        Option("Restore a snapshot of etcdctl, or a copy of member/snap/db, not a backup.", "FILE", kind=Path | None),
+        Option(
+            "Restore a snapshot or a copy of member/snap/db: plain, compressed, or in an archive or folder.",
+            "FILE",
+            kind=Path | None,
+        ),
     ] = None,
     from_cluster: Annotated[str | None, Option("Restore a backup of another cluster.", "CLUSTER", "--from")] = None,
     confirm: Confirm = None,
@@ -41,6 +47,9 @@ def restore(
     from nornir_etcd.run.all_clusters import run_clusters
     from nornir_etcd.run.runbook import Confirmations, Options, RestoreSource, Runbook
 
-    source, confirmations = RestoreSource(backup, file, from_cluster), Confirmations(confirm=confirm)
-    options = Options(hosts, overrides, dry_run, events, confirmations=confirmations, source=source)
-    return run_clusters(Runbook("restore", frozenset({"data"}), SUBJECTS), nr, options)
+    with ExitStack() as opened:
+        source = RestoreSource(backup, file, from_cluster, opened)
+        options = Options(
+            hosts, overrides, dry_run, events, confirmations=Confirmations(confirm=confirm), source=source
+        )
+        return run_clusters(Runbook("restore", frozenset({"data"}), SUBJECTS), nr, options)

@@ -27,12 +27,12 @@ def usage(
     source: Annotated[
         str | Path | None,
         Option(
-            "Count a backup instead: its ID, newest, or a file (archive, snapshot, or copy of member/snap/db).",
+            "Count a backup instead: its ID, newest, or a snapshot (plain, compressed, in an archive or folder).",
             "BACKUP",
             "--from",
             str | None,
-            'Count a backup instead: its ID, "newest", or the path of an archive, a snapshot or a copy of '
-            "member/snap/db. With a path, `nr` may be None.",
+            'Count a backup instead: its ID, "newest", or the path of a snapshot, also compressed or in an '
+            "archive or folder. With a path, `nr` may be None.",
         ),
     ] = None,
     last: Annotated[
@@ -49,7 +49,7 @@ def usage(
     results: Results = None,
     events: EventListener = None,
 ) -> "Report":
-    """Show what fills the database: resources, namespaces, the largest keys, and revisions. Changes nothing.
+    """Show what fills the database: resources, namespaces, keys, revisions, leases and watchers. Changes nothing.
 
     Reads all keys from a follower in small pages, or from a backup without contacting any host. Shows names of keys,
     and never their values.

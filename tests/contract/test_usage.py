@@ -15,6 +15,7 @@ from benchmarks.kubernetes_data import fill
 from nornir_etcd import usage
 from nornir_etcd.cli.endpoints import nornir_for
 from nornir_etcd.etcd_client import rpc
+from nornir_etcd.etcd_client.lease import grant
 from nornir_etcd.etcd_client.scan import Scan
 from nornir_etcd.exceptions import BackupError, EtcdRefused
 from nornir_etcd.report.document import from_json
@@ -84,7 +85,9 @@ def measured(counted: UsageReport) -> dict[str, Any]:
             return {name: without_estimates(value) for name, value in part.items() if name != "former_size"}
         return part
 
-    return without_estimates(counted.model_dump(exclude={"source", "live", "taken_at", "db_size", "db_size_in_use"}))
+    return without_estimates(
+        counted.model_dump(exclude={"source", "live", "taken_at", "db_size", "db_size_in_use", "members"})
+    )
 
 
 @pytest.fixture(scope="module")
@@ -264,3 +267,23 @@ def test_damaged_pages_without_a_checksum_are_counted_or_refused(snapshot: bytes
         except BackupError as error:
             refused += SECRET not in str(error)
     assert refused
+
+
+def test_leases_watchers_and_another_prefix_are_found_live_and_in_a_snapshot(tmp_path: Path) -> None:
+    with EtcdCluster(tmp_path) as cluster, client_of(cluster) as client:
+        for lease in range(1, 301):  # more than a page of the database
+            grant(client, lease, ttl=3600, timeout=TIMEOUT)
+        put(client, b"/clusters/a/events/ci/web", b"k8s\0" + bytes(5000))
+        put(client, b"/clusters/a/acme.io/widgets/ci/" + b"w" * 200, b'{"apiVersion":"acme.io/v1"}')
+        put(client, b"/shop/events/ci/web")
+        report = live(cluster)
+        counted = usage_in(report)
+        assert measured(offline(client, tmp_path)) == measured(counted)
+    assert [(part.name, part.kubectl_name) for part in counted.resources] == [
+        ("events", "events"),
+        ("widgets.acme.io", "widgets.acme.io"),
+        ("/shop/", ""),
+    ]
+    (member,) = counted.members
+    assert (counted.lease_count, member.name, member.watchers) == (300, report.members[0].name, 0)
+    assert member.memory > MIB

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import shutil
 from contextlib import closing
 from typing import TYPE_CHECKING
@@ -14,11 +15,14 @@ from nornir_etcd.backups.manifest import Manifest
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.desired import BUMP
 from nornir_etcd.run.inventory import clusters_in
+from tests.contract.backups import database
 from tests.faults.boundaries import Watched
 from tests.faults.faults import wait_for
 from tests.lab import apiserver
 from tests.lab.releases import each_release, version_setting
 from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
+from tests.unit.backups.samples import key_file
+from tests.unit.backups.test_snapshot import S390X, zipped
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -217,3 +221,29 @@ def test_a_restore_that_fails_puts_the_former_state_back(workspace: Workspace, c
     assert client.has("after")
     assert workspace.lab.run(NODE, f"cat {MANIFEST}").stdout == before
     assert workspace.deploy("--dry-run").cluster["outcome"] == "unchanged"
+
+
+@pytest.mark.long
+def test_packed_snapshots_are_restored_and_one_of_the_other_byte_order_is_refused(
+    workspace: Workspace, client: Client
+) -> None:
+    folder = workspace.directory
+    recipient = key_file(folder / "key")
+    client.put("before")
+    archive = back_up(workspace, f"--set=etcd_backup_recipients={recipient}").with_suffix(".tar.zst.age")
+    client.put("between")
+    (folder / "rke").write_bytes(zipped({"state": b"{}", "backup/etcd": gzip.compress(database(client.etcd))}))
+    client.put("after")
+    common = ("restore", "--confirm=example", f"--set=etcd_backup_identity={folder / 'key'}")
+
+    run = workspace.run(*common, f"--file={S390X}")
+    assert (run.code != 0, run.cluster["plan"]) == (True, [])
+    assert "found one of a big-endian host (s390x)" in run.out
+    run = workspace.run(*common, "--backup=newest", "--dry-run")
+    assert f"backup {archive.name.partition('.')[0]}: made " in run.out
+    assert "archive verified" in workspace.finish(workspace.start("backup", "check", "newest")).out
+
+    for file, keys in ((folder / "rke", ["before", "between"]), (archive, ["before"])):
+        run = workspace.run(*common, f"--file={file}")
+        assert run.code == 0, run.out
+        assert workspace.lab.run(NODE, f"{ETCDCTL} get a c --keys-only").stdout.split() == keys

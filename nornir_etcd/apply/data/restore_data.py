@@ -7,18 +7,22 @@ import posixpath
 import secrets
 import shutil
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
 from nornir_etcd.backups.archive import fetch
+from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.manifest import CONTROLLER, DATABASE
 from nornir_etcd.backups.store import backup_store
+from nornir_etcd.etcd.database import read_meta, reader
 from nornir_etcd.etcd.versions import BUMP_REVISION, ETCDUTL, has_feature, parse_version
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.forms import form_of
 from nornir_etcd.images.blob import local_file
+from nornir_etcd.images.provide import platform_of
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import RESTORED, layout
 from nornir_etcd.plan.desired import BUMP, Restoration
@@ -28,6 +32,8 @@ from nornir_etcd.ssh.transfer import upload, upload_path, use_upload
 
 RESTORE_DEADLINE = 1800.0
 """Seconds to copy 8 GiB at 5 MB/s."""
+_BIG_ENDIAN = ("linux/s390x", "linux/ppc64", "linux/sparc64")
+"""Of these, etcd has releases only for s390x."""
 
 
 def fetch_backup(cluster: Cluster, restoration: Restoration, tell: Callable[[int, int], None]) -> None:
@@ -102,6 +108,9 @@ def restore_snapshot(
     if not path.is_file():
         raise BackupError(str(path), expected="the fetched snapshot", found="none", remedy="run the same command again")
     source, config, token = local_file(path), task.nornir.config, restoration.token
+    with file_errors(path), path.open("rb") as file, suppress(ValueError):  # etcd's tool reports what is no database
+        is_big_endian = read_meta(reader(file)).layout.is_big_endian
+        check_byte_order(member.name, platform_of(task.host, config), restoration.name, is_big_endian=is_big_endian)
     upload(task.host, config, source, room=source.size, purpose=purpose, tell=lambda done: tell(done, source.size))
     members = members or cluster.initial_cluster
     new = NewData(upload_path(source.sha256), token, members, restoration.bump, restoration.checksum)
@@ -109,6 +118,29 @@ def restore_snapshot(
     use_upload(task.host, config, source.sha256, script, deadline=RESTORE_DEADLINE, purpose=purpose)
     folder = restored_folder(member, token)
     return Result(task.host, changed=True, diff=f"+ {folder}\n", result=folder)
+
+
+def check_byte_order(host: str, platform: str, name: str, *, is_big_endian: bool) -> None:
+    """Refuse a database that a machine of the other byte order wrote: etcd would call it invalid.
+
+    Args:
+        host: name of the host that is to restore it.
+        platform: of that host, such as linux/amd64.
+        name: what messages call the database.
+        is_big_endian: its byte order.
+
+    Raises:
+        BackupError: the host has the other one.
+    """
+    if is_big_endian == (platform in _BIG_ENDIAN):
+        return
+    writer = "a big-endian host (s390x)" if is_big_endian else "a little-endian host (such as amd64)"
+    raise BackupError(
+        name,
+        expected=f"a database in the byte order of {host} ({platform})",
+        found=f"one of {writer}",
+        remedy="etcd cannot read it there: restore it on such a host, and copy its keys with `etcdctl make-mirror`",
+    )
 
 
 class NewData(NamedTuple):

@@ -254,7 +254,7 @@ def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> I
     """Yield what the operator should know before the restore."""
     name, manifest, version = restoration.name, restoration.manifest, state.members[0].settings.etcd_version
     if manifest is None:
-        yield f"{name}: it has no manifest, so nothing shows which cluster it belongs to, and how old it is"
+        yield f"{name}: no manifest is used, so nothing checks which cluster it belongs to, and how old it is"
         if not restoration.checksum:
             why = "it has no checksum, so etcd's tool checks its pages on each host before anything is stopped"
             yield f"{name}: {why}; the last writes may only be in the WAL of its data directory"

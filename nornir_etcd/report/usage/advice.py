@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator
 
 from nornir_etcd.report.figures import size
+from nornir_etcd.report.usage.clients import client_advice
 from nornir_etcd.report.usage.model import OTHER, ResourceUsage, UsageReport
 
 FIRST = 3
@@ -21,11 +22,12 @@ _NAME = "[a-z0-9][a-z0-9.-]*"
 
 
 def with_advice(usage: UsageReport) -> UsageReport:
-    """Return the report with advice for its three largest resources. A small database gets none."""
+    """Return the report with advice for its three largest resources, leases and watchers, if they are large."""
     advised = [
         resource.model_copy(update={"advice": list(_advice(resource, usage))}) for resource in usage.resources[:FIRST]
     ]
-    return usage.model_copy(update={"resources": [*advised, *usage.resources[FIRST:]]})
+    resources = [*advised, *usage.resources[FIRST:]]
+    return usage.model_copy(update={"resources": resources, "advice": list(client_advice(usage))})
 
 
 def _advice(resource: ResourceUsage, usage: UsageReport) -> Iterator[str]:
@@ -34,7 +36,7 @@ def _advice(resource: ResourceUsage, usage: UsageReport) -> Iterator[str]:
     if resource.former_size >= min(LARGE, resource.size):
         yield _about_revisions(resource, usage)
     if resource.size >= min(LARGE, resource.former_size):
-        yield _about_objects(resource, usage)
+        yield _about_objects(resource, usage) + _which_cluster(resource, usage)
 
 
 def _about_revisions(resource: ResourceUsage, usage: UsageReport) -> str:
@@ -45,37 +47,54 @@ def _about_revisions(resource: ResourceUsage, usage: UsageReport) -> str:
     if key is None or key.revisions < LOOP or key.former_size * FEW < resource.former_size:
         return f"former revisions stay until etcd is compacted; {compaction}"
     loop = f"{key.key} has {key.revisions:,} revisions: look for a client that writes it in a loop"
-    if _is_resource(resource):
+    if resource.kubectl_name:
         loop += ", such as an operator (metadata.managedFields of the object names its writers)"
     return loop if usage.compact_revision else f"{loop}; {compaction}"
 
 
 def _about_objects(resource: ResourceUsage, usage: UsageReport) -> str:
-    if not _is_resource(resource):
-        return "these are not objects of Kubernetes: find the client that writes them, and let it delete what is old"
+    name = resource.kubectl_name
+    if not resource.prefix:
+        return (
+            "these are not objects of Kubernetes: find the client that writes them, and ask whether it needs them all"
+        )
+    if not re.fullmatch(_NAME, name):
+        return (
+            "these look like objects of Kubernetes, but their keys do not show how to list them: find the API server "
+            f"or the client that writes below {resource.prefix}, and do not delete them in etcd itself"
+        )
     first = max(resource.namespaces, key=lambda share: share.size, default=None)
     stands_out = first and first.size * MUCH >= resource.size and re.fullmatch(_NAME, first.name)
-    scope = f"-n {first.name}" if first and stands_out else "-A"
-    if resource.name == "events":
+    scope = f" -n {first.name}" if first and stands_out else " -A" if first and first.name else ""
+    if name == "events":
         return (
-            f"find what repeats with `kubectl get events {scope}`; lower `--event-ttl` of the API servers "
+            f"find what repeats with `kubectl get events{scope}`; lower `--event-ttl` of the API servers "
             "(default: 1h), or move events to another etcd with `--etcd-servers-overrides=/events#URL`"
         )
-    if resource.name == "leases":
+    if name == "leases":
         return (
             "a node or a controller needs one lease, and those without an owner are never deleted: list them with "
-            f"`kubectl get leases {scope}`, and delete those whose holder is gone"
+            f"`kubectl get leases{scope}`, and delete those whose holder is gone"
         )
-    if resource.name == "secrets" and usage.helm.size * MUCH >= resource.size:
+    if name == "secrets" and _has_all_secrets(resource, usage) and usage.helm.size * MUCH >= resource.size:
         return (
             f"Helm keeps {usage.helm.key_count:,} revisions of releases in {size(usage.helm.size)}: list them with "
             "`kubectl get secrets -A -l owner=helm`, and keep fewer with `helm upgrade --history-max 3`"
         )
     return (
-        f"list them with `kubectl get {resource.name} {scope}`, delete those that are no longer needed, and give "
+        f"list them with `kubectl get {name}{scope}`, delete those that are no longer needed, and give "
         "what creates them a limit or a time to live"
     )
 
 
-def _is_resource(resource: ResourceUsage) -> bool:
-    return bool(re.fullmatch(_NAME, resource.name))
+def _has_all_secrets(resource: ResourceUsage, usage: UsageReport) -> bool:
+    """Whether the secrets of Helm, which are counted over all prefixes, are those of this resource."""
+    return all(other is resource or other.name.partition(" ")[0] != "secrets" for other in usage.resources)
+
+
+def _which_cluster(resource: ResourceUsage, usage: UsageReport) -> str:
+    """Return the end of an advice with a command, if several clusters share the database."""
+    prefixes = {other.prefix for other in usage.resources} - {"", "/openshift.io"}
+    if resource.kubectl_name and resource.prefix in prefixes and len(prefixes) > 1:
+        return f"; use the cluster whose API servers have --etcd-prefix={resource.prefix}"
+    return ""

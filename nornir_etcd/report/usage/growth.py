@@ -47,7 +47,9 @@ def _grown_usage(usage: UsageReport, before: UsageReport) -> UsageReport:
     ]
     names = {resource.name for resource in resources}
     gone = [resource for resource in before.resources if resource.key_count and not names & {resource.name, OTHER}]
-    resources += [_grown(ResourceUsage(name=resource.name, **_NOTHING), resource) for resource in gone]
+    resources += [
+        _grown(ResourceUsage(name=resource.name, prefix=resource.prefix, **_NOTHING), resource) for resource in gone
+    ]
     grown = {"total": _grown(usage.total, before.total), "helm": _grown(usage.helm, before.helm)}
     lists = {"resources": resources, "namespaces": _all_grown(usage.namespaces, before.namespaces)}
     return usage.model_copy(update={**grown, **lists, "since": before.taken_at})

@@ -43,6 +43,18 @@ class ResourceUsage(Share):
     namespaces: Annotated[list[Share], Field(description="The largest first; of other keys: the second segment")] = []
     busiest: Annotated[KeyUsage | None, Field(description="Its key whose former revisions take the most")] = None
     advice: Annotated[list[str], Field(description="What to do; only for the three largest, if they are large")] = []
+    prefix: Annotated[str, Field(description="The --etcd-prefix of its API servers; empty for other keys")] = ""
+    kubectl_name: Annotated[str, Field(description="What `kubectl get` takes; empty unless that is certain")] = ""
+
+
+class MemberUsage(Part):
+    """The watchers and the memory of a member, from its metrics. Null means unknown."""
+
+    name: str
+    watchers: Annotated[int | None, Field(ge=0)] = None
+    slow_watchers: Annotated[int | None, Field(ge=0, description="Those that are behind the newest revision")] = None
+    watch_streams: Annotated[int | None, Field(ge=0, description="gRPC streams; each can have many watchers")] = None
+    memory: Annotated[int | None, Field(ge=0, description="Resident bytes, with mapped pages of the database")] = None
 
 
 class UsageReport(Part):
@@ -63,6 +75,10 @@ class UsageReport(Part):
     largest: Annotated[list[KeyUsage], Field(description="The keys with the largest newest revision")]
     most_revised: Annotated[list[KeyUsage], Field(description="The keys with the most revisions")]
     since: Annotated[datetime | None, Field(description="taken_at of the earlier report; null without one")] = None
+    lease_count: Annotated[int | None, Field(ge=0, description="Leases of etcd itself; null if unknown")] = None
+    is_lease_count_estimated: Annotated[bool, Field(description="Live, if their list exceeds one answer")] = False
+    members: Annotated[list[MemberUsage], Field(description="Only live")] = []
+    advice: Annotated[list[str], Field(description="What to do about many leases or watchers")] = []
 
     def __repr__(self) -> str:
         return f"<UsageReport {self.source}: {self.total.key_count} keys, {self.total.size} bytes>"

@@ -1,16 +1,21 @@
 """Adds up keys by resource and namespace, in memory that does not grow with their number."""
 
+from collections import Counter
 from collections.abc import Container, Iterable
 from heapq import heappush, heappushpop
 from typing import Any
 
 from nornir_etcd.etcd.keys import HELM, TOP, Place, StoredKey, key_text, place_of
+from nornir_etcd.etcd.prefixes import USUAL, Prefixes
+from nornir_etcd.etcd.resources import kubectl_name
 from nornir_etcd.report.usage.model import OTHER, KeyUsage, ResourceUsage, Share, UsageReport
 
 RESOURCES, NAMESPACES, KEYS = 50, 20, 20
 """How many are listed."""
 MOST_NAMESPACES = 10_000
 """Namespaces whose sums over all resources are exact: as many as Kubernetes supports."""
+_BEFORE_PREFIX = "\0"
+"""In the name of a group: the same resource under two prefixes belongs to two clusters. No `key_text` has it."""
 
 
 class _Sum:
@@ -76,19 +81,25 @@ class Tally:
 
     Args:
         keys: each key once, sorted by name.
+        prefixes: it must know the prefix of a key when that is yielded. By default, the usual ones.
     """
 
-    def __init__(self, keys: Iterable[StoredKey]) -> None:
+    def __init__(self, keys: Iterable[StoredKey], prefixes: Prefixes | None = None) -> None:
+        self._prefixes = prefixes or Prefixes()
         self._total, self._namespaces, self._helm = _Sum(), _Sum(), _Sum()
         self._largest: list[tuple[int, StoredKey]] = []
         self._most_revised: list[tuple[int, StoredKey]] = []
         folder, place, sums, helm = None, place_of(b""), _Sum(), None
+        prefix = b""
         least_size, least_revisions = 0, 1
         for stored in keys:
             key, size, revisions, _ = stored
             if (its_folder := key[: key.rfind(b"/") + 1]) != folder:
-                self._add(place, sums)
-                folder, place, sums = its_folder, place_of(key), _Sum()
+                self._add(prefix, place, sums)
+                folder = its_folder
+                prefix = self._prefixes.of(folder)
+                place = place_of(key, prefix)
+                sums = _Sum()
                 helm = folder + HELM if place.resource == "secrets" else None
             sums.count(stored)
             if helm and key.startswith(helm):
@@ -97,13 +108,14 @@ class Tally:
                 least_size = _rank(self._largest, size, stored) or least_size
             if revisions > least_revisions:
                 least_revisions = _rank(self._most_revised, revisions, stored) or least_revisions
-        self._add(place, sums)
+        self._add(prefix, place, sums)
 
-    def _add(self, place: Place, sums: _Sum) -> None:
+    def _add(self, prefix: bytes, place: Place, sums: _Sum) -> None:
         """Add the keys of a folder."""
         if not sums.size and not sums.former_size:
             return
-        resource = self._total.group(place.resource, RESOURCES)
+        name = f"{place.resource}{_BEFORE_PREFIX}{prefix.hex()}" if place.is_kubernetes else place.resource
+        resource = self._total.group(name, RESOURCES)
         for group in (self._total, resource, resource.group(place.namespace, NAMESPACES)):
             group.add(sums)
         if place.is_kubernetes and place.namespace:
@@ -115,13 +127,15 @@ class Tally:
         Args:
             source: the fields of the report that describe what was read.
         """
+        groups = self._total.largest(RESOURCES)
+        names = self._names([group for group, _ in groups])
         resources = [
             ResourceUsage(
-                **sums.fields(name),
+                **sums.fields("") | names[group],
                 namespaces=sums.shares(NAMESPACES),
                 busiest=_key_usage(sums.busiest) if sums.former_size else None,
             )
-            for name, sums in self._total.largest(RESOURCES)
+            for group, sums in groups
         ]
         return UsageReport(
             total=Share(**self._total.fields("all")),
@@ -132,6 +146,25 @@ class Tally:
             most_revised=_ranked(self._most_revised),
             **source,
         )
+
+    def _names(self, groups: list[str]) -> dict[str, dict[str, str]]:
+        """Return the fields that name each group. A name has its prefix if the database serves several clusters."""
+        parts = {group: group.partition(_BEFORE_PREFIX)[::2] for group in groups}
+        prefixes = {bytes.fromhex(prefix) for _, prefix in parts.values() if prefix}
+        uses = Counter(resource for resource, _ in parts.values())
+        names = {}
+        for group, (resource, hexadecimal) in parts.items():
+            prefix = bytes.fromhex(hexadecimal)
+            flag = key_text(prefix[:-1] or prefix)
+            is_plain = (
+                len(prefixes) == 1 or not prefix or prefix == USUAL[0] or (prefix in USUAL and uses[resource] == 1)
+            )
+            names[group] = {
+                "name": resource if is_plain else f"{resource} in {flag}",
+                "prefix": flag,
+                "kubectl_name": kubectl_name(prefix, resource) if self._prefixes.is_certain(prefix) else "",
+            }
+        return names
 
 
 def _rank(heap: list[tuple[int, StoredKey]], figure: int, stored: StoredKey) -> int:

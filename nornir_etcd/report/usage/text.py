@@ -8,11 +8,23 @@ from typing import NamedTuple
 
 from nornir_etcd.report.figures import moment, size
 from nornir_etcd.report.usage.advice import FIRST, LARGE
-from nornir_etcd.report.usage.model import KeyUsage, Share, UsageReport
+from nornir_etcd.report.usage.clients import MANY_LEASES, MANY_WATCHERS, lease_text
+from nornir_etcd.report.usage.model import KeyUsage, MemberUsage, Share, UsageReport
 
 ROWS, KEY_ROWS = 10, 5
 """Rows of a short table."""
-FIGURES = ("keys", "size", "revisions", "former revisions", "former size", "share")
+FIGURES = (
+    "keys",
+    "size",
+    "revisions",
+    "former revisions",
+    "former size",
+    "share",
+    "watchers",
+    "slow watchers",
+    "watch streams",
+    "memory",
+)
 """The columns with figures."""
 
 
@@ -40,6 +52,13 @@ def usage_sentence(usage: UsageReport) -> str:
         parts.insert(total.former_size <= total.size, former)
     if (unseen := (usage.db_size_in_use or 0) - total.total_size) > max(LARGE, total.total_size):
         parts.append(f"about {size(unseen)} more is in use, by deleted keys or partly filled pages")
+    if (usage.lease_count or 0) >= MANY_LEASES:
+        parts.append(lease_text(usage))
+    parts += [
+        f"{member.watchers:,} watchers on {member.name}"
+        for member in usage.members
+        if (member.watchers or 0) >= MANY_WATCHERS
+    ]
     return "; ".join(parts)
 
 
@@ -51,6 +70,8 @@ def usage_facts(usage: UsageReport) -> Iterator[str]:
         f"{total.key_count:,} {'key takes' if total.key_count == 1 else 'keys take'} {size(total.size)} in a "
         f"database of {size(usage.db_size)}{in_use} ({usage.source}, revision {usage.revision}, {compacted})"
     )
+    if leases := lease_text(usage):
+        yield f"etcd has {leases}"
     yield from usage_growth(usage)
     if usage.last_revision != usage.revision:
         yield f"etcd was compacted meanwhile, so later keys were counted at revisions up to {usage.last_revision}"
@@ -67,7 +88,7 @@ def usage_growth(usage: UsageReport) -> Iterator[str]:
 
 
 def usage_sections(usage: UsageReport, *, full: bool) -> list[Section]:
-    """Return the tables that have rows: resources, namespaces, the largest keys, and those with the most revisions.
+    """Return the tables that have rows: resources, namespaces, the largest and most revised keys, and members.
 
     Args:
         usage: the report.
@@ -84,8 +105,21 @@ def usage_sections(usage: UsageReport, *, full: bool) -> list[Section]:
         _shares("namespace", usage.namespaces[:key_rows], usage),
         _keys("largest keys", usage.largest[:key_rows], usage),
         _keys("most revisions", usage.most_revised[:key_rows], usage),
+        member_section(usage.members),
     )
     return [section for section in sections if section.rows]
+
+
+def member_section(members: Sequence[MemberUsage]) -> Section:
+    """Return the table of watchers and memory. It has no rows if nothing is known of any member."""
+    rows = []
+    for member in members:
+        counts = (member.watchers, member.slow_watchers, member.watch_streams)
+        memory = "unknown" if member.memory is None else size(member.memory)
+        rows.append([member.name, *("unknown" if count is None else f"{count:,}" for count in counts), memory])
+    is_known = any(cell != "unknown" for row in rows for cell in row[1:])
+    headings = ["member", "watchers", "slow watchers", "watch streams", "memory"]
+    return Section("Watchers and memory", headings, rows if is_known else [])
 
 
 def _shares(heading: str, shares: Sequence[Share], usage: UsageReport) -> Section:

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.etcd.database import _META, _fnv, is_whole, last_applied_entry
+from nornir_etcd.etcd.database import BIG_ENDIAN, LITTLE_ENDIAN, Layout, Meta, _fnv, last_applied_entry, read_meta
 
 
 @given(st.binary(max_size=500))
@@ -17,15 +17,11 @@ def test_what_is_no_database_is_refused(data: bytes) -> None:
         last_applied_entry(lambda start, size: data[start : start + size])
 
 
-def test_a_truncated_database_is_not_whole_and_neither_is_one_with_something_after_it() -> None:
-    meta = _META.pack(0xED0CDAED, 2, 4096, 0, 3, 0, 2, 5, 7, 0)[:-8]
-    content = bytes(16) + meta + struct.pack("<Q", _fnv(meta)) + bytes(5 * 4096 - 80)
-
-    def whole(data: bytes) -> bool:
-        return is_whole(lambda start, size: data[start : start + size], len(data))
-
-    assert whole(content)
-    assert whole(content + bytes(4096))  # bbolt allocates space in advance
-    assert not whole(content[:-4096])
-    assert not whole(content + bytes(32))
-    assert not whole(b"x" * 4096)
+@pytest.mark.parametrize("layout", [LITTLE_ENDIAN, BIG_ENDIAN])
+def test_the_later_of_both_meta_pages_holds_in_either_byte_order(layout: Layout) -> None:
+    content = b""
+    for pages, transaction in ((5, 7), (6, 8)):
+        meta = layout.meta.pack(0xED0CDAED, 2, 4096, 0, 3, 0, 2, pages, transaction, 0)[:-8]
+        checksum = struct.pack(">Q" if layout.is_big_endian else "<Q", _fnv(meta))
+        content += (bytes(16) + meta + checksum).ljust(4096, b"\0")
+    assert read_meta(lambda start, size: content[start : start + size]) == Meta(layout, 4096, 3, 6)

@@ -56,6 +56,7 @@ def full_member(name: str, address: str, **rest: Any) -> MemberReport:
         "hash": "9c1d04ee",
         "hash_revision": 40_112_731,
         "leader_changes": 2,
+        "usage": {"name": name, "watchers": 412, "memory": 290_000_000},
         "wal_fsync_p99_seconds": 0.0064,
         "backend_commit_p99_seconds": 0.0182,
         "disk_window_seconds": 10.0,

@@ -1,0 +1,210 @@
+"""Reads the formats around a snapshot as streams: compression, age, tar and zip. No name in them becomes a path."""
+
+import os
+import sys
+import tarfile
+import zipfile
+from collections.abc import Callable, Generator, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from functools import partial
+from typing import Any, BinaryIO, NamedTuple, cast
+
+from nornir_etcd.backups import encryption
+from nornir_etcd.backups.files import Input
+from nornir_etcd.backups.stream import CHUNK, Stream, over_limit, truncated, unpacking_errors
+from nornir_etcd.exceptions import BackupDamaged, BackupError
+
+if sys.version_info >= (3, 14):
+    from compression.zstd import DecompressionParameter, ZstdFile
+else:
+    from backports.zstd import DecompressionParameter, ZstdFile
+
+MOST_FILES = 10_000
+"""In a folder, or in all archives together. A data directory has about 15."""
+_MOST_AT_ONCE = 4 * CHUNK
+"""tarfile and zipfile read a header or a directory into memory at once, whatever size it claims."""
+_MOST_PADDING = 16 * CHUNK
+"""After the end of a tar, which is filled up to 10 KiB by default."""
+_ZSTD: dict[int, int] = {DecompressionParameter.window_log_max: 31}
+"""Also read what `zstd --long=31` writes."""
+_IS_ENCRYPTED = 1
+"""Bit 0 of the flags of a file in a zip (APPNOTE.TXT, 4.4.4)."""
+
+
+class PackedFile(NamedTuple):
+    """A file in an archive. Its content can be read until the next one is taken."""
+
+    path: str
+    size: int
+    content: Stream
+
+
+def decompressed(stream: Stream, compression: str) -> Stream:
+    """Return the content of a stream in gzip, bzip2, xz or zstd, which may consist of several frames."""
+    source = cast("BinaryIO", stream)
+    with unpacking_errors(stream.name, compression):
+        content: Input
+        if compression == "gzip":
+            from gzip import GzipFile  # noqa: PLC0415 - like the others
+
+            content = GzipFile(fileobj=source, mode="rb")
+        elif compression == "bzip2":
+            from bz2 import BZ2File  # noqa: PLC0415 - Python can be built without it
+
+            content = BZ2File(source)
+        elif compression == "xz":
+            from lzma import LZMAFile  # noqa: PLC0415 - Python can be built without it
+
+            content = LZMAFile(source)  # noqa: SIM115 - it has only memory
+        else:
+            content = ZstdFile(source, options=_ZSTD)
+    return Stream(content, stream.name, compression)
+
+
+@contextmanager
+def decrypted(stream: Stream, identities: Sequence[Any]) -> Iterator[Stream]:
+    """Yield the content of a stream in the age format.
+
+    The library only writes, so it gets a thread and a pipe. A temporary file would hold the private keys in a backup.
+    """
+    read_end, write_end = os.pipe()
+
+    def decrypt() -> None:
+        with os.fdopen(write_end, "wb") as pipe:
+            try:
+                encryption.decrypt(iter(partial(stream.read, CHUNK), b""), pipe, identities)
+            except BackupDamaged as error:
+                if error.thing != encryption.UNDECRYPTABLE:
+                    raise
+                thing = f"{stream.name} cannot be decrypted"
+                raise BackupDamaged(thing, found=error.found, remedy=error.remedy) from error
+
+    # The pipe is closed first, which ends a thread that has not written everything.
+    with ThreadPoolExecutor(1, "decrypt") as pool, os.fdopen(read_end, "rb") as pipe:
+        yield Stream(_Piped(pipe, pool.submit(decrypt).result), stream.name, "age")
+
+
+class _Piped(NamedTuple):
+    """The output of a thread. Its error is raised in place of the end."""
+
+    pipe: BinaryIO
+    join: Callable[[], None]
+
+    def read(self, size: int, /) -> bytes:
+        data = self.pipe.read(size)
+        if not data:
+            self.join()
+        return data
+
+
+def tar_files(stream: Stream) -> Generator[PackedFile]:
+    """Yield the regular files in a tar. Then read to the end, where the checksum of its compression is.
+
+    Raises:
+        BackupError: it is truncated or damaged, or exceeds a limit.
+    """
+    source = _Forward(stream)
+    with (
+        unpacking_errors(stream.name, "tar"),
+        tarfile.open(fileobj=cast("BinaryIO", source), mode="r:") as tar,
+    ):
+        for count, entry in enumerate(tar):
+            if count >= MOST_FILES:
+                raise too_many_files(stream.name)
+            if entry.isreg() and (content := tar.extractfile(entry)):
+                name = f"{printable(entry.name)} in {stream.name}"
+                yield PackedFile(entry.name, entry.size, Stream(content, name, "tar"))
+        # tarfile takes any header that it cannot read for the end.
+        if source.last_read.strip(b"\0"):
+            raise EOFError if len(source.last_read) < tarfile.BLOCKSIZE else tarfile.ReadError("invalid header")
+    source.seek(stream.position + _MOST_PADDING)
+    if stream.peek(1):
+        raise over_limit(stream.name, f"{_MOST_PADDING // CHUNK} MiB after the end of a tar")
+
+
+class _Forward:
+    """What tarfile needs of a file, if each entry is read before the next one."""
+
+    def __init__(self, stream: Stream) -> None:
+        self._stream = stream
+        self.last_read = b""
+
+    def read(self, size: int) -> bytes:
+        if not 0 <= size <= _MOST_AT_ONCE:
+            raise over_limit(self._stream.name, f"{_MOST_AT_ONCE // CHUNK} MiB in a header of a tar")
+        self.last_read = self._stream.read(size)
+        return self.last_read
+
+    def tell(self) -> int:
+        return self._stream.position
+
+    def seek(self, position: int) -> None:
+        while (missing := position - self.tell()) > 0 and self._stream.read(min(missing, CHUNK)):
+            pass
+
+    def seekable(self) -> bool:
+        return True
+
+
+def zip_files(file: BinaryIO, name: str, tell: Callable[[int], None]) -> Generator[PackedFile]:
+    """Yield the files in a zip.
+
+    Raises:
+        BackupError: it is truncated or damaged, has a password or an unusual compression, or exceeds a limit.
+    """
+    source = _Limited(file, name, tell)
+    if not zipfile.is_zipfile(source):  # it begins as one, and has no directory at its end
+        raise truncated(name, "zip")
+    with unpacking_errors(name, "zip"), zipfile.ZipFile(cast("BinaryIO", source)) as archive:
+        if len(archive.infolist()) > MOST_FILES:
+            raise too_many_files(name)
+        for entry in archive.infolist():
+            if not entry.is_dir():
+                _check_readable(entry, name)
+                with archive.open(entry) as content:
+                    stream = Stream(content, f"{printable(entry.filename)} in {name}", "zip")
+                    yield PackedFile(entry.filename, entry.file_size, stream)
+
+
+def _check_readable(entry: zipfile.ZipInfo, name: str) -> None:
+    """Refuse other methods than the usual ones: zipfile lacks some, and unpacks the rest without a limit on memory."""
+    if entry.flag_bits & _IS_ENCRYPTED:
+        found = "a password-protected zip"
+    elif entry.compress_type not in {zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED}:
+        found = f"one compressed with {zipfile.compressor_names.get(entry.compress_type, 'another method')}"  # type: ignore[attr-defined]  # missing in typeshed
+    else:
+        return
+    remedy = "unpack it with unzip or 7z, and pass the snapshot"
+    raise BackupError(name, expected="a zip with deflate and without a password", found=found, remedy=remedy)
+
+
+class _Limited:
+    """A zip file whose directory cannot fill the memory."""
+
+    def __init__(self, file: BinaryIO, name: str, tell: Callable[[int], None]) -> None:
+        self._file = file
+        self._name = name
+        self._tell = tell
+        self._done = 0
+        self.seek = file.seek
+        self.tell = file.tell
+        self.seekable = file.seekable
+
+    def read(self, size: int = -1, /) -> bytes:
+        if size > _MOST_AT_ONCE:
+            raise too_many_files(self._name)
+        data = self._file.read(size)
+        self._done += len(data)
+        self._tell(self._done)
+        return data
+
+
+def too_many_files(name: str) -> BackupError:
+    """Return the error for more than `MOST_FILES`."""
+    return over_limit(name, f"{MOST_FILES:,} files")
+
+
+def printable(path: str) -> str:
+    """Return the path of a file in an archive or a folder, for a message."""
+    return "".join(letter if letter.isprintable() else "?" for letter in path[-200:])

@@ -1,0 +1,264 @@
+"""Opens a snapshot as users have it: plain, compressed, encrypted, in an archive or in a folder.
+
+Only the content decides what a file is. What has to be unpacked goes into a temporary file without a name: only this
+process can read it, and it is gone however the process ends.
+"""
+
+import os
+import stat
+from collections.abc import Callable, Generator, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+from typing import Any, BinaryIO, NamedTuple
+
+from nornir_etcd.backups import containers
+from nornir_etcd.backups.checksum import Checksum, checksum_size
+from nornir_etcd.backups.containers import MOST_FILES, printable, too_many_files
+from nornir_etcd.backups.files import Input
+from nornir_etcd.backups.folder import file_errors
+from nornir_etcd.backups.signatures import HEAD_BYTES, container_of, foreign_file
+from nornir_etcd.backups.stream import CHUNK, GIB, Stream, check_room, cut_off, over_limit, temporary_copy
+from nornir_etcd.etcd.database import Meta, is_of_etcd, read_meta, reader
+from nornir_etcd.exceptions import BackupDamaged, BackupError
+from nornir_etcd.textfile import nearest
+
+MOST_BYTES = 128 * GIB
+"""Of a database that is unpacked. etcd suggests at most 8 GiB."""
+MOST_OTHER_BYTES = 16 * GIB
+"""Of the other files in a tar, which have to be read too. The WAL of a data directory has some hundred MiB."""
+MOST_LAYERS = 6
+"""Of compression, encryption and archives around a database. An encrypted backup has three."""
+_SPARE_BYTES = 256 * CHUNK
+"""After the last page. bbolt grows its file by 16 MiB in advance (AllocSize in db.go)."""
+_IN_DATA_DIRECTORY = ("member/snap/db", "snap/db")
+_EXPECTED = "a snapshot of etcd"
+
+Identities = Callable[[], Sequence[Any]]
+"""Returns the private keys, see `identities_in`. It is only called for an encrypted file."""
+
+
+class Snapshot(NamedTuple):
+    """A database of etcd that has all its pages.
+
+    Attributes:
+        file: its content.
+        name: what messages call it, such as `backup/etcd.db in file cluster.zip`.
+        path: where this process can open it again, while `file` is open.
+        size: in bytes, with its checksum.
+        is_big_endian: whether a machine such as s390x wrote it.
+    """
+
+    file: BinaryIO
+    name: str
+    path: Path
+    size: int
+    is_big_endian: bool
+
+    @property
+    def has_checksum(self) -> bool:
+        """Whether it ends with its SHA-256. The database of a data directory does not."""
+        return bool(checksum_size(self.size))
+
+    def verified_sha256(self, tell: Callable[[int], None]) -> str:
+        """Read all of it, compare it with its checksum if it has one, and return the SHA-256 of the whole file.
+
+        Raises:
+            BackupError: it differs from its checksum, or cannot be read.
+        """
+        checksum = Checksum()
+        with file_errors(self.path):
+            while chunk := os.pread(self.file.fileno(), CHUNK, checksum.size):
+                checksum.update(chunk)
+                tell(checksum.size)
+        if self.has_checksum and not checksum.is_snapshot:
+            found = "one that does not match its SHA-256"
+            raise BackupDamaged(self.name, expected=_EXPECTED, found=found, remedy="it is damaged: use another one")
+        return checksum.sha256
+
+
+@contextmanager
+def open_snapshot(path: Path, name: str, identities: Identities, tell: Callable[[int], None]) -> Iterator[Snapshot]:
+    """Yield the only snapshot in a file or a folder.
+
+    Args:
+        path: the file or folder.
+        name: what messages call it.
+        identities: for an encrypted file.
+        tell: called with the bytes of a packed file that have been read.
+
+    Raises:
+        BackupDamaged: it is truncated or damaged.
+        BackupError: it is another kind of file, has no snapshot or several, exceeds a limit, or cannot be read; the
+            key is missing; or TMPDIR is full.
+    """
+    with ExitStack() as opened:
+        search = _Search(name, opened, identities, tell)
+        with file_errors(path):
+            if not path.exists():
+                raise BackupError(str(path.absolute()), expected=_EXPECTED, found=f"no such file{nearest(path)}")
+            if path.is_dir():
+                search.in_folder(path)
+            elif stat.S_ISREG(path.stat().st_mode):
+                search.in_file(path, name)
+            else:  # opening a pipe would wait
+                remedy = "save its content in a file, and pass that"
+                raise BackupError(name, expected="a file or a folder", found="a pipe or device", remedy=remedy)
+        yield search.result()
+
+
+@contextmanager
+def unpack_snapshot(
+    archive: Input, name: str, identities: Identities, tell: Callable[[int], None]
+) -> Iterator[Snapshot]:
+    """Yield the only snapshot in a stream, such as a backup in its store. See `open_snapshot`."""
+    with ExitStack() as opened:
+        search = _Search(name, opened, identities, tell)
+        search.in_stream(Stream(archive, name, tell=tell), layers=0)
+        yield search.result()
+
+
+class _Search:
+    """Looks through all layers and files, because a second snapshot would make the first one a guess."""
+
+    def __init__(self, name: str, opened: ExitStack, identities: Identities, tell: Callable[[int], None]) -> None:
+        self._name = name
+        self._opened = opened
+        self._identities = identities
+        self._tell = tell
+        self._snapshot: Snapshot | None = None
+        self._foreign: BackupError | None = None
+        self._files = 0
+        self._other_bytes = 0
+
+    def result(self) -> Snapshot:
+        if self._snapshot:
+            return self._snapshot
+        if self._foreign and self._files <= 1:
+            raise self._foreign
+        found = f"none among its {self._files:,} files" if self._files else "no files in it"
+        remedy = "pass a file of `etcdctl snapshot save`, or a copy of member/snap/db"
+        raise BackupError(self._name, expected=_EXPECTED, found=found, remedy=remedy)
+
+    def in_folder(self, folder: Path) -> None:
+        for inner in _IN_DATA_DIRECTORY:
+            if (folder / inner).is_file():
+                self.in_file(folder / inner, f"{inner} in {self._name}")
+                return
+        for path in _files_below(folder, self._name):
+            self._files += 1
+            if not _is_in_transit(str(path)):
+                with file_errors(path):
+                    self.in_file(path, f"{printable(str(path.relative_to(folder)))} in {self._name}")
+
+    def in_file(self, path: Path, name: str) -> None:
+        with ExitStack() as opened:
+            file = opened.enter_context(path.open("rb"))
+            head = os.pread(file.fileno(), HEAD_BYTES, 0)
+            container = container_of(head)
+            if container == "zip":
+                self._in_files(containers.zip_files(file, name, self._tell), layers=1)
+            elif container is None and (meta := _meta_in(head)):
+                self._take(file, name, path, meta, opened)
+            else:
+                self.in_stream(Stream(file, name, tell=self._tell), layers=0)
+
+    def in_stream(self, stream: Stream, layers: int) -> bool:
+        """Search a stream, and return whether it was of a kind that can have a snapshot."""
+        head = stream.peek(HEAD_BYTES)
+        container = container_of(head)
+        if container is None:
+            if meta := _meta_in(head):
+                self._unpack(stream, meta)
+                return True
+            found, remedy = foreign_file(head)
+            self._foreign = BackupError(stream.name, expected=_EXPECTED, found=found, remedy=remedy)
+            return False
+        if layers >= MOST_LAYERS:
+            raise over_limit(self._name, f"{MOST_LAYERS} layers of compression and archives")
+        if container == "tar":
+            self._in_files(containers.tar_files(stream), layers + 1, reads_all=True)
+        elif container == "zip":  # its directory is at its end
+            with temporary_copy(stream, MOST_OTHER_BYTES, "a zip in another file") as file:
+                self._other_bytes += stream.position
+                self._in_files(containers.zip_files(file, stream.name, lambda _: None), layers + 1)
+        elif container == "age":
+            with containers.decrypted(stream, self._identities()) as content:
+                return self.in_stream(content, layers + 1)
+        else:
+            return self.in_stream(containers.decompressed(stream, container), layers + 1)
+        return True
+
+    def _in_files(self, files: Generator[containers.PackedFile], layers: int, *, reads_all: bool = False) -> None:
+        with closing(files):
+            for file in files:
+                self._files += 1
+                if self._files > MOST_FILES:
+                    raise too_many_files(self._name)
+                is_read = not _is_in_transit(file.path) and self.in_stream(file.content, layers)
+                if reads_all and not is_read:
+                    self._other_bytes += file.size
+                if self._other_bytes > MOST_OTHER_BYTES:
+                    raise over_limit(self._name, f"{MOST_OTHER_BYTES // GIB} GiB of other files")
+
+    def _unpack(self, stream: Stream, meta: Meta) -> None:
+        if meta.size > MOST_BYTES:
+            raise over_limit(stream.name, f"{MOST_BYTES // GIB} GiB of a packed database")
+        check_room(meta.size)
+        with ExitStack() as opened:
+            most = meta.size + _SPARE_BYTES
+            file = opened.enter_context(temporary_copy(stream, most, f"a database of {meta.size:,} bytes"))
+            self._take(file, stream.name, Path(f"/proc/self/fd/{file.fileno()}"), meta, opened)
+
+    def _take(self, file: BinaryIO, name: str, path: Path, meta: Meta, opened: ExitStack) -> None:
+        """Keep a database, and what is `opened` for it, if it is one of etcd."""
+        size = os.fstat(file.fileno()).st_size
+        if size < meta.size:
+            raise cut_off(name, f"a database of {meta.size:,} bytes", f"a truncated one of {size:,} bytes")
+        if extra := (size - checksum_size(size)) % meta.page_size:
+            found = f"{extra} bytes after its last page: it is truncated, or something was appended"
+            raise cut_off(name, "a database that ends with a page or with its SHA-256", found)
+        try:
+            is_wanted = is_of_etcd(reader(file))
+        except (ValueError, OverflowError) as error:
+            raise BackupDamaged(name, expected=_EXPECTED, found=str(error), remedy="use another one") from error
+        if not is_wanted:
+            found = "a bbolt database of another program"
+            self._foreign = BackupError(name, expected=_EXPECTED, found=found, remedy="pass another file")
+        elif self._snapshot:
+            names = " and ".join(other.removesuffix(f" in {self._name}") for other in (self._snapshot.name, name))
+            remedy = "pass the one that you need as a file of its own"
+            raise BackupError(self._name, expected="one snapshot", found=f"several, such as {names}", remedy=remedy)
+        else:
+            self._snapshot = Snapshot(file, name, path, size, meta.layout.is_big_endian)
+            self._opened.push(opened.pop_all())
+
+
+def _meta_in(head: bytes) -> Meta | None:
+    try:
+        return read_meta(lambda start, size: head[start : start + size])
+    except ValueError:
+        return None
+
+
+def _is_in_transit(path: str) -> bool:
+    """Whether a file is beside the database of a data directory: one that was being received or defragmented."""
+    folder, _, name = path.rpartition("/")
+    return f"/{folder}".endswith("/member/snap") and (name.endswith(".snap.db") or name.startswith(("db.tmp", "tmp")))
+
+
+def _files_below(folder: Path, name: str) -> list[Path]:
+    """Return the regular files in a folder and its folders. A link such as `latest` is no second file."""
+    files: dict[tuple[int, int], Path] = {}
+    folders = [folder]
+    count = 0
+    while folders:
+        with file_errors(current := folders.pop()), os.scandir(current) as entries:
+            for entry in entries:
+                count += 1
+                if count > MOST_FILES:
+                    raise too_many_files(name)
+                if entry.is_dir(follow_symlinks=False) and entry.name != "lost+found":  # only root can read that one
+                    folders.append(Path(entry.path))
+                elif entry.is_file():
+                    files.setdefault((entry.stat().st_dev, entry.stat().st_ino), Path(entry.path))
+    return sorted(files.values())
