@@ -18,7 +18,7 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.connect import disconnect
-from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.actions import DEFRAGMENTS, Action
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Step
 from nornir_etcd.report.events import Announcer
@@ -144,11 +144,11 @@ def on_hosts(context: Context, wave: Sequence[Step], observation: ClusterObserva
                 applied.backup = result.report
             elif action is Action.WRITE_AGAIN:
                 applied.notes += tuple(result)
-            elif action is Action.DEFRAGMENT:
+            elif action in DEFRAGMENTS:
                 applied.notes += (result.line,)
         diff = next((subtask.diff for subtask in results[name] if subtask.diff), "")
         log = logs.get(name, []) if name in not_started else []
-        pause = result.pause_seconds if action is Action.DEFRAGMENT and name not in errors else None
+        pause = result.pause_seconds if action in DEFRAGMENTS and name not in errors else None
         applied.steps.append(running.report(error=errors.get(name, ""), log=log, diff=diff, pause_seconds=pause))
 
 

@@ -37,7 +37,7 @@ JOINS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
 """If one of these steps fails, the learner is removed again."""
 RESTARTS = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
 """Actions that may start a healthy member with a different manifest."""
-MAINTENANCE = (Action.COMPACT, Action.DEFRAGMENT, Action.DISARM_NOSPACE)
+MAINTENANCE = (Action.COMPACT, Action.DEFRAGMENT, Action.DEFRAGMENT_OFFLINE, Action.DISARM_NOSPACE)
 """Before each of these steps, a new observation must show that all members are healthy and have the same data."""
 _AGAIN = "run the same command again"
 
@@ -162,7 +162,8 @@ def _observe_before(context: Context, step: Step, earlier: ClusterObservation) -
     if step.action in RESTARTS:
         stops_apiserver = restart_method(state.member(step.host), state) == "end-apiserver"
     else:
-        stops_apiserver = step.action.disturbance == "pause" and step.host in failing_without(state, {step.host})
+        is_away = step.action.disturbance in {"pause", "offline"}
+        stops_apiserver = is_away and step.host in failing_without(state, {step.host})
     if not stops_apiserver:
         return observation
     latest, _ = await_turn(context.nr, context.cluster, step.host, observation)
@@ -223,7 +224,7 @@ def _move_new_leader(step: Step, state: ClusterState, applied: Applied) -> list[
     """Return the step that transfers leadership, if the member to stop has become the leader since planning."""
     candidates = state.healthy - {step.host}
     moved = any(report.id == f"{step.host}/move-leader" for report in applied.steps)
-    is_interrupted = step.disruptive and step.action.disturbance in {"restart", "pause"}
+    is_interrupted = step.disruptive and step.action.disturbance in {"restart", "offline", "pause"}
     leads = is_interrupted and state.leader == step.host and candidates and not moved
     return [move_leader_first(step.host, candidates, step.action)] if leads else []
 

@@ -133,7 +133,9 @@ BUMP_REVISION: Final = (Version(3, 4, 27), Version(3, 5, 10))
 """The first releases whose `snapshot restore` has --bump-revision and --mark-compacted (etcd#16193, etcd#16165)."""
 
 DEFRAGMENT: Final = (Version(3, 4, 38), Version(3, 5, 23), Version(3, 6, 5))
-"""The first releases that keep their data if they receive a snapshot during a defragmentation (CHANGELOG-3.x.md)."""
+"""The first releases that keep their data if they receive a snapshot during a defragmentation (CHANGELOG-3.x.md).
+Older ones are defragmented while they are stopped. Their other faults also need a member that runs: a crash in between
+(etcd#14733), a panic after an error (etcd#18842), and options that the new file loses (etcd#13701)."""
 
 PROGRESS_NOTIFY: Final = (Version(3, 4, 11), Version(3, 5, 0))  # etcd#12216
 COMPACT_HASH_CHECK: Final = (Version(3, 5, 5),)  # etcd#14039; never in 3.4

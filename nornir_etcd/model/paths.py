@@ -185,6 +185,16 @@ class Layout(NamedTuple):
         return f"{self.data}/member"
 
     @property
+    def database(self) -> str:
+        """The file with the member's keys."""
+        return f"{self.guard}/snap/db"
+
+    @property
+    def defragmenting(self) -> str:
+        """The folder in which a stopped member is defragmented. It is there until the member answers again."""
+        return f"{self.guard}/snap/.defragmenting"
+
+    @property
     def volumes(self) -> tuple[str, ...]:
         """The folders that are written to. Each may be on its own file system."""
         starts = (self.staging, posixpath.dirname(self.manifest)) if self.form.can_start else ()
@@ -194,7 +204,7 @@ class Layout(NamedTuple):
     def observed(self) -> tuple[str, ...]:
         """All paths whose state an observation reads."""
         apiserver = (self.apiserver_manifest, self.apiserver_certificate, self.apiserver_key)
-        replaced = (self.former, self.other.former, self.moving, self.other.moving, *self.kept)
+        replaced = (self.former, self.other.former, self.moving, self.other.moving, *self.kept, self.defragmenting)
         etcd = (*self.links, *self.modes, f"{self.etcd}/..data")
         if self.foreign:
             etcd = (self.etcd, *self._etcd_certificates, *self.ca_keys.values(), *self.pairs, *self.pairs.values())

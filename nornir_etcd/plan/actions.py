@@ -1,6 +1,6 @@
 """The names of all actions of a plan, and what each changes. Pure: no I/O.
 
-apply/actions.py has the function for each action, with what it needs, what proves it and what undoes it. To add an
+apply/actions/ has the function for each action, with what it needs, what proves it and what undoes it. To add an
 action, add a name here and a function there.
 """
 
@@ -13,13 +13,14 @@ Touches = Literal["controller", "etcd", "membership", "nothing", "image", "files
 """What an action changes. controller: the controller's folder, or the store of backups. etcd: the leader or a
 downgrade, by an RPC to the member itself, or kubeadm's configuration. membership: the member list, by an RPC to another
 member. nothing: it only waits for a member. image: an image on a host, or a copy of data. files: certificates on a
-host, or the API server there. manifest: restarts a member. data: stops a member and renames its data directory.
+host, or the API server there. manifest: restarts a member. data: stops a member, and renames or rewrites its data.
 running: the database, the alarms or the role of a member that keeps running, by an RPC.
 
 For a service, a manifest is its unit, a container is a run of the service, and an image is a release's programs."""
 
-Disturbance = Literal["restart", "pause", "readdress", "wipe", "remove", "hand-over", "take-over", "machine"]
-"""What the gate is asked about. restart: a member stops and starts again. pause: it does not answer for a while.
+Disturbance = Literal["restart", "offline", "pause", "readdress", "wipe", "remove", "hand-over", "take-over", "machine"]
+"""What the gate is asked about. restart: a member stops and starts again. offline: the same, but it stays stopped
+for work on its data, and then starts as it was. pause: it does not answer for a while.
 readdress: its peers lose it until it runs at its new address. wipe: it stops, and its data is renamed. remove: it
 leaves the member list. hand-over: the leader gives its role to any other voter. take-over: a chosen member leads.
 machine: its whole machine stops, which no action does."""
@@ -117,5 +118,10 @@ class Action(str, Enum):
     DISARM_ALARM = "disarm-alarm", "membership", "none"  # the alarms of removed members
     COMPACT = "compact", "running", "none"
     DEFRAGMENT = "defragment", "running", "pause"
+    DEFRAGMENT_OFFLINE = "defragment-offline", "data", "offline"  # for releases that can damage data while they run
+    FINISH_DEFRAGMENTATION = "finish-defragmentation", "data", "none"  # starts a member that such a step has stopped
     DISARM_NOSPACE = "disarm-nospace", "running", "none"
     MAKE_LEADER = "make-leader", "running", "take-over"  # its host takes over; with move-leader, its host hands over
+
+
+DEFRAGMENTS = (Action.DEFRAGMENT, Action.DEFRAGMENT_OFFLINE)

@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from nornir_etcd.backups.manifest import Manifest
     from nornir_etcd.model.cluster import Cluster
     from nornir_etcd.model.fault import Fault
+    from nornir_etcd.offline.base import StartReading
     from nornir_etcd.settings import Settings
     from nornir_etcd.unknown import Maybe
 
@@ -142,3 +143,5 @@ class Desired(NamedTuple):
     rehearsal: Rehearsal = "first"
     leaders: Mapping[str, str] = {}  # why a host should lead its cluster, by its name
     is_compacted_by_clients: bool = False  # as the API servers of Kubernetes do it; only read if it matters
+    accept_restart: bool = False  # older releases are also stopped to defragment without the alarm NOSPACE
+    starts: Mapping[str, Maybe[StartReading]] = {}  # by host; only read for members that maintenance would stop

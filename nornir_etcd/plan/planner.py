@@ -46,7 +46,7 @@ from nornir_etcd.signers.content import StoreContent
 NEW_DATA = (Action.SET_DATA_ASIDE, Action.REPLACE_DATA)
 """After these steps, it does not matter who owned the data before."""
 BY_RPC = frozenset({"space", "leader"})
-"""These differences are changed through etcd. No file on a host is written."""
+"""These differences are changed through etcd or its tools. No file that starts a member is written."""
 
 
 def plan(desired: Desired, observation: ClusterObservation, store: StoreContent) -> Plan:

@@ -154,7 +154,7 @@ def _validated(model: type[_Model], document: Any, *place: str | int) -> _Model:
         return model.model_validate(document)
     except ValidationError as error:
         problems = error.errors(include_url=False)
-        differences = [problem for problem in problems if problem["type"] != "extra_forbidden"]
+    differences: list[Any] = [problem for problem in problems if problem["type"] != "extra_forbidden"]
     if not differences:
         for *path, name in (problem["loc"] for problem in problems):
             del reduce(getitem, path, document)[name]

@@ -38,6 +38,7 @@ from nornir_etcd.report.model import Finding
 from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.run.line import guarded, own_backups, record_start
 from nornir_etcd.run.look import Look, Progress, desired_state, look_at, with_host_details
+from nornir_etcd.run.offline import with_starts
 from nornir_etcd.run.preflight import preflighted
 from nornir_etcd.run.runbook import Run
 from nornir_etcd.run.sources import with_backup, with_disks
@@ -156,6 +157,8 @@ def look_for_changes(  # noqa: PLR0913 - the run, and how much to read
         look = replace(
             look, desired=look.desired._replace(is_compacted_by_clients=is_compacted_by_clients(nr, look.state))
         )
+    if "space" in changes:
+        look = with_starts(look)
     if "version" not in changes and (cluster.managed or not cluster.declared):
         return look
     look = replace(look, desired=look.desired._replace(backups=own_backups(look.state)))

@@ -98,8 +98,10 @@ def _changes(night: _Night, state: ClusterReport, saved: list[ClusterReport]) ->
     """Maintain and renew; if something is wrong, only as far as it heals. Return the reports, and what was left."""
     options, settings, reports, notes = night.run.options, night.cluster.members[0].settings, [], []
     problem = trouble(state, saved)
-    if night.has("maintain") and (not problem or is_full(state)):
-        reports.append(night.do("maintain", options._replace(leaders={}) if problem else options))
+    if night.has("maintain") and not problem:
+        reports.append(night.do("maintain"))
+    elif night.has("maintain") and (is_full(state) or _has_stopped_member(state)):
+        reports.append(night.do("maintain", options._replace(leaders={})))
     elif night.has("maintain"):
         notes.append(f"not maintained, because {problem}")
     if not night.cluster.has_mutual_tls:  # its certificates are not renewed; `verify` reports those that expire
@@ -114,6 +116,11 @@ def _changes(night: _Night, state: ClusterReport, saved: list[ClusterReport]) ->
     elif night.has("renew") and expires_within(state, settings.etcd_renew_days, now):
         notes.append(f"certificates are not renewed until fewer than {days} days are left, because {problem}")
     return reports, notes
+
+
+def _has_stopped_member(state: ClusterReport) -> bool:
+    """Whether a verification has found a member that an interrupted defragmentation has stopped."""
+    return any(finding.evidence.get("interrupted") == "defragmentation" for finding in state.findings)
 
 
 def _proven(night: _Night) -> ClusterReport:

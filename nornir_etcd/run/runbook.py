@@ -145,6 +145,7 @@ class Options(NamedTuple):
         usage: count what fills the database: of the running cluster, or of `source` if that names one.
         lock_seconds: how long to wait if another run has locked a cluster.
         accept_new_line: a backup closes the breaks in the line of the backups.
+        accept_restart: older releases are stopped to defragment also without the alarm NOSPACE.
     """
 
     hosts: object = None
@@ -172,6 +173,7 @@ class Options(NamedTuple):
     usage: bool = False
     lock_seconds: float = 0
     accept_new_line: bool = False
+    accept_restart: bool = False
 
 
 class Run(NamedTuple):

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
 AcceptPause = Annotated[bool, Option("Allow defragmenting in a cluster of one or two members.")]
+AcceptRestart = Annotated[bool, Option("Restart members of older releases to free space, not only if they are full.")]
 
 
 @runbook
@@ -32,6 +33,7 @@ def maintain(
     overrides: Overrides = None,
     dry_run: DryRun = None,
     accept_downtime: AcceptPause = False,
+    accept_restart: AcceptRestart = False,
     canary: Canary = 0,
     batch: Batch = 0,
     max_failures: MaxFailures = 0,
@@ -45,6 +47,8 @@ def maintain(
     are healthy. Each pauses meanwhile. Under the alarm NOSPACE, it saves a backup, drops all former revisions,
     defragments every member and disarms the alarm. No present key is lost. To continue an interrupted run, run the same
     command again.
+
+    Releases before 3.4.38, 3.5.23 and 3.6.5 are stopped for it. Without the alarm, that needs `accept_restart`.
     """
     from nornir_etcd.checks.data import database
     from nornir_etcd.checks.members import consensus, data, reachability
@@ -55,6 +59,7 @@ def maintain(
 
     checks = (reachability.check, data.check, database.check, consensus.check)
     options = Options(hosts, overrides, dry_run, events, accept_downtime=accept_downtime)
+    options = options._replace(accept_restart=accept_restart)
     fleet = Fleet(executor, results, canary, batch, max_failures)
     maintenance = Runbook("maintain", frozenset({"space", "leader"}), checks, sequence=run_maintenance)
     return run_clusters(maintenance, nr, options, fleet)

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated
 
 from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, OnExecutor, Option, Overrides, Results, runbook
-from nornir_etcd.runbooks.maintain import AcceptPause
+from nornir_etcd.runbooks.maintain import AcceptPause, AcceptRestart
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -25,6 +25,7 @@ def nightly(
         Option("Leave out backup, prove, maintain, renew or verify. Repeatable.", "PART", kind=list[str] | None),
     ] = None,
     accept_downtime: AcceptPause = False,
+    accept_restart: AcceptRestart = False,
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
@@ -42,5 +43,6 @@ def nightly(
 
     parts = parts_without(without or ())
     options = Options(hosts, overrides, dry_run, events, accept_downtime=accept_downtime, parts=parts)
+    options = options._replace(accept_restart=accept_restart)
     night = Runbook("nightly", changes_of(parts), SUBJECTS, sequence=run_night)
     return run_clusters(night, nr, options, Fleet(executor, results, max_failures=sys.maxsize))

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 MIB = 2**20
 SAFE = {"etcd_version": "3.5.30-0"}
-"""The lab's only release that may defragment."""
+"""The lab's only release that may defragment while it runs."""
 SMALL = {"etcd_fragmentation_warning_bytes": MIB, "etcd_fragmentation_warning_percent": 45}
 LOOPING = "/registry/configmaps/shop/state"
 KEPT = "/registry/secrets/shop/kept"

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.lab.clusters import KINDS, kubeadm
+from nornir_etcd.lab.clusters import kubeadm
 from tests.contract.releases import programs
 from tests.faults.boundaries import Watched
 from tests.faults.test_controller_killed import kill_at_every_boundary, place
@@ -164,20 +164,6 @@ def test_a_cluster_of_kubeadm_is_saved_before_it_is_defragmented(fresh_lab: Lab,
     assert [action for action in actions(run) if action != "move-leader"] == ["save-backup", *["defragment"] * 3]
     assert max(sizes(fresh_lab, etcdctl)) < 4 * MIB
     assert [workspace.fingerprint(node) for node in NODES] == before
-
-
-@pytest.mark.parametrize("kind", ["kubespray", "systemd"])
-def test_a_full_database_of_an_old_release_gets_more_quota_instead(kind: str, systemd_lab: Lab, tmp_path: Path) -> None:
-    workspace = in_place.adopted(systemd_lab, kind, tmp_path)
-    etcdctl = KINDS[kind].client("node-1").etcdctl
-    workspace.deploy("--set", f"etcd_quota_backend_bytes={8 * MIB}")
-    fill(systemd_lab, etcdctl)
-    before, refused = sizes(systemd_lab, etcdctl), workspace.run("maintain")
-    assert (refused.code, refused.cluster["plan"], sizes(systemd_lab, etcdctl)) == (3, [], before)
-    assert "3.5.16 can damage data when it defragments" in refused.cluster["refusals"][0]
-    workspace.run("deploy", "--set", f"etcd_quota_backend_bytes={32 * MIB}")
-    assert actions(workspace.run("maintain")) == ["disarm-nospace"]
-    assert is_repaired(systemd_lab, etcdctl)
 
 
 @each_release_that_defragments()

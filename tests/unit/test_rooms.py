@@ -22,7 +22,22 @@ PACKAGE = "nornir_etcd"
 HOUSE = Path(nornir_etcd.__file__).parent.parent
 WORLD = frozenset({"nornir", "netmiko", "paramiko", "grpc", "etcd3", "socket", "subprocess"})
 """What has to do with hosts and networks."""
-PURE = ("model", "settings", "etcd", "pki", "plan", "checks", "report", "runtimes", "forms", "exceptions", "unknown")
+PURE = (
+    "model",
+    "settings",
+    "etcd",
+    "pki",
+    "plan",
+    "checks",
+    "report",
+    "runtimes",
+    "forms",
+    "texts",
+    "offline",
+    "notation",
+    "exceptions",
+    "unknown",
+)
 """Rooms that decide and draw, and know nothing of the world."""
 MOST_AT_THE_ROOT = 8
 

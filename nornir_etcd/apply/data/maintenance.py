@@ -29,16 +29,18 @@ class Defragmented(NamedTuple):
     before: int  # bytes of the database
     after: int
     not_diverted: str  # why its clients were not sent to the other members, although that was planned
+    was_stopped: bool = False
 
     @property
     def line(self) -> str:
         """What to tell the operator."""
-        line = f"{self.host}: paused for {duration(self.pause_seconds)}; {size(self.before)} → {size(self.after)}"
+        absence = "stopped" if self.was_stopped else "paused"
+        line = f"{self.host}: {absence} for {duration(self.pause_seconds)}; {size(self.before)} → {size(self.after)}"
         return f"{line}; its clients had to wait: {self.not_diverted}" if self.not_diverted else line
 
 
 @contextmanager
-def _explained(member: Member, work: str) -> Iterator[None]:
+def explained(member: Member, work: str) -> Iterator[None]:
     """Let an error of etcd name host and work."""
     try:
         yield
@@ -55,7 +57,7 @@ def compact(task: Task, member: Member, revision: int) -> Result:
     from nornir_etcd.etcd_client import maintenance_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     client = etcd_client(task.host, task.nornir.config, member)
-    with _explained(member, "compaction"):
+    with explained(member, "compaction"):
         maintenance_rpc.compact(client, revision=revision, timeout=member.settings.etcd_maintenance_timeout)
     return Result(task.host, changed=True)
 
@@ -83,7 +85,7 @@ def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool)
         answer = maybe(lambda: rpc.linearizable_read(client(), timeout=patience))
         return answer.reason if isinstance(answer, Unknown) else ""
 
-    with _explained(member, "defragmentation"):
+    with explained(member, "defragmentation"):
         if compacted:
             maintenance_rpc.compact(client(), revision=compacted, timeout=timeout)
         before = rpc.member_status(client(), timeout=patience).db_size
@@ -103,7 +105,7 @@ def disarm_nospace(task: Task, member: Member, member_ids: Collection[int]) -> R
     from nornir_etcd.etcd_client import membership_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     client = etcd_client(task.host, task.nornir.config, member)
-    with _explained(member, "alarm NOSPACE"):
+    with explained(member, "alarm NOSPACE"):
         for member_id in member_ids:
             membership_rpc.disarm_alarm(
                 client, member_id=member_id, kind="NOSPACE", timeout=member.settings.etcd_timeout

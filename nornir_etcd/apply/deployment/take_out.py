@@ -33,7 +33,7 @@ def restart_taken_out(task: Task, member: Member) -> None:
     settings, files = member.settings, _files(member)
     seconds, pause = min(STOP_SECONDS, settings.etcd_start_timeout), settings.etcd_restart_pause_ms / 1000
     scripts = {"await_stop": form_of(settings).runtime.await_stop(seconds), "put_back": _put_back_script(member)}
-    parts = ("ssh/failing.sh", "ssh/finally.sh", "apply/deployment/take_out.sh")
+    parts = ("ssh/failing.sh", "ssh/finally.sh", "offline/end_watches.sh", "apply/deployment/take_out.sh")
     script = load_scripts(*parts, work="restart", pause=f"{pause:g}", port=member.client_port, **files, **scripts)
     deadline = seconds + pause + PUSH_DEADLINE
     run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="restart of etcd")
@@ -58,4 +58,4 @@ def _files(member: Member) -> dict[str, str]:
 
 
 def _put_back_script(member: Member) -> str:
-    return load_scripts("apply/deployment/put_back.sh", **_files(member))
+    return load_scripts("offline/put_back.sh", **_files(member))

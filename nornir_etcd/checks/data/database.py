@@ -44,7 +44,7 @@ def _size(check: Check, member: MemberState) -> Finding:
     remedy = compaction_remedy(check.facts) or (
         "see what fills it with `nornir-etcd usage`, or raise etcd_quota_backend_bytes and run `nornir-etcd deploy`"
     )
-    if space.is_fragmented(member, status, check.state) and not space.upgrade_first(status):
+    if space.is_fragmented(member, status, check.state) and not space.unknown_release(status):
         remedy = defragment_remedy(member, status, check.facts)
     if percent >= CRITICAL_PERCENT:
         return check.critical(f"{message}: at 100 % etcd rejects writes", remedy)

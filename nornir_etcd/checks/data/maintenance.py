@@ -13,6 +13,7 @@ CORRUPTION = "https://etcd.io/docs/v3.5/op-guide/data_corruption/"
 DEFRAGMENT = "etcdctl defrag --command-timeout=10m"
 MAINTAIN = "run `nornir-etcd maintain`"
 SEE_RUN = "see the notes and errors of this run for why that is left"
+ACCEPT_RESTART = " --accept-restart"
 DISARM = "etcdctl alarm disarm"
 
 
@@ -31,28 +32,30 @@ def _nospace_remedy(state: ClusterState) -> str:
     if not space.full_members(state):  # the quota was raised since, or space was freed
         return MAINTAIN if state.cluster.declared else _by_hand(DISARM)
     statuses = [member.status for member in state.members if member.status]
-    if unsafe := next(filter(None, map(space.upgrade_first, statuses)), ""):
+    if unsafe := next(filter(None, map(space.unknown_release, statuses)), ""):
         if not state.cluster.declared:
             return f"raise --quota-backend-bytes on every member, and {_by_hand(DISARM)}; to shrink it, {unsafe}"
         return f"{space.more_quota(state)}, then `nornir-etcd maintain`; to shrink it, {unsafe}"
     compact = f"etcdctl compact {max(status.revision for status in statuses)}"
-    return (
-        f"{_maintain(state)}: it saves a backup first"
-        if state.cluster.declared
-        else _by_hand(compact, DEFRAGMENT, DISARM)
-    )
+    stopping = next(filter(space.must_stop, statuses), None)
+    if not state.cluster.declared:
+        return _with_inventory(stopping, "") if stopping else _by_hand(compact, DEFRAGMENT, DISARM)
+    restarts = ", and restarts one member at a time" if stopping else ""
+    return f"{_maintain(state)}: it saves a backup first{restarts}"
 
 
 def defragment_remedy(member: MemberState, status: MemberStatus, facts: ClusterFacts) -> str:
     """Return how to defragment a member, or what comes before it if its release or its disk does not allow that."""
-    if unsafe := space.upgrade_first(status):
+    if unsafe := space.unknown_release(status):
         return unsafe
+    restarts = space.must_stop(status) and not space.nospace_alarms(facts.state)
     if not facts.state.cluster.declared:
-        return _by_hand(DEFRAGMENT)
+        return _with_inventory(status, ACCEPT_RESTART * restarts) if space.must_stop(status) else _by_hand(DEFRAGMENT)
     no_room = space.room_first(member, status)
     if facts.is_maintained:
         return no_room or SEE_RUN
-    return f"{no_room}; then {_maintain(facts.state)}" if no_room else _maintain(facts.state)
+    maintain = _maintain(facts.state, restarts=restarts)
+    return f"{no_room}; then {maintain}" if no_room else maintain
 
 
 def compaction_remedy(facts: ClusterFacts) -> str:
@@ -63,11 +66,20 @@ def compaction_remedy(facts: ClusterFacts) -> str:
     everyone = {member.name for member in state.members}
     if not judge_compaction(state, everyone, by_clients=compacted_revision(state) > 0).revision:
         return ""
-    return SEE_RUN if facts.is_maintained else f"{_maintain(state)}: it saves a backup, and drops former revisions"
+    restarts = any(map(space.must_stop, facts.statuses.values())) and not space.nospace_alarms(state)
+    maintain = _maintain(state, restarts=restarts)
+    return SEE_RUN if facts.is_maintained else f"{maintain}: it saves a backup, and drops former revisions"
 
 
-def _maintain(state: ClusterState) -> str:
-    return "run `nornir-etcd maintain --accept-downtime`" if space.needs_every_member(state) else MAINTAIN
+def _maintain(state: ClusterState, *, restarts: bool = False) -> str:
+    options = ACCEPT_RESTART * restarts + " --accept-downtime" * space.needs_every_member(state)
+    return f"run `nornir-etcd maintain{options}`"
+
+
+def _with_inventory(status: MemberStatus, options: str) -> str:
+    """Return the remedy for a release that must be stopped, in a cluster of which only the endpoints are known."""
+    danger = f"`etcdctl defrag` can damage the data of a running {status.version}"
+    return f"{danger}: write a workspace with `nornir-etcd adopt`, and run `nornir-etcd maintain{options}` there"
 
 
 def _by_hand(*commands: str) -> str:

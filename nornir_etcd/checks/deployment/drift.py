@@ -13,6 +13,7 @@ from nornir_etcd.model.manifest import image_of, trusted_ca
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE
 from nornir_etcd.plan.data.progress import interruption
+from nornir_etcd.plan.data.space import stopped_for_defragmentation
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.deployment.diffs import manifest_diffs
 from nornir_etcd.plan.deployment.releases import remedy_for
@@ -101,6 +102,8 @@ def _manifest(check: Check, member: MemberState) -> Finding:
 
 def _without_manifest(member: MemberState, state: ClusterState) -> tuple[str, str]:
     """Return why a host has no manifest, if that is known, and the remedy."""
+    if stopped := stopped_for_defragmentation(member):
+        return stopped
     if member.is_taken_out:
         move = f"mv {member.paths.taken_out} {member.paths.manifest}"
         remedy = f"run the interrupted command again, or on {member.name}: `{move}`"

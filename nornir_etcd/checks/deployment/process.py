@@ -11,6 +11,7 @@ from nornir_etcd.etcd.log import damage, exit_reason
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path, version_or_none
 from nornir_etcd.model.fault import Fault
+from nornir_etcd.plan.data.space import stopped_for_defragmentation
 from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy, short_digest
 from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY, masking, missing_manifest_remedy
@@ -49,6 +50,9 @@ def _running(check: Check, member: MemberState) -> Finding:
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
         return check.warning(f"{member.starting_file} starts etcd, expected {member.paths.manifest}", remedy)
     runs = container is not None and container.running
+    stopped = None if runs or masking(member) else stopped_for_defragmentation(member)
+    if stopped and not explain_crash(member, check.state)[0]:
+        return check.critical(*stopped, interrupted="defragmentation")
     if not runs and (fault := _nothing_starts(member, check.state)):
         return check.critical(*fault)
     if container is None:

@@ -7,13 +7,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from nornir_etcd.etcd.answers import MemberStatus
+from nornir_etcd.exceptions import argument
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, no_quorum
-from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.actions import DEFRAGMENTS, Action
 from nornir_etcd.plan.apiserver.reliance import failing_without, improvable, is_used
 from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.backup import backed_up, sender
 from nornir_etcd.plan.data.compaction import compacted_revision, judge_compaction
+from nornir_etcd.plan.data.offline import finishing, gets_tool, stop_obstacle
 from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.plan.deployment.origin import data_elsewhere
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
@@ -36,6 +38,12 @@ Statuses = dict[str, MemberStatus]
 
 def plan_maintenance(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
     """Plan what is due, from a deep observation. A cluster that is not well is not changed."""
+    return _plan(desired, state)
+
+
+def _plan(desired: Desired, state: ClusterState) -> Plan:
+    if interrupted := finishing(state, desired.scope):
+        return interrupted
     if state.live is None:
         return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
     statuses = {member.name: member.status for member in state.members if member.status}
@@ -43,6 +51,12 @@ def plan_maintenance(desired: Desired, state: ClusterState, _store: StoreContent
     if (planned.steps or planned.refusals) and (problem := ailment(state)):
         return Plan(refusals=(f"{state.name}: not maintained: {problem}; {SEE}",), final=True)
     return planned
+
+
+def hosts_to_stop(desired: Desired, state: ClusterState) -> set[str]:
+    """Return the hosts whose members a plan stops, unless a reading of them shows an obstacle."""
+    planned = _plan(desired, state)
+    return {step.host for step in planned.steps if step.action is Action.DEFRAGMENT_OFFLINE}
 
 
 def _plan_due(desired: Desired, state: ClusterState, statuses: Statuses) -> Plan:
@@ -86,13 +100,17 @@ def _plan_full(desired: Desired, state: ClusterState, statuses: Statuses) -> Pla
 
 def _full_refusals(members: Sequence[MemberState], state: ClusterState, desired: Desired) -> Iterator[str]:
     """Yield why a full database cannot be made smaller. Compaction alone does not: the file keeps its size."""
-    if unsafe := next(filter(None, (space.upgrade_first(member.status) for member in members if member.status)), ""):
+    if unsafe := next(filter(None, (space.unknown_release(member.status) for member in members if member.status)), ""):
         remedy = f"{space.more_quota(state)}, then this command again"
         yield f"{state.name}: the database is full; {remedy}; to shrink it, {unsafe}"
         return
     for member in members:
         if why := _obstacle(member, state, desired):
             yield f"{member.name}: the database is full, and is not defragmented; {why}"
+
+
+def _must_stop(member: MemberState) -> bool:
+    return member.status is not None and space.must_stop(member.status)
 
 
 def _free_space(status: MemberStatus) -> str:
@@ -104,12 +122,18 @@ def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> str
     """Return why a member must not be defragmented, even in a cluster that is well; empty if it may."""
     if member.status is None:
         return "it does not answer"
-    if unsafe := space.upgrade_first(member.status):
+    if unsafe := space.unknown_release(member.status):
         return unsafe
+    stops = space.must_stop(member.status)
+    if stops and not desired.accept_restart and not space.nospace_alarms(state):
+        remedy = f"pass {argument('accept_restart', '=True')}"
+        return f"{member.status.version} is only defragmented safely while it is stopped; {remedy}"
     is_unconfirmed = space.needs_every_member(state) and not desired.accept_downtime
-    if is_unconfirmed and (downtime := lost_quorum(Question("pause", state, member.name))):
+    if is_unconfirmed and (downtime := lost_quorum(Question("offline" if stops else "pause", state, member.name))):
         return str(downtime)
-    return _without_room(member, member.status)
+    if no_room := _without_room(member, member.status):
+        return no_room
+    return stop_obstacle(member, desired.starts.get(member.name), may_get_tool=True) if stops else ""
 
 
 def _without_room(member: MemberState, status: MemberStatus) -> str:
@@ -146,12 +170,15 @@ def _defragmentation(state: ClusterState, reasons: dict[str, str], revision: int
     steps = []
     for member in sorted(state.on(reasons), key=lambda member: member.name == state.leader):
         is_leader, others = member.name == state.leader, state.healthy - {member.name}
+        action = Action.DEFRAGMENT_OFFLINE if _must_stop(member) else Action.DEFRAGMENT
         if is_leader and others:
-            steps.append(move_leader_first(member.name, others, Action.DEFRAGMENT))
+            steps.append(move_leader_first(member.name, others, action))
         reason = f"{reasons[member.name]} ({'the leader, last' if is_leader else 'a follower'})"
         margin, compacted = str(margin_without(member, state)), revision or compacted_revision(state)
-        step = Step(member.name, Action.DEFRAGMENT, reason, disruptive=True, margin=margin, revision=compacted)
-        if others and _diverts(member, state):
+        step = Step(member.name, action, reason, disruptive=True, margin=margin, revision=compacted)
+        if action is Action.DEFRAGMENT_OFFLINE:
+            step = replace(step, reason=f"{reason}; it is stopped meanwhile, since its release could damage data")
+        elif others and _diverts(member, state):
             step = replace(step, reason=f"{reason}, with its clients sent to the others", diverts=True)
         steps.append(step)
     return steps
@@ -166,8 +193,12 @@ def _diverts(member: MemberState, state: ClusterState) -> bool:
 
 
 def _completed(steps: list[Step], notes: list[str], desired: Desired, state: ClusterState) -> Plan:
-    """Return the plan, with the leader's place at its end, and a backup if another tool has built the cluster."""
-    paused = {step.host for step in steps if step.action is Action.DEFRAGMENT}
+    """Return the plan, with the leader's place at its end.
+
+    A backup comes first if a member is stopped, or if another tool has built the cluster.
+    """
+    paused = {step.host for step in steps if step.action in DEFRAGMENTS}
+    steps = _before_stops(steps, desired, state) + steps
     if waiting := [host for host, name in improvable(state).items() if name in paused]:
         remedy = "give them all members with `nornir-etcd apiservers`"
         notes.append(f"{', '.join(waiting)}: the API server has only one member, and waits while that pauses; {remedy}")
@@ -176,12 +207,28 @@ def _completed(steps: list[Step], notes: list[str], desired: Desired, state: Clu
     return backed_up(planned, desired, state) if paused else planned
 
 
+def _before_stops(steps: list[Step], desired: Desired, state: ClusterState) -> list[Step]:
+    """Return what members need before they are stopped: the tool on their hosts, and a backup."""
+    stopped = state.on({step.host for step in steps if step.action is Action.DEFRAGMENT_OFFLINE})
+    first = [
+        Step(member.name, Action.PULL_IMAGE, "the host lacks the tool of its release, which etcd_programs has")
+        for member in stopped
+        if gets_tool(member, desired.starts.get(member.name))
+    ]
+    if stopped and all(step.action is not Action.SAVE_BACKUP for step in steps):
+        host = sender(state, state.healthy) or _any_host(state)
+        first.append(Step(host, Action.SAVE_BACKUP, "the databases of stopped members are rewritten next"))
+    return first
+
+
 def step_refusal(step: Step, state: ClusterState, desired: Desired) -> str:
     """Return why a new, deep observation does not allow a step of this plan; empty if it does."""
     if problem := ailment(state):
         return f"{step.host}: {step.action} was not started: {problem}; {SEE}"
-    if step.action is Action.DEFRAGMENT and (why := _obstacle(state.member(step.host), state, desired)):
+    if step.action in DEFRAGMENTS and (why := _obstacle(state.member(step.host), state, desired)):
         return f"{step.host}: not defragmented; {why}"
+    if step.action is Action.DEFRAGMENT and _must_stop(state.member(step.host)):
+        return f"{step.host}: not defragmented; it runs another release than planned; run the same command again"
     for member in space.full_members(state) if step.action is Action.DISARM_NOSPACE else ():
         found = mib(member.status.db_size if member.status else 0)
         fault = f"expected a database below {mib(space.full_limit(member, state))}, found {found} of present keys"

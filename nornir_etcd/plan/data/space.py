@@ -4,8 +4,9 @@ import math
 
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.etcd.flags import REQUEST_BYTES
-from nornir_etcd.etcd.versions import DEFRAGMENT, has_feature, version_or_none
+from nornir_etcd.etcd.versions import DEFRAGMENT, SUPPORTED, has_feature, parse_version, version_or_none
 from nornir_etcd.model.cluster import quorum
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.data.leftovers import room_remedy
@@ -66,15 +67,32 @@ def is_fragmented(member: MemberState, status: MemberStatus, state: ClusterState
     return free > settings.etcd_fragmentation_warning_bytes and percent > settings.etcd_fragmentation_warning_percent
 
 
-def upgrade_first(status: MemberStatus) -> str:
-    """Return why a member's release must not defragment, and what to do; empty if it may."""
+def unknown_release(status: MemberStatus) -> str:
+    """Return that no safe way is known to defragment a member's release; empty if one is."""
     version = version_or_none(status.version)
     if version is None:
         return f"it is not known whether {status.version} can defragment safely"
-    if has_feature(version, DEFRAGMENT):
-        return ""
-    safe = next((fixed for fixed in DEFRAGMENT if fixed.line == version.line), DEFRAGMENT[0])
-    return f"upgrade to {safe} or later first: {version} can damage data when it defragments"
+    if version.line < SUPPORTED[0]:
+        return f"upgrade to {DEFRAGMENT[0]} or later first: {version} can damage data when it defragments"
+    return ""
+
+
+def must_stop(status: MemberStatus) -> bool:
+    """Whether a member's release is only defragmented safely while it is stopped."""
+    return not unknown_release(status) and not has_feature(parse_version(status.version), DEFRAGMENT)
+
+
+def is_unfinished(member: MemberState) -> bool:
+    """Whether a run has begun to stop a member for its defragmentation, and has not seen it answer again."""
+    return member.host.has(member.paths.defragmenting) and (member.has_manifest or member.is_taken_out)
+
+
+def stopped_for_defragmentation(member: MemberState) -> Fault | None:
+    """Return why a member that does not run was stopped, if that was for its defragmentation."""
+    if not is_unfinished(member):
+        return None
+    reason = "etcd was stopped for a defragmentation, and has not started again yet"
+    return Fault(reason, "unless that run still works, run `nornir-etcd maintain`: it starts the member")
 
 
 def room_first(member: MemberState, status: MemberStatus) -> str:

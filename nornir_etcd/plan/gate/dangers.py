@@ -28,7 +28,7 @@ class Danger(NamedTuple):
 
 ALL: frozenset[Disturbance] = frozenset(get_args(Disturbance))
 MACHINE: frozenset[Disturbance] = frozenset({"machine"})
-RETURNS: frozenset[Disturbance] = MACHINE | {"restart"}
+RETURNS: frozenset[Disturbance] = MACHINE | {"restart", "offline"}
 """The member's process ends, and has to start again."""
 INTERRUPTS: frozenset[Disturbance] = RETURNS | {"pause"}
 ABSENCE: frozenset[Disturbance] = INTERRUPTS | {"readdress", "wipe", "remove"}
@@ -42,14 +42,14 @@ NO_QUORUM = Danger(voters.without_quorum, ALL)
 OF_A_CLUSTER = (
     Danger(voters.differing_lists, ALL),
     Danger(voters.corruption, ALL - {"hand-over"}),  # a corrupt leader hands over before its repair
-    Danger(voters.silent_runtime, frozenset({"restart"})),
+    Danger(voters.silent_runtime, frozenset({"restart", "offline"})),
     Danger(voters.unfinished_join, INTERRUPTS),
     Danger(voters.lost_quorum, ABSENCE),
     Danger(links.unfit_leader, frozenset({"take-over"})),
     Danger(links.parted_voters, ABSENCE, LINKS),
     Danger(links.cut_off_by_leader, LEADERSHIP, LINKS),
     Danger(links.shut_out, RETURNS),
-    Danger(machine.expired_peer, MACHINE),
+    Danger(machine.expired_peer, MACHINE | {"offline"}),
     Danger(machine.no_return, MACHINE, BOOT),
 )
 """These are checked while a quorum answers, in each cluster on a machine that stops."""

@@ -12,6 +12,7 @@ from nornir_etcd.plan.step import Plan, Step
 
 NOT_DONE: dict[Disturbance, str] = {
     "restart": "not stopped",
+    "offline": "not stopped",
     "pause": "not paused",
     "readdress": "not moved to its new address",
     "wipe": "not stopped",

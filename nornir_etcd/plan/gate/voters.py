@@ -140,8 +140,9 @@ def lost_quorum(question: Question) -> Objection | None:
         return None
     voters = len(question.state.voters)
     confirm = f"pass {argument('accept_downtime', '=True')} to confirm"
-    if question.disturbance == "pause" and remaining.staying == voters - 1:
-        why = "the quorum needs both members" if voters > 1 else "it is the only member, so etcd would pause"
+    if question.disturbance in {"pause", "offline"} and remaining.staying == voters - 1:
+        effect = "pause" if question.disturbance == "pause" else "stop"
+        why = "the quorum needs both members" if voters > 1 else f"it is the only member, so etcd would {effect}"
         return None if question.accept_downtime else Objection(why, confirm)
     if question.disturbance == "restart" and voters == 1:
         return None if question.accept_downtime else Objection("the only member, stopping it stops etcd", confirm)

@@ -17,8 +17,9 @@ from tests.unit.program import run
 
 
 def test_every_action_has_exactly_one_function() -> None:
-    tree = ast.parse(Path(actions.__file__).read_text(encoding="utf-8"))
-    calls = [node for node in ast.walk(tree) if isinstance(node, ast.Call) and ast.unparse(node.func) == "carries_out"]
+    trees = [ast.parse(path.read_text(encoding="utf-8")) for path in Path(actions.__file__).parent.glob("*.py")]
+    nodes = [node for tree in trees for node in ast.walk(tree)]
+    calls = [node for node in nodes if isinstance(node, ast.Call) and ast.unparse(node.func) == "carries_out"]
     assert sorted(ast.unparse(name) for call in calls for name in call.args) == sorted(
         f"Action.{action.name}" for action in Action
     )

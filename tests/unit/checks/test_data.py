@@ -138,7 +138,12 @@ def test_a_limit_in_bytes_that_the_inventory_sets_decides_alone_as_in_the_releas
 
 
 @pytest.mark.parametrize(
-    ("version", "first"), [("3.5.22", "upgrade to 3.5.23 or later"), ("3.5.23", "run `nornir-etcd maintain`")]
+    ("version", "first"),
+    [
+        ("3.3.27", "upgrade to 3.4.38 or later"),
+        ("3.5.22", "run `nornir-etcd maintain --accept-restart`"),
+        ("3.5.23", "run `nornir-etcd maintain`"),
+    ],
 )
 def test_no_release_is_to_defragment_that_can_damage_data_by_it(version: str, first: str) -> None:
     world = deployed(etcd_quota_backend_bytes=8 * GB)
@@ -246,8 +251,10 @@ def test_maintain_is_the_remedy_for_the_alarm_nospace(mebibytes: int, quota: int
 @pytest.mark.parametrize(
     ("versions", "declared", "first"),
     [
-        (("3.5.30", "3.5.22", "3.5.30"), True, "set etcd_quota_backend_bytes to "),
-        (("3.5.30", "3.5.22", "3.5.30"), False, "raise --quota-backend-bytes on every member"),
+        (("3.5.30", "3.5.22", "3.5.30"), True, "run `nornir-etcd maintain`: it saves a backup first, and restarts"),
+        (("3.5.30", "3.5.22", "3.5.30"), False, "`etcdctl defrag` can damage the data of a running 3.5.22: write a"),
+        (("3.4.23", "3.3.27", "3.4.23"), True, "set etcd_quota_backend_bytes to "),
+        (("3.4.23", "3.3.27", "3.4.23"), False, "raise --quota-backend-bytes on every member"),
         (("3.5.23",), True, "run `nornir-etcd maintain --accept-downtime`"),
         (("3.5.23",), False, "run `etcdctl compact 7; etcdctl defrag --command-timeout=10m; etcdctl alarm disarm`"),
     ],

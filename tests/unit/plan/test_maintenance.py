@@ -84,14 +84,17 @@ def test_it_defragments_exactly_if_verify_warns(total: int, percent: int) -> Non
         *((version, True) for version in ("3.4.38", "3.5.23", "3.6.5", "3.7.0")),
     ],
 )
-def test_only_releases_that_keep_their_data_defragment(version: str, may: bool) -> None:
+def test_only_releases_that_keep_their_data_defragment_while_they_run(version: str, may: bool) -> None:
     world = cluster(1000, 300)
     status(world, "master-1", version=version)
     assert ids(world) == IN_TURN[not may :]
     assert any(note.startswith("master-1: not defragmented; ") for note in planned(world).notes) != may
     full = cluster(QUOTA, 300, alarm=True)
     status(full, "master-1", version=version)
-    assert bool(planned(full).steps) == may != any("bytes to 3224371200 " in line for line in planned(full).refusals)
+    is_known = version not in {"3.3.27", "unknown"}
+    assert ("master-1/defragment" in ids(full)) == may
+    assert ("master-1/defragment-offline" in ids(full)) == (is_known and not may)
+    assert any("bytes to 3224371200 " in line for line in planned(full).refusals) != is_known
 
 
 @pytest.mark.parametrize("size", [1, 2])

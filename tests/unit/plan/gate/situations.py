@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 LEADER, FOLLOWER, OTHER = "master-2", "master-1", "master-3"
 ENABLED = Boot((Starter("kubelet.service", "enabled", starts=True),), "ext2/ext3")
 DISABLED = Boot((Starter("kubelet.service", "disabled", starts=False),), "ext2/ext3")
-ABSENT = "restart pause readdress wipe remove machine"
+ABSENT = "restart offline pause readdress wipe remove machine"
 
 
 def cluster(size: int = 3) -> World:
@@ -175,7 +175,7 @@ SITUATIONS = {
     "it is corrupt itself": Situation(
         voters.corruption,
         lambda world: _alarm(world, (Alarm(world.entry(world.nodes[LEADER]).id, "CORRUPT"),)),
-        "restart pause readdress machine take-over",
+        "restart offline pause readdress machine take-over",
         "CORRUPT",
     ),
     "the database is full": Situation(None, lambda world: _alarm(world, (Alarm(1, "NOSPACE"),)), ""),
@@ -183,9 +183,12 @@ SITUATIONS = {
         voters.corruption, lambda world: _alarm(world, NOT_READ), f"{ABSENT} take-over", "alarms"
     ),
     "its runtime is silent": Situation(
-        voters.silent_runtime, lambda world: with_host(observed(world), LEADER, images=NOT_READ), "restart", "runtime"
+        voters.silent_runtime,
+        lambda world: with_host(observed(world), LEADER, images=NOT_READ),
+        "restart offline",
+        "runtime",
     ),
-    "a member joins": Situation(voters.unfinished_join, _learner, "restart pause machine", "has not joined"),
+    "a member joins": Situation(voters.unfinished_join, _learner, "restart offline pause machine", "has not joined"),
     "another one is down": Situation(voters.lost_quorum, lambda world: _down(world, OTHER), ABSENT),
     "another one is about to restart": Situation(
         voters.lost_quorum, lambda world: _about_to_restart(world, OTHER), ABSENT
@@ -214,10 +217,10 @@ SITUATIONS = {
     "it cannot connect again": Situation(
         links.shut_out,
         lambda world: with_probe(world, observed(world), LEADER, OTHER, "refused"),
-        "restart machine",
+        "restart offline machine",
         "it would not come back",
     ),
-    "a peer certificate has expired": Situation(machine.expired_peer, _expired, "machine", "has expired"),
+    "a peer certificate has expired": Situation(machine.expired_peer, _expired, "offline machine", "has expired"),
     "it does not start at boot": Situation(
         machine.no_return,
         lambda world: with_host(observed(world), LEADER, boot=DISABLED),

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 DISTURBING = [action for action in Action if action.disturbance]
 UNDISTURBING = {
     Action.PUT_MANIFEST_BACK: "the member is already stopped",
+    Action.FINISH_DEFRAGMENTATION: "it only starts the member",
     Action.START_LEARNER: "a learner has no vote",
     Action.ADD_LEARNER: "a learner has no vote",
     Action.PROMOTE_MEMBER: "etcd only promotes a learner that has caught up",

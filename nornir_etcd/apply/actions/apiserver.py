@@ -1,0 +1,44 @@
+"""The actions for API servers."""
+
+from nornir.core.task import Result, Task
+
+from nornir_etcd.apply.actions.work import Work, carries_out
+from nornir_etcd.apply.apiserver.configure import place_apiserver_files, replace_etcd_servers, write_apiserver_manifest
+from nornir_etcd.apply.kubeadm_config import update_kubeadm_servers
+from nornir_etcd.plan.actions import Action
+
+
+@carries_out(
+    Action.PLACE_APISERVER_FILES,
+    needs="the host runs an API server",
+    proof="the files are read again and are those of the controller's folder",
+    undo="place the former files again; an API server reads its certificate at every connection",
+)
+def _place_apiserver_files(task: Task, work: Work) -> Result:
+    """Copy the API server's client certificate to the host."""
+    return place_apiserver_files(task, work.cluster, work.observation)
+
+
+@carries_out(
+    Action.REPLACE_APISERVER,
+    Action.REPLACE_ETCD_SERVERS,
+    needs="what its new flags name is there: files that are mounted, and members that are live voters",
+    proof="a new container runs, and reports that it is ready, if it can be asked",
+    undo="write the former manifest again, which is kept in the folder above",
+)
+def _replace_apiserver(task: Task, work: Work) -> Result:
+    """Replace the API server's manifest: its certificate files, or the etcd endpoints in it."""
+    if work.step.action is Action.REPLACE_APISERVER:
+        return write_apiserver_manifest(task, work.cluster)
+    return replace_etcd_servers(task, work.cluster, work.observation, all_members=work.desired.all_members)
+
+
+@carries_out(
+    Action.UPDATE_KUBEADM_SERVERS,
+    needs="the members in the inventory are live voters",
+    proof="the API server has accepted the ConfigMap",
+    undo="remove etcd-servers from apiServer.extraArgs in the ConfigMap kubeadm-config",
+)
+def _update_kubeadm_servers(task: Task, work: Work) -> Result:
+    """Write the members into the ConfigMap kubeadm-config, as the endpoints of API servers."""
+    return update_kubeadm_servers(task, work.cluster)

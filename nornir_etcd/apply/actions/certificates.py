@@ -1,0 +1,102 @@
+"""The actions for CAs and certificates."""
+
+from datetime import datetime, timezone
+
+from nornir.core.task import Result, Task
+
+from nornir_etcd.apply.actions.work import Work, carries_out
+from nornir_etcd.apply.certificates import issue
+from nornir_etcd.apply.certificates.existing import place_renewed, renew_existing
+from nornir_etcd.apply.certificates.place import place_files
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.signers.store import store_of
+
+
+@carries_out(
+    Action.MAKE_CA,
+    Action.MAKE_ETCD_CA,
+    needs="the controller's folder and every host are without a CA",
+    proof="the CA is read again and matches its key",
+    undo="remove the CA from the controller's folder before it is used",
+)
+def _make_first_ca(work: Work) -> None:
+    """Create the CA of a cluster that has none, for the whole cluster or for etcd alone."""
+    make = issue.make_ca if work.step.action is Action.MAKE_CA else issue.make_etcd_ca
+    make(work.cluster)
+
+
+@carries_out(
+    Action.ADD_CA,
+    needs="every member answers and runs with the CA that is there",
+    proof="the new CA is read again and matches its key",
+    undo="take the new CA out of trust.json, and run `nornir-etcd deploy`",
+)
+def _add_ca(work: Work) -> None:
+    """Begin a CA rotation: also trust a new CA, which belongs to etcd alone."""
+    issue.make_etcd_ca(work.cluster)
+
+
+@carries_out(
+    Action.SWITCH_SIGNER,
+    needs="every member answers and runs with both CAs; every client trusts both",
+    proof="the folder names the CA that signs",
+    undo="name the former CA as the one that signs in trust.json, and run `nornir-etcd deploy`",
+)
+def _switch_signer(work: Work) -> None:
+    """Sign with the new CA of a rotation."""
+    store_of(work.cluster).switch_signer(now=datetime.now(tz=timezone.utc))
+
+
+@carries_out(
+    Action.RETIRE_CA,
+    needs="every member serves a certificate of the new CA; every client has one",
+    proof="the folder names the CAs that are trusted",
+    undo="name both CAs as trusted in trust.json, and run `nornir-etcd deploy`",
+)
+def _retire_ca(work: Work) -> None:
+    """End a CA rotation: the old CA is no longer trusted. Its files stay."""
+    store_of(work.cluster).retire_former()
+
+
+@carries_out(
+    Action.ISSUE_CLIENT,
+    needs="the CA and its key are available",
+    proof="the certificate is read again, matches its key and is signed by the CA",
+    undo="none needed: nothing is served until it is placed on a host",
+)
+def _issue_client(work: Work) -> None:
+    """Issue the controller's client certificate."""
+    issue.issue_client(work.cluster)
+
+
+@carries_out(
+    Action.ISSUE_CERTIFICATE,
+    Action.ISSUE_APISERVER,
+    needs="the CA and its key are available",
+    proof="the certificate is read again, matches its key and is signed by the CA",
+    undo="none needed: nothing is served until it is placed on a host",
+)
+def _issue(task: Task, work: Work) -> Result:
+    """Issue the certificates of a host's member, or the client certificate of its API server."""
+    if work.step.action is Action.ISSUE_APISERVER:
+        return issue.issue_apiserver(task, work.cluster, renewal=work.desired.renewal)
+    if work.cluster.managed:
+        return issue.issue_certificate(task, work.cluster, renewal=work.desired.renewal)
+    return renew_existing(task, work.cluster, work.observation, work.desired.renewal)
+
+
+@carries_out(
+    Action.PLACE_FILES,
+    Action.PREPARE_MEMBER,
+    needs="the host has no other CA",
+    proof="the files are read again and are those of the controller's folder; a member that runs serves them",
+    undo="place the former files again; etcd reads leaf files at every handshake",
+)
+def place_member_files(task: Task, work: Work) -> Result:
+    """Copy certificates to the host, to the paths of the tool that built the cluster.
+
+    For a first start, also prepare the data directory.
+    """
+    first_start = work.step.action in {Action.PREPARE_MEMBER, Action.START_LEARNER}
+    place = place_files if work.cluster.managed else place_renewed
+    return place(task, work.cluster, work.observation, first_start=first_start)

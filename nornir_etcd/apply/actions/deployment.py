@@ -1,0 +1,109 @@
+"""The actions for the start and restart of members."""
+
+from nornir.core.task import Result, Task
+
+from nornir_etcd.apply.actions.work import Work, carries_out
+from nornir_etcd.apply.apiserver.end import restarting
+from nornir_etcd.apply.deployment.await_member import await_learner, await_member, await_restart, pull_image
+from nornir_etcd.apply.deployment.move import move_back, move_member
+from nornir_etcd.apply.deployment.take_out import put_manifest_back
+from nornir_etcd.apply.deployment.write import write_manifest
+from nornir_etcd.model.manifest import FirstStart
+from nornir_etcd.plan.actions import Action
+
+
+@carries_out(
+    Action.PULL_IMAGE,
+    needs="the runtime answers",
+    proof="the runtime lists the image",
+    undo="none needed: an image that is not used does nothing",
+)
+def _pull_image(task: Task, work: Work) -> Result:
+    """Pull the expected image."""
+    return pull_image(task, work.cluster)
+
+
+@carries_out(
+    Action.START_MEMBER,
+    needs="its data directory is this member's or prepared for its first start, and it serves no clients",
+    proof="a new container runs, and the member answers a linearizable read",
+    undo="put the former manifest back; after a first start, remove it: the data stay as they are",
+)
+def start_member(task: Task, work: Work, first_start: FirstStart | None = None, *, take_out: bool = False) -> Result:
+    """Write the manifest if it differs, and wait until the member answers, then in a new container.
+
+    A member that joins a cluster first starts as a learner.
+    """
+    cluster, observation = work.cluster, work.observation
+    text = {"first_start": first_start, "planned": work.manifest}
+    written = task.run(task=write_manifest, cluster=cluster, observation=observation, take_out=take_out, **text)[0]
+    wait = await_learner if first_start else await_member
+    task.run(task=wait, cluster=cluster, observation=observation, restarted=written.changed)
+    return Result(task.host, changed=written.changed, diff=written.diff)
+
+
+@carries_out(
+    Action.REPLACE_MANIFEST,
+    needs="a fresh observation shows that the voters that stay are a quorum",
+    proof="a new container runs, and the member answers a linearizable read",
+    undo="write the former manifest again (its text is the diff's other side)",
+)
+def _replace_manifest(task: Task, work: Work) -> Result:
+    """Restart the member with another manifest."""
+    with restarting(task, work.cluster, work.observation) as take_out:
+        return start_member(task, work, take_out=take_out)
+
+
+@carries_out(
+    Action.PUT_MANIFEST_BACK,
+    needs="the host has the member's data and no manifest",
+    proof="the member answers a linearizable read; without a quorum, a container of it is there",
+    undo="write the former manifest again, which is kept in the folder above",
+)
+def _put_manifest_back(task: Task, work: Work) -> Result:
+    """Finish a restart that had taken the manifest out."""
+    return put_manifest_back(task, work.cluster, work.observation)
+
+
+@carries_out(
+    Action.MOVE_MEMBER,
+    needs="a fresh observation shows that the voters that stay are a quorum",
+    proof="the former form is stopped, a run of the new one has started, and the member answers a linearizable read",
+    undo="`move-back` does it: the file that started the member is kept in the folder above until it answers",
+)
+def _move_member(task: Task, work: Work) -> Result:
+    """Move the member to another form of deployment, on its own data."""
+    return move_member(task, work.cluster, work.observation, work.manifest)
+
+
+@carries_out(
+    Action.MOVE_BACK,
+    needs="the member does not answer in its new form",
+    proof="a run of the former form has started, and the member answers a linearizable read",
+    undo="run the same command again",
+)
+def _move_back(task: Task, work: Work) -> Result:
+    """Move the member to the form of deployment that it had before a move that failed."""
+    return move_back(task, work.cluster)
+
+
+@carries_out(
+    Action.AWAIT_MEMBER,
+    needs="the manifest is there",
+    proof="the member answers a linearizable read",
+    undo="none needed: nothing is changed",
+)
+def _await_member(task: Task, work: Work) -> Result:
+    """Wait until the member answers."""
+    return await_member(task, work.cluster, work.observation)
+
+
+@carries_out(
+    Action.AWAIT_RESTART,
+    needs="the manifest is there",
+    proof="a new container runs, and the member answers a linearizable read",
+    undo="none needed: nothing is changed",
+)
+def _await_restart(task: Task, work: Work) -> Result:
+    """Wait for a member whose manifest was already changed."""
+    return await_restart(task, work.cluster, work.observation)

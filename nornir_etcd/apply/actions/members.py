@@ -1,0 +1,157 @@
+"""The actions for the member list and the leader."""
+
+from nornir.core.task import Result, Task
+
+from nornir_etcd.apply.actions.certificates import place_member_files
+from nornir_etcd.apply.actions.deployment import start_member
+from nornir_etcd.apply.actions.work import Work, carries_out
+from nornir_etcd.apply.data import restore
+from nornir_etcd.apply.members import change
+from nornir_etcd.apply.members.clear import clear_member
+from nornir_etcd.apply.members.keep_urls import keep_listed_urls
+from nornir_etcd.apply.members.leader import make_leader, move_leader
+from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import cluster_state, joining_start, live_list
+from nornir_etcd.plan.actions import Action
+
+
+@carries_out(
+    Action.MOVE_LEADER,
+    needs="another voter has caught up",
+    proof="another member leads",
+    undo="none needed: any member may lead",
+)
+def _move_leader(task: Task, work: Work) -> Result:
+    """Move leadership to another member."""
+    return move_leader(task, work.cluster, work.observation, member_id=work.step.member_id)
+
+
+@carries_out(
+    Action.ADD_LEARNER,
+    needs="the live list has no learner, and the host's data directory is absent or empty",
+    proof="the live list has it as a learner",
+    undo="remove the learner; it has no vote",
+)
+def _add_learner(task: Task, work: Work) -> Result:
+    """Add a learner to the member list."""
+    return change.add_learner(task, work.cluster, peer_url=work.peer_urls)
+
+
+@carries_out(
+    Action.START_LEARNER,
+    needs="the live list has it as a learner, and its data directory is its own or prepared for it",
+    proof="a container runs, and the learner answers and knows the leader",
+    undo="remove the learner; it has no vote",
+)
+def _start_learner(task: Task, work: Work) -> Result:
+    """Start the member that the live member list has as a learner. Wait until it answers and knows the leader.
+
+    Its manifest names the members in the observation, which must be up to date.
+    """
+    member, live = work.cluster.member(task.host.name), live_list(work.observation)
+    first_start = joining_start(member, live) if live else None
+    if first_start is None:
+        urls = sorted(url for info in live.members for url in info.peer_urls) if live else []
+        raise StepFailed(
+            "the learner was not started",
+            host=member.name,
+            expected=f"{member.peer_url} in the member list",
+            found=", ".join(urls) or "no list",
+            remedy="run the same command again",
+        )
+    if not MemberState.of(member, work.observation.hosts[member.name]).has_data:
+        task.run(task=place_member_files, work=work)
+    return start_member(task, work, first_start)
+
+
+@carries_out(
+    Action.PROMOTE_MEMBER,
+    needs="the learner has started and has caught up with the leader",
+    proof="the live list has it as a voter",
+    undo="remove the member",
+)
+def _promote_member(task: Task, work: Work) -> Result:
+    """Make a learner a voter."""
+    return change.promote_member(task, work.cluster, member_id=work.step.member_id)
+
+
+@carries_out(
+    Action.REMOVE_MEMBER,
+    needs="the members that stay are a quorum; leadership is elsewhere",
+    proof="its ID is not in the live list",
+    undo="add a member on an empty data directory; the removed ID never comes back",
+)
+def _remove_member(task: Task, work: Work) -> Result:
+    """Remove a member from the member list."""
+    return change.remove_member(task, work.cluster, member_id=work.step.member_id)
+
+
+@carries_out(
+    Action.CLEAR_MEMBER,
+    needs="the live list does not have it",
+    proof="no container of etcd runs; manifest, certificates and data directory are gone from their places",
+    undo="the data directory is kept beside it under another name; the rest is written again",
+)
+def _clear_member(task: Task, work: Work) -> Result:
+    """Remove static Pod and certificates, and rename the data directory."""
+    return clear_member(task, work.cluster, work.observation, certificates=True, purge=work.purge)
+
+
+@carries_out(
+    Action.SET_DATA_ASIDE,
+    needs="the other members are a quorum",
+    proof="no container of etcd runs, and the data directory is gone from its place",
+    undo="the data directory is kept beside it under another name",
+)
+def _set_data_aside(task: Task, work: Work) -> Result:
+    """Remove the static Pod, and rename the data directory."""
+    keep_listed_urls(task, cluster_state(work.cluster, work.observation))
+    return clear_member(task, work.cluster, work.observation, purge=work.purge)
+
+
+@carries_out(
+    Action.UPDATE_PEER_URL,
+    needs="the other members are a quorum; leadership is elsewhere",
+    proof="the live list has the new peer URL",
+    undo="update it to the former peer URL",
+)
+def _update_peer_url(task: Task, work: Work) -> Result:
+    """Change the peer URL of a member in the member list."""
+    return change.update_peer_url(task, work.cluster, member_id=work.step.member_id, peer_url=work.peer_urls)
+
+
+@carries_out(
+    Action.READDRESS_MEMBER,
+    needs="the live list has the new peer URL",
+    proof="a new container runs, and the member answers a linearizable read",
+    undo="write the former manifest again",
+)
+def _readdress_member(task: Task, work: Work) -> Result:
+    """Write files and manifest for the address in the member list, and wait until the member answers."""
+    task.run(task=place_member_files, work=work)
+    return start_member(task, work)
+
+
+@carries_out(
+    Action.DISARM_ALARM,
+    needs="no member of the live list is known to be corrupt",
+    proof="etcd no longer reports the alarm",
+    undo="none needed: a member that is corrupt raises its own",
+)
+def _disarm_alarm(task: Task, work: Work) -> Result:
+    """Disarm the alarms of removed members."""
+    if work.step.member_id:
+        return restore.disarm_alarms_of_former_members(task, work.cluster)
+    return change.disarm_corrupt_alarm(task, work.cluster, member_id=0)
+
+
+@carries_out(
+    Action.MAKE_LEADER,
+    needs="the member is a healthy voter, and the leader answers",
+    proof="the member reports that it leads",
+    undo="none needed: any member may lead",
+)
+def _make_leader(task: Task, work: Work) -> Result:
+    """Transfer leadership to the member."""
+    return make_leader(task, cluster_state(work.cluster, work.observation), work.hosts)

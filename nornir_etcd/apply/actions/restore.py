@@ -1,0 +1,186 @@
+"""The actions for backups, restores and recoveries."""
+
+from dataclasses import replace
+
+from nornir.core.task import Result, Task
+
+from nornir_etcd.apply.actions.deployment import start_member
+from nornir_etcd.apply.actions.work import Work, carries_out
+from nornir_etcd.apply.data import recovery, restore
+from nornir_etcd.apply.data.backup import save_backup
+from nornir_etcd.apply.data.restore_data import fetch_backup, restore_cas, restore_snapshot
+from nornir_etcd.apply.deployment.await_member import await_member
+from nornir_etcd.apply.members.keep_urls import keep_urls
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import cluster_state, initial_cluster
+from nornir_etcd.observe.host import observe_host
+from nornir_etcd.plan.actions import Action
+
+
+@carries_out(
+    Action.SAVE_BACKUP,
+    needs="a quorum answers, and the store can be written",
+    proof="the database is complete by its own SHA-256, and the store has the whole backup",
+    undo="none needed: nothing is changed on the hosts",
+)
+def _save_backup(task: Task, work: Work) -> Result:
+    """Save a backup of the cluster."""
+    accept = work.desired.accept_new_line
+    return save_backup(task, work.cluster, work.observation, hosts=work.hosts, tell=work.tell, accept_new_line=accept)
+
+
+@carries_out(
+    Action.FETCH_BACKUP,
+    needs="the store has the backup, and the private key is there if it is encrypted",
+    proof="all files match their SHA-256, and the database matches its own",
+    undo="none needed: the store is not changed, and the copy is removed at the end",
+)
+def _fetch_backup(work: Work) -> None:
+    """Fetch a backup from the store."""
+    fetch_backup(work.cluster, work.restoration, work.tell)
+
+
+@carries_out(
+    Action.RESTORE_CAS,
+    needs="the controller's folder has no CA, and the backup has those of the cluster",
+    proof="the CAs are read again",
+    undo="none needed: nothing was replaced",
+)
+def _restore_cas(work: Work) -> None:
+    """Put the CAs of the fetched backup into the controller's folder."""
+    restore_cas(work.cluster)
+
+
+@carries_out(
+    Action.RESTORE_DATA,
+    needs="the host has the image and enough space",
+    proof="etcd's tool has restored the snapshot into a new folder",
+    undo="none needed: nothing uses the folder yet, and the next restore removes it",
+)
+def _restore_data(task: Task, work: Work) -> Result:
+    """Restore the snapshot in a new folder, beside the present data."""
+    members = initial_cluster(cluster_state(work.cluster, work.observation).members)
+    return restore_snapshot(task, work.cluster, work.restoration, work.tell, members)
+
+
+@carries_out(
+    Action.STOP_APISERVER,
+    needs="the restored data is on every host",
+    proof="no container of the API server runs",
+    undo="move its manifest back, which is kept in the folder above",
+)
+def _stop_apiserver(task: Task, work: Work) -> Result:
+    """Stop the host's API server."""
+    return restore.stop_apiserver(task, work.cluster)
+
+
+@carries_out(
+    Action.STOP_MEMBER,
+    needs="the API servers on all hosts are stopped",
+    proof="no container of etcd runs",
+    undo="move its manifest back, which is kept in the folder above",
+)
+def _stop_member(task: Task, work: Work) -> Result:
+    """Stop the host's member."""
+    keep_urls(task, MemberState.of(work.cluster.member(task.host.name), work.observation.hosts[task.host.name]))
+    return restore.stop_member(task, work.cluster)
+
+
+@carries_out(
+    Action.REPLACE_DATA,
+    needs="no member of the cluster runs",
+    proof="the restored data is in its place, and the former data beside it",
+    undo="move the former data back; nothing is deleted",
+)
+def _replace_data(task: Task, work: Work) -> Result:
+    """Put the restored data in place of the present data."""
+    return restore.replace_data(task, work.cluster, work.restoration.token)
+
+
+@carries_out(
+    Action.START_RESTORED_MEMBER,
+    needs="the restored data is in its place on every host",
+    proof="a new container runs, and the member answers a linearizable read",
+    undo="stop all members and move the former data back",
+)
+def _start_restored_member(task: Task, work: Work) -> Result:
+    """Start a member with restored data, and wait until it answers. What others have built starts as before.
+
+    The alarms of its former cluster are disarmed.
+    """
+    cluster, host = work.cluster, observe_host(task, work.cluster).result
+    observation = replace(work.observation, hosts={**work.observation.hosts, host.host: host})
+    member = MemberState.of(cluster.member(task.host.name), host)
+    if not member.paths.foreign or not member.host.has(member.paths.stopped):
+        started = start_member(task, work._replace(observation=observation))
+    else:
+        started = task.run(task=restore.start_as_before, cluster=cluster)[0]
+        task.run(task=await_member, cluster=cluster, observation=observation, restarted=True)
+    task.run(task=restore.disarm_alarms_of_former_members, cluster=cluster)
+    return Result(task.host, changed=True, diff=started.diff)
+
+
+@carries_out(
+    Action.COMPARE_DATA,
+    needs="the member answers",
+    proof="revision and number of keys are those of the backup",
+    undo="stop all members and move the former data back",
+)
+def _compare_data(task: Task, work: Work) -> Result:
+    """Compare the restored member with the backup."""
+    return restore.compare_data(task, work.cluster, work.restoration)
+
+
+@carries_out(
+    Action.START_APISERVER,
+    needs="every member has the data of the backup",
+    proof="a new container runs, and reports that it is ready, if it can be asked",
+    undo="none needed: the API server is as before",
+)
+def _start_apiserver(task: Task, work: Work) -> Result:
+    """Start the host's API server again."""
+    return restore.start_apiserver(task, work.cluster)
+
+
+@carries_out(
+    Action.KEEP_FORMER_DATA,
+    needs="the restore is complete",
+    proof="the former data has a name that etcd ignores",
+    undo="none needed: delete the former data when nobody needs it",
+)
+def _keep_former_data(task: Task, work: Work) -> Result:
+    """Give the former data its final name."""
+    return restore.keep_former_data(task, work.cluster)
+
+
+@carries_out(
+    Action.REBUILD_DATA,
+    needs="no member runs; the host has the image, and space for two copies",
+    proof="a copy has all committed entries of the log, and etcd's tool has restored it into a new folder",
+    undo="none needed: the data itself is only read",
+)
+def _rebuild_data(task: Task, work: Work) -> Result:
+    """Restore data from a member's own disk, after the quorum was lost."""
+    return recovery.rebuild_data(task, work.cluster, work.observation)
+
+
+@carries_out(
+    Action.WRITE_AGAIN,
+    needs="the new cluster answers",
+    proof="each write is in the new cluster, or its key has changed since",
+    undo="none needed: a key that has changed since is left as it is",
+)
+def _write_again(task: Task, work: Work) -> Result:
+    """Repeat writes of a lost cluster that were not known to be committed."""
+    return recovery.write_lost_writes(task, work.cluster, work.observation)
+
+
+@carries_out(
+    Action.PUT_BACK,
+    needs="no member of the cluster runs",
+    proof="data and manifests are those from before the restore",
+    undo="run the same command again",
+)
+def _put_back(task: Task, work: Work) -> Result:
+    """Put data, manifests and API server back as they were before a restore that failed."""
+    return restore.put_back(task, work.cluster)

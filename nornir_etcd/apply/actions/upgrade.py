@@ -1,0 +1,77 @@
+"""The actions for upgrades."""
+
+from nornir.core.task import Result, Task
+
+from nornir_etcd.apply.actions.work import Work, carries_out
+from nornir_etcd.apply.deployment.write import roll_back_member
+from nornir_etcd.apply.kubeadm_config import update_kubeadm_config
+from nornir_etcd.apply.upgrade.member import await_version, enable_downgrade, upgrade_member
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.rehearsal.upgrade import rehearse_upgrade
+
+
+@carries_out(
+    Action.REHEARSE_UPGRADE,
+    Action.REHEARSE_AGAIN,
+    needs="the member answers, and its host has the image and space for a copy of its data",
+    proof="the new release runs on the copy, without a network, and has applied all committed entries",
+    undo="none needed: the data itself is only read, and the copy is removed",
+)
+def _rehearse_upgrade(task: Task, work: Work) -> Result:
+    """Start the new release on a copy of the member's data."""
+    return rehearse_upgrade(task, work.cluster, work.observation, planned=work.manifest)
+
+
+@carries_out(
+    Action.UPGRADE_MEMBER,
+    needs="a fresh observation shows that the voters that stay are a quorum",
+    proof="a container of the expected image runs, and the member answers a linearizable read as that release",
+    undo="write the former manifest again (its text is the diff's other side)",
+)
+def _upgrade_member(task: Task, work: Work) -> Result:
+    """Restart the member with another release."""
+    return upgrade_member(task, work.cluster, work.observation, planned=work.manifest)
+
+
+@carries_out(
+    Action.FINISH_UPGRADE,
+    needs="the manifest is the expected one",
+    proof="a container of the expected image runs, and the member answers a linearizable read as that release",
+    undo="write the former manifest again, which is kept beside it",
+)
+def _finish_upgrade(task: Task, work: Work) -> Result:
+    """Wait for the new release of a member whose manifest was already changed."""
+    return await_version(task, work.cluster, work.observation)
+
+
+@carries_out(
+    Action.ROLL_BACK_MEMBER,
+    needs="the cluster still speaks the former release's protocol, and has the member where it was",
+    proof="a container of the former manifest runs, and the member answers a linearizable read",
+    undo="run the same command again",
+)
+def _roll_back_member(task: Task, work: Work) -> Result:
+    """Restart the member with its previous manifest."""
+    return roll_back_member(task, work.cluster, work.observation)
+
+
+@carries_out(
+    Action.ENABLE_DOWNGRADE,
+    needs="etcd validates it",
+    proof="the member reports a storage version that the expected release can read",
+    undo="cancel it, as long as no member has gone back: etcdctl downgrade cancel",
+)
+def _enable_downgrade(task: Task, work: Work) -> Result:
+    """Prepare the cluster for an older minor version."""
+    return enable_downgrade(task, work.cluster)
+
+
+@carries_out(
+    Action.UPDATE_KUBEADM_CONFIG,
+    needs="every member runs the new version",
+    proof="the API server has accepted the ConfigMap",
+    undo="set etcd.local.imageTag in the ConfigMap kubeadm-config to its former value, or remove it",
+)
+def _update_kubeadm_config(task: Task, work: Work) -> Result:
+    """Write the new image tag into the ConfigMap kubeadm-config."""
+    return update_kubeadm_config(task, work.cluster)

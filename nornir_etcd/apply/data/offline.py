@@ -1,0 +1,107 @@
+"""Defragments a member while it is stopped, with the tool of its own release.
+
+One script stops it, runs the tool and starts it. The script needs the controller only to begin, and its guard starts
+the member if it is killed: see ssh/finally.sh. If the host loses its power meanwhile, the next run starts it.
+"""
+
+import secrets
+import time
+
+from nornir.core.task import Result, Task
+
+from nornir_etcd.apply.data.maintenance import Defragmented, explained
+from nornir_etcd.apply.deployment.await_member import await_member
+from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.exceptions import CommandFailed, StepFailed
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.observe.connect import disconnect, etcd_client
+from nornir_etcd.observe.start import read_start
+from nornir_etcd.offline import offline_of
+from nornir_etcd.plan.data.offline import stop_obstacle
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.unknown import Unknown
+
+PURPOSE = "defragmentation"
+
+
+def defragment_offline(task: Task, state: ClusterState, compacted: int) -> Result:
+    """Stop the member, defragment its database, and wait until it answers again. The result is a `Defragmented`.
+
+    Args:
+        task: the Nornir task.
+        state: its cluster, from a new observation.
+        compacted: the revision up to which the cluster is compacted; 0 if it is not.
+
+    Raises:
+        StepFailed: it would not start again and was not stopped, or it does not answer afterwards.
+        RemoteError: the host could not be changed. It starts the member by itself.
+    """
+    member = state.member(task.host.name)
+    if compacted:
+        _await_compaction(task, state, compacted)
+    before = _size(task, member)
+    reading = read_start(task, state)
+    if (obstacle := stop_obstacle(member, reading)) or isinstance(reading, Unknown):
+        raise StepFailed("not defragmented", host=member.name, remedy=obstacle)
+    offline, staging = offline_of(member), member.paths.defragmenting
+    name = f"etcd-defrag-{secrets.token_hex(4)}"
+    tool = offline.tool(member, reading, name, staging, "defrag", f"--data-dir={staging}")
+    start = time.monotonic()
+    try:
+        _run(task, member, shell_call("defragment", offline.stop(member), tool))
+    except CommandFailed as error:
+        finish_defragmentation(task, state)
+        error.remedy = "the member runs again; remove the cause, and run the same command again"
+        raise
+    _await_answer(task, state, restarted=True)
+    seconds = time.monotonic() - start
+    result = Defragmented(member.name, seconds, before, _size(task, member), "", was_stopped=True)
+    return Result(task.host, changed=True, result=result)
+
+
+def finish_defragmentation(task: Task, state: ClusterState) -> Result:
+    """Start a member that a defragmentation has stopped, unless it runs, and wait until it answers."""
+    _run(task, state.member(task.host.name), "resume")
+    _await_answer(task, state, restarted=False)
+    return Result(task.host, changed=True)
+
+
+def _run(task: Task, member: MemberState, call: str) -> None:
+    """Call a function of offline.sh on the host."""
+    settings = member.settings
+    paths = {"database": member.paths.database, "staging": member.paths.defragmenting}
+    clean = load_scripts("offline/database.sh", "apply/data/offline_finish.sh", **paths)
+    finish = f"{clean}\n{offline_of(member).start(member)}"
+    parts = ("ssh/failing.sh", "ssh/finally.sh", "offline/database.sh", "apply/data/offline.sh")
+    seconds = settings.etcd_maintenance_timeout
+    script = f"{load_scripts(*parts, work=PURPOSE, finish=finish, seconds=seconds, **paths)}\n{call}"
+    deadline = settings.etcd_start_timeout + seconds + 3 * PUSH_DEADLINE
+    run_script(task.host, task.nornir.config, script, deadline=deadline, purpose=PURPOSE)
+
+
+def _await_answer(task: Task, state: ClusterState, *, restarted: bool) -> None:
+    """Wait for the member. Only then remove the folder that makes the next run start it."""
+    disconnect(task.host)  # gRPC would wait longer and longer before it connects again
+    task.run(task=await_member, cluster=state.cluster, observation=state.observation, restarted=restarted)
+    remove = shell_call("rm", "-rf", state.member(task.host.name).paths.defragmenting)
+    run_script(task.host, task.nornir.config, remove, deadline=PUSH_DEADLINE, purpose=PURPOSE)
+
+
+def _size(task: Task, member: MemberState) -> int:
+    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+
+    with explained(member, PURPOSE):
+        client = etcd_client(task.host, task.nornir.config, member)
+        return rpc.member_status(client, timeout=member.settings.etcd_timeout).db_size
+
+
+def _await_compaction(task: Task, state: ClusterState, compacted: int) -> None:
+    """Wait until the member has removed the former revisions, which the tool would copy."""
+    from nornir_etcd.etcd_client import maintenance_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+
+    member = state.member(task.host.name)
+    with explained(member, PURPOSE):
+        client = etcd_client(task.host, task.nornir.config, member)
+        maintenance_rpc.compact(client, revision=compacted, timeout=member.settings.etcd_maintenance_timeout)

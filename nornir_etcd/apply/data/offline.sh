@@ -1,0 +1,69 @@
+# shellcheck shell=sh
+# Defragments the `database` of a member while it is stopped. The script `finish` is offline_finish.sh, followed by the
+# start of the member. database.sh provides `holders`.
+#
+# The tool works in the folder `staging`, on a second name of the file, and puts its new file in the place of that name.
+# So the database itself is replaced in one rename, by a complete file that already has its owner and mode. The folder
+# also shows that a run has stopped the member: it stays until that answers again.
+: "${database?}" "${staging?}" "${finish?}" "${seconds?}"
+
+# lock SECONDS: the lock lasts until this script and its guard have ended.
+lock() {
+    exec 9<"${staging%/*}"
+    left=$1
+    until flock -n 9; do
+        [ "$left" -gt 0 ] || fail "$staging" 'the script of an earlier run still works there'
+        left=$((left - 1))
+        sleep 1
+    done
+}
+# reason: prints the error of etcd's tool. Its log is in lines of JSON, and a panic has its reason first.
+reason() { printf '%s\n' "$1" | grep -m 1 -E '^(Error|panic|Failed)|"fatal"' || printf '%s\n' "$1" | tail -n 1; }
+
+# defragment STOP TOOL: runs the script that stops the member, and then the command of the tool.
+defragment() {
+    lock 0
+    new=$staging/member/snap/db old=$staging/old
+    owner=$(stat -c %u:%g "$database") && mode=$(stat -c %a "$database") || exit
+    attempt "$staging" mkdir -p "${new%/*}"
+    finally "$finish"
+    attempt "$staging" chown -h "$owner" "$staging" "$staging/member" "${new%/*}"
+    # While the member still runs: not every file system has hard links.
+    attempt "$new" ln -f "$database" "$new"
+    sync "${staging%/*}" 2>/dev/null
+    (eval "$1") </dev/null || exit
+    left=30
+    while users=$(holders "$database") && [ -n "$users" ]; do
+        [ "$left" -gt 0 ] || fail "$database" "is still open in process ${users%%"$newline"*} after the stop"
+        left=$((left - 1))
+        sleep 1
+    done
+    # The member may have replaced its file meanwhile, by a snapshot of the leader.
+    rm -f "$new" "$old"
+    attempt "$new" ln "$database" "$new"
+    attempt "$old" ln "$database" "$old"
+    output=$(eval "timeout -s KILL $seconds $2" 2>&1 </dev/null 9<&-) || case $? in
+        137) fail "$database" "is unchanged: the tool was killed, or took over $seconds s (etcd_maintenance_timeout)" ;;
+        *) fail "$database" "is unchanged: $(reason "$output" | cut -c 1-400)" ;;
+    esac
+    replace
+}
+# An etcd that somebody has started meanwhile has the old file open, and must keep it.
+# shellcheck disable=SC3013 # dash and busybox have -ef
+replace() {
+    started='is unchanged: something else has started etcd meanwhile'
+    [ -s "$new" ] && [ ! "$new" -ef "$old" ] || fail "$database" 'is unchanged: the tool has written no new file'
+    attempt "$new" chown -h "$owner" "$new"
+    attempt "$new" chmod "$mode" "$new"
+    sync "$new" 2>/dev/null || sync
+    [ "$database" -ef "$old" ] && [ -z "$(holders "$old")" ] || fail "$database" "$started"
+    attempt "$database" mv -fT "$new" "$database"
+    [ -z "$(holders "$old")" ] || { mv -fT "$old" "$database"; fail "$database" "$started"; }
+    sync "${database%/*}" 2>/dev/null || sync
+}
+
+# resume: waits for the script of an earlier run, and does what that may not have done.
+resume() {
+    lock "$seconds"
+    attempt "$staging" sh -c "$finish"
+}

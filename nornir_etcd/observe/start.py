@@ -1,0 +1,29 @@
+"""Reads whether a member could be started again, before it is stopped for work on its data."""
+
+from nornir.core.task import Task
+
+from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.observe.connect import maybe
+from nornir_etcd.offline import offline_of
+from nornir_etcd.offline.base import StartReading, tools_of
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.unknown import Maybe, Unknown
+
+DEADLINE = 120.0
+"""Seconds to compare two programs, and to start two containers."""
+
+
+def read_start(task: Task, state: ClusterState) -> Maybe[StartReading]:
+    """Return what the host shows about the next start of its member, and about the tool of its release."""
+    member = state.member(task.host.name)
+    if member.status is None:
+        return Unknown("it does not answer")
+    release = parse_version(member.status.version)
+    values = {"database": member.paths.database, "release": release, "tools": " ".join(tools_of(release))}
+    functions = load_scripts("offline/database.sh", "offline/read.sh", **values)
+    script = "\n".join([functions, offline_of(member).reading(member, release), "read_member"])
+    purpose = "look at how etcd starts"
+    done = maybe(lambda: run_script(task.host, task.nornir.config, script, deadline=DEADLINE, purpose=purpose))
+    return done if isinstance(done, Unknown) else StartReading.parse(done.stdout.decode(errors="replace"))
