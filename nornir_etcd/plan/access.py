@@ -28,7 +28,7 @@ def tls_refusal(cluster: Cluster, allowed: Collection[Difference], command: str)
     found = ", ".join(sorted(value for value in values if not value.endswith("mutual")))
     remedy = "make this change by hand"
     if "data" in allowed:
-        remedy = "restore by hand, or into a cluster that `deploy` built"
+        remedy = "restore by hand, or into a cluster that `nornir-etcd deploy` built"
     return f"{cluster.name}: {command} needs mutual TLS on all ports, found {found}; {remedy}; {WORKING}"
 
 

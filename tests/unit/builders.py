@@ -66,7 +66,8 @@ if TYPE_CHECKING:
     from nornir_etcd.plan.step import Plan, Step
 
 NOW = datetime(2026, 11, 22, 12, tzinfo=timezone.utc)
-TEMPLATE = (Path(__file__).parents[2] / "templates" / "etcd.yaml.j2").read_text(encoding="utf-8")
+TEMPLATES = Path(__file__).parents[2] / "templates"
+TEMPLATE = (TEMPLATES / "etcd.yaml.j2").read_text(encoding="utf-8")
 
 ABSENT, EMPTY, GUARD = DataDirectory("absent"), DataDirectory("empty"), DataDirectory("guard", content=("member",))
 SILENT = Unknown("the port refuses connections")
@@ -99,8 +100,14 @@ def manifests(size: int = 3, **data: Any) -> dict[str, str]:
     """Return the manifests that such a cluster wants, by host."""
     cluster = make_cluster(size, **data)
     return {
-        member.name: render(member, cluster, template=TEMPLATE, trusted=authority().pem) for member in cluster.members
+        member.name: render(member, cluster, template=template_of(member), trusted=authority().pem)
+        for member in cluster.members
     }
+
+
+def template_of(member: Member) -> str:
+    """Return the shipped template of a member's form."""
+    return (TEMPLATES / member.form.template).read_text(encoding="utf-8")
 
 
 @cache
@@ -455,7 +462,7 @@ class World:
         ca = known.pop(trust.signer)
         self.store = store._replace(trust=trust, ca=ca, other_authorities=known)
         self.expected = {
-            member.name: render(member, self.cluster, template=TEMPLATE, trusted=self.store.trusted)
+            member.name: render(member, self.cluster, template=template_of(member), trusted=self.store.trusted)
             for member in self.cluster.members
         }
 

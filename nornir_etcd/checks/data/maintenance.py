@@ -13,6 +13,7 @@ CORRUPTION = "https://etcd.io/docs/v3.5/op-guide/data_corruption/"
 DEFRAGMENT = "etcdctl defrag --command-timeout=10m"
 MAINTAIN = "run `nornir-etcd maintain`"
 SEE_RUN = "see the notes and errors of this run for why that is left"
+MAINTAIN = "nornir-etcd maintain"
 ACCEPT_RESTART = " --accept-restart"
 DISARM = "etcdctl alarm disarm"
 
@@ -73,13 +74,13 @@ def compaction_remedy(facts: ClusterFacts) -> str:
 
 def _maintain(state: ClusterState, *, restarts: bool = False) -> str:
     options = ACCEPT_RESTART * restarts + " --accept-downtime" * space.needs_every_member(state)
-    return f"run `nornir-etcd maintain{options}`"
+    return f"run `{MAINTAIN}{options}`"
 
 
 def _with_inventory(status: MemberStatus, options: str) -> str:
     """Return the remedy for a release that must be stopped, in a cluster of which only the endpoints are known."""
     danger = f"`etcdctl defrag` can damage the data of a running {status.version}"
-    return f"{danger}: write a workspace with `nornir-etcd adopt`, and run `nornir-etcd maintain{options}` there"
+    return f"{danger}: write a workspace with `nornir-etcd adopt`, and run `{MAINTAIN}{options}` there"
 
 
 def _by_hand(*commands: str) -> str:

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 LISTEN = "--listen-client-urls=https://127.0.0.1:2379,https://10.0.0.1:2379"
+MUTUAL = "--trusted-ca-file=/ca.pem --listen-peer-urls=https://10.0.0.1:2380 --peer-trusted-ca-file=/ca.pem"
+MUTUAL += " --peer-cert-file=/peer.pem"
 ANNOTATION = "kubeadm.kubernetes.io/etcd.advertise-client-urls: https://10.0.0.1:2379"
 
 
@@ -71,7 +73,7 @@ def host(
 
 
 def of_a_pod(certificate: str, annotation: str = "a: b") -> HostFacts:
-    command = f"etcd --name=node-1 {LISTEN} --cert-file={certificate}"
+    command = f"etcd --name=node-1 {LISTEN} {MUTUAL} --cert-file={certificate}"
     return host(command, texts={POD: pod(certificate, annotation)})
 
 
@@ -80,7 +82,7 @@ KUBESPRAY = (
     "ETCD_CERT_FILE=/etc/ssl/etcd/ssl/member-node1.pem\n"
 )
 IN_DOCKER = {UNIT: f"### {UNIT}\n[Service]\nExecStart=/opt/etcd\n### /opt/etcd\ndocker run -v /etc/ssl:/etc/ssl etcd\n"}
-GUIDE = f"/usr/local/bin/etcd {LISTEN} --cert-file=/etc/kubernetes/pki/etcd/etcd.pem"
+GUIDE = f"/usr/local/bin/etcd {LISTEN} {MUTUAL} --cert-file=/etc/kubernetes/pki/etcd/etcd.pem"
 OURS = {UNIT: f"### {UNIT}\n[Service]\nExecStart={GUIDE}\n[X-nornir-etcd]\nTrustedCA=ab\n"}
 BY_HAND = "hand, or by another tool"
 

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 KUBESPRAY = Origin("kubespray (host)", "its files", "found", "systemd")
 SSL = "/etc/ssl/etcd/ssl"
+SERVICE = f"### {UNIT}\n[Service]\nExecStart=/usr/local/bin/etcd\n### /usr/local/bin/etcd\netcd Version: 3.5.16\n"
 
 
 def member(number: int, url: str = "") -> MemberInfo:
@@ -31,6 +32,7 @@ def flags_of(number: int) -> dict[str, str]:
         "name": f"etcd{number}",
         "data-dir": "/var/lib/etcd",
         "listen-client-urls": f"https://10.0.0.{number}:2379",
+        "listen-peer-urls": f"https://10.0.0.{number}:2380",
         "heartbeat-interval": "250",
         "election-timeout": "5000",
         "snapshot-count": "10000",
@@ -43,7 +45,7 @@ def flags_of(number: int) -> dict[str, str]:
 
 def found(number: int, **changes: Any) -> ClusterMember:
     """Return a member of a cluster of kubespray's, whose SSH goes to another address."""
-    process = EtcdProcess(flags_of(number) | changes, "root", UNIT, "3.5.16")
+    process = EtcdProcess(flags_of(number) | changes, "root", UNIT, "3.5.16", text=SERVICE)
     stems = [f"{SSL}/{kind}-node{number}" for kind in ("admin", "member", "node")]
     host = HostFacts(
         f"host-{number}",

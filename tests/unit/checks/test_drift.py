@@ -192,12 +192,8 @@ def test_a_manifest_that_is_none_leaves_the_flags_unknown(text: str) -> None:
 @pytest.mark.parametrize(
     ("container", "told"),
     [
-        ("command: [etcd], args: [--config-file=/rke2/config]", "they are in the file /rke2/config"),
+        ("command: [etcd], args: [--config-file=/rke2/config]", "etcd reads its settings from /rke2/config"),
         ("command: [/bin/sh, -c, exec etcd --heartbeat-interval=500]", "etcd is started by /bin/sh"),
-        (
-            "command: [etcd, --name=m2], env: [{name: ETCD_HEARTBEAT_INTERVAL, value: '500'}]",
-            "the environment has ETCD_HEARTBEAT_INTERVAL",
-        ),
     ],
 )
 def test_flags_that_the_manifest_does_not_have_are_unknown(container: str, told: str) -> None:
@@ -206,6 +202,13 @@ def test_flags_that_the_manifest_does_not_have_are_unknown(container: str, told:
     one = findings(world)["flags.unequal", "example"]
     assert one.severity is UNKNOWN
     assert told in one.message
+
+
+def test_a_variable_of_a_pod_counts_as_its_flag() -> None:
+    world = deployed()
+    container = "name: etcd, command: [etcd], env: [{name: ETCD_HEARTBEAT_INTERVAL, value: '500'}]"
+    world[2].manifest = f"kind: Pod\nspec: {{containers: [{{{container}}}]}}"
+    assert "500 on master-2" in findings(world)["flags.unequal", "example"].message
 
 
 def test_variables_that_the_command_overrides_or_that_may_differ_are_no_doubt() -> None:

@@ -17,7 +17,7 @@ from nornir_etcd.model.in_place import as_found, kept, newest_tag, reasons, repl
 from nornir_etcd.model.kubeadm_config import with_image_tag
 from nornir_etcd.model.manifest import command_flags
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.observation import HostObservation
+from nornir_etcd.model.observation import HostObservation, Process
 from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.plan.deployment import origin
 from nornir_etcd.settings import HostVariables
@@ -135,10 +135,18 @@ def test_flags_of_the_v2_api_and_its_proxy_are_dropped_for_3_6() -> None:
     assert translate_flags({"enable-v2": "true"}, parse_version("3.5.36")) == ({}, [])
 
 
-def test_settings_in_a_file_of_etcds_own_are_not_changed_here() -> None:
+def test_a_pod_with_a_configuration_file_is_only_refused_if_a_setting_differs() -> None:
     text = KUBEADM.replace("--snapshot-count=10000", "--config-file=/etc/etcd.yaml")
-    with pytest.raises(InventoryError, match=r"cp1: expected etcd's settings as flags, found them in /etc/etcd\.yaml"):
-        kept(member(text, etcd_snapshot_count=5000))
+
+    def running(count: int) -> MemberState:
+        stopped = member(text, etcd_snapshot_count=count)
+        process = Process(7, {"config-file": "/etc/etcd.yaml", "snapshot-count": "10000"}, ())
+        return replace(stopped, host=replace(stopped.host, process=process))
+
+    assert kept(member(text, etcd_snapshot_count=5000)) == text  # it is stopped, and starts as it did before
+    assert kept(running(10000)) == text
+    with pytest.raises(InventoryError, match=r"^cp1: .*by hand, set `snapshot-count: 5000` in /etc/etcd\.yaml"):
+        kept(running(5000))
 
 
 @pytest.mark.parametrize(

@@ -116,11 +116,10 @@ def test_a_member_that_comes_back_gets_its_own_text_again() -> None:
     assert command_flags(text)["snapshot-count"] == "10000"
 
 
-def test_settings_in_a_file_are_refused_when_the_member_starts_and_not_before() -> None:
+def test_a_pod_with_a_configuration_file_is_no_model_for_a_new_member() -> None:
     pod = POD.replace("--snapshot-count=10000", "--config-file=/etc/etcd.yaml")
-    assert joined({"etcd_preset": "kubeadm"}, pod, None, "node1", "node2")
-    with pytest.raises(InventoryError, match=r"^node2: expected the other members' settings as flags"):
-        joined({"etcd_preset": "kubeadm"}, pod, START, "node1", "node2")
+    with pytest.raises(InventoryError, match=r"^node2: its files are made after those of node1: .*/etc/etcd.yaml"):
+        joined({"etcd_preset": "kubeadm"}, pod, None, "node1", "node2")
 
 
 def test_a_learner_gets_a_startup_probe_that_it_can_pass() -> None:

@@ -117,7 +117,7 @@ def way_back(world: World, host: str) -> Step | str:
     ("flags", "reason"),
     [
         ({"wal-dir": "/wal"}, "master-1: expected the log in /var/lib/etcd/member/wal, found /wal; stop etcd"),
-        ({"config-file": "/etc/etcd.yml"}, "not moved, since it has --config-file: its flags are in a file"),
+        ({"config-file": "/etc/etcd.yml"}, "etcd reads its settings from /etc/etcd.yml"),
         ({"data-dir": "/srv/etcd"}, "etcd_data_dir: expected /srv/etcd, the data directory of its etcd"),
     ],
 )

@@ -16,7 +16,7 @@ from nornir_etcd.plan.data.maintenance import hosts_to_stop, step_refusal
 from nornir_etcd.plan.data.offline import stop_obstacle
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
-from tests.unit.builders import NOW, World, authority, deployed
+from tests.unit.builders import NOW, World, deployed, more_authorities
 from tests.unit.checks.seen import found, host
 from tests.unit.plan.test_maintenance import COMPACTION, IN_TURN, QUOTA, cluster, desired, ids, planned
 
@@ -133,8 +133,7 @@ def test_a_manifest_that_is_newer_than_its_container_must_have_the_flags_that_ru
 def test_a_ca_that_was_replaced_on_the_disk_would_shut_the_member_out() -> None:
     world = old()
     seen, paths = world.seen.hosts["master-1"], world.state.member("master-1").paths
-    other = world.store.client.certificate.decode()
-    assert other != authority().certificate.decode()
+    other = more_authorities()[0].pem.decode()
     for text, cause in ((other, "no CA in "), ("garbage", "no readable certificate")):
         host(world, "master-1", texts=seen.texts | {paths.peer_trusted_ca: text})
         assert cause in obstacle(world, None)

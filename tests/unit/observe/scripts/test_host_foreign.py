@@ -65,13 +65,15 @@ class Service(Tree):
     @property
     def paths(self) -> Layout:
         """Where etcd's files lie."""
-        return super().paths._replace(unit=f"{self.root}/system/etcd.service", is_service=True)
+        base, unit = f"{self.root}/kubernetes", f"{self.root}/system/etcd.service"
+        folders = {"ca_dir": f"{base}/pki", "kube_base_dir": base, "data": f"{self.root}/lib/etcd"}
+        return make_layout(**folders, etcd_deploy_mode="systemd", etcd_unit_path=unit)
 
 
 @pytest.mark.parametrize("shell", SHELLS)
 def test_another_service_with_the_same_program_is_found_with_what_it_runs(shell: str, tmp_path: Path) -> None:
     tree = Service(
-        tmp_path, shell=shell, tools=(*TOOLS, "awk", "head", "sed", "tail", "tr"), before=f"{tmp_path}/before"
+        tmp_path, shell=shell, tools=(*TOOLS, "awk", "head", "sed", "sort", "tail", "tr"), before=f"{tmp_path}/before"
     )
     for name, program in (("etcd", "etcd"), ("etcd-events", "etcd"), ("other", "etcd-other")):
         tree.write(f"{tmp_path}/system/{name}.service", f"[Service]\nExecStart=/opt/{program}\n".encode())
