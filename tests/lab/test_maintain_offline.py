@@ -89,10 +89,9 @@ def test_static_pods_are_only_stopped_for_free_space_if_that_is_asked(fresh_lab:
 def test_a_full_database_is_repaired_if_the_run_is_killed_at_every_boundary(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = deployed(fresh_lab, tmp_path, etcd_version=OLD, **QUOTA)
     fill(fresh_lab)
-    containers, before = workspace.containers(), files(fresh_lab)
-    night = workspace.run("nightly", "--without", "backup,prove")
-    assert "its repair restarts members; run `nornir-etcd maintain`" in night.cluster["refusals"][0]
-    assert workspace.containers() == containers
+    before = files(fresh_lab)
+    night = workspace.run("nightly", "--without", "backup,prove", "--dry-run")
+    assert actions(night, "planned").count(STOP) == 3, night.out
     struck = kill_at_every_boundary(workspace, place, "maintain", lives=True)
     assert {"save-backup", "compact", STOP, "disarm-nospace"} <= {step.split("/")[-1] for _, step in struck}
     assert is_repaired(fresh_lab)

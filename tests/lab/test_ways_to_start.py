@@ -13,13 +13,14 @@ from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
 from nornir_etcd.lab.clusters.kubeadm import member_flags, write_certificates
 from nornir_etcd.lab.clusters.site import Site
 from tests.contract.releases import programs
+from tests.lab.databases import MIB, fill, is_repaired
 from tests.lab.in_place import vary_group
 from tests.lab.test_adopt import adopt, wrong
-from tests.lab.test_several_urls import succeed
+from tests.lab.test_several_urls import APPLY, succeed
 from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
     from pathlib import Path
 
     from nornir_etcd.lab import Lab
@@ -89,15 +90,16 @@ WAYS = {
 }
 
 
-def adopted(lab: Lab, way: Way, folder: Path, version: str = DEFAULT_VERSION) -> tuple[Workspace, str]:
+def adopted(lab: Lab, way: Way, folder: Path, further: Mapping[str, str] = {}) -> tuple[Workspace, str]:
     """Build a cluster, and return its workspace with the output of `adopt`."""
-    site = Site(lab, version, folder, tuple(node.name for node in lab.nodes))
+    site = Site(lab, DEFAULT_VERSION, folder, tuple(node.name for node in lab.nodes))
     site.install_programs()
     write_certificates(site, PKI, PKI)
     initial = ",".join(f"{node.name}=https://{node.address}:2380" for node in site.nodes)
     unit = f"[Service]\nUser=etcd\n{way.service}\nRestart=on-failure\n\n[Install]\nWantedBy=multi-user.target\n"
     for node in site.nodes:
-        node.write("/etc/etcd/start", way.file(member_flags(node, PKI) | {"initial-cluster": initial}), 0o755)
+        flags = {**member_flags(node, PKI), "initial-cluster": initial, **further}
+        node.write("/etc/etcd/start", way.file(flags), 0o755)
         node.write(f"/etc/systemd/system/{way.unit}", unit)
     site.run_on_all(
         "useradd --system --user-group etcd && install -d -m 0700 -o etcd -g etcd /var/lib/etcd && "
@@ -107,7 +109,7 @@ def adopted(lab: Lab, way: Way, folder: Path, version: str = DEFAULT_VERSION) ->
     done = adopt(lab, folder)
     assert done.code == 0, done.out + done.err
     workspace = Workspace(lab, folder / "etcd")
-    vary_group(workspace, etcd_programs=str(programs(version, folder / "programs")))
+    vary_group(workspace, etcd_programs=str(programs(DEFAULT_VERSION, folder / "programs")))
     return workspace, " ".join(done.out.split())
 
 
@@ -135,4 +137,33 @@ def test_it_is_read_and_edited_or_refused(systemd_lab: Lab, tmp_path: Path, name
     down = workspace.run("verify")
     assert (down.code, "node-3" in down.out.splitlines()[0]) == (1, True), down.out
     succeed(workspace, "backup", "create")
-    print(down.out, changed.out, said)
+
+
+@pytest.mark.parametrize("name", ["yaml", "default-data", "script", "supervisor"])
+def test_disasters_are_repaired_or_refused_before_any_change(systemd_lab: Lab, tmp_path: Path, name: str) -> None:
+    lab, way = systemd_lab, WAYS[name]
+    workspace, _ = adopted(lab, way, tmp_path, {"quota-backend-bytes": str(16 * MIB)})
+    fill(lab, CLIENT.etcdctl)
+    if name == "supervisor":
+        for words in (("maintain",), ("restore", "--confirm", "etcd"), APPLY):
+            refused = workspace.run(*words)
+            assert (refused.code, refused.cluster["plan"]) == (3, []), refused.out
+        return
+    succeed(workspace, "maintain")
+    assert is_repaired(lab, CLIENT.etcdctl)
+    succeed(workspace, "certs", "renew", "--force")
+    succeed(workspace, "backup", "create")
+    lab.run("node-1", f"{CLIENT.etcdctl} del --prefix ''")
+    succeed(workspace, "restore", "--confirm", "etcd")
+    assert is_repaired(lab, CLIENT.etcdctl)
+
+    members = lab.run("node-1", f"{CLIENT.etcdctl} member list").stdout
+    lab.run("node-3", "systemctl stop etcd && rm -rf /var/lib/etcd/member /var/lib/etcd/node-3.etcd/member")
+    repair = workspace.run(*APPLY, timeout=600)
+    if way.refusal:
+        assert (repair.code, repair.cluster["plan"]) == (3, []), repair.out
+        assert "/etc/etcd/start" in repair.cluster["refusals"][0]
+        assert lab.run("node-1", f"{CLIENT.etcdctl} member list").stdout == members
+    else:
+        assert repair.code == 0, repair.out
+        assert not wrong(workspace.verify())

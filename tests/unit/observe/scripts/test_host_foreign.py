@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.model.observation import FileState
+from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.scripts.preflight import TOOLS
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from tests.effort import SHELLS
@@ -65,9 +66,9 @@ class Service(Tree):
     @property
     def paths(self) -> Layout:
         """Where etcd's files lie."""
-        base, unit = f"{self.root}/kubernetes", f"{self.root}/system/etcd.service"
-        folders = {"ca_dir": f"{base}/pki", "kube_base_dir": base, "data": f"{self.root}/lib/etcd"}
-        return make_layout(**folders, etcd_deploy_mode="systemd", etcd_unit_path=unit)
+        paths = super().paths
+        unit = {"etcd_deploy_mode": "systemd", "etcd_unit_path": f"{self.root}/system/etcd.service"}
+        return layout(paths.form.settings.model_copy(update=unit))
 
 
 @pytest.mark.parametrize("shell", SHELLS)
