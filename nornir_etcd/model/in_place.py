@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from nornir_etcd.etcd.flags import refused_with_tls_min, translate_flags
+from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, refused_with_tls_min, translate_flags, value_form
 from nornir_etcd.etcd.urls import urls_in, with_hosts
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.forms import reader_of
@@ -19,6 +20,7 @@ from nornir_etcd.model.sibling import exchange
 from nornir_etcd.model.uneditable import Uneditable, by_hand
 from nornir_etcd.settings import Settings
 from nornir_etcd.settings.addresses import image_tag, tag_like
+from nornir_etcd.texts import config_file, config_keys
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
@@ -57,14 +59,32 @@ def kept(member: MemberState) -> str:
         present = _present_flags(member, text)
         if present is None:  # it starts as it did before
             return text
-        differing = {
-            name: value for name, value in _changes(member, present).flags.items() if present.get(name) != value
-        }
+        changes = _changes(member, present).flags
+        differing = {name: value for name, value in changes.items() if not _has_flag(present, name, value)}
         release = "" if _has_release(member, text) else member.settings.etcd_version
+        if release and config_file.FLAG in present and not member.hidden_by:
+            _require_known_command(member, text)
         return member.form.edited(text, differing, member.settings.etcd_image) if differing or release else text
     except ValueError as error:
         fault = Fault(f"{member.paths.manifest}: {error}", by_hand(member, differing, release))
         raise Uneditable(member.name, fault) from error
+
+
+def _has_flag(present: Mapping[str, str], name: str, value: str | None) -> bool:
+    """Whether a flag has this value already. A configuration file spells some values in another way."""
+    if config_file.FLAG not in present:
+        return present.get(name) == value
+    with suppress(ValueError):
+        value = value and config_keys.as_read(name, value)
+    return present.get(name, "") == (value or "")
+
+
+def _require_known_command(member: MemberState, text: str) -> None:
+    """Refuse a release that does not know a flag beside --config-file. etcd ignores them, but only those it knows."""
+    release = parse_version(member.settings.etcd_version)
+    if unknown := [f"--{name}" for name in sorted(member.form.strict_flags(text)) if knows_flag(release, name) is False]:
+        reason = f"{member.paths.manifest}: etcd {release} does not start with {', '.join(unknown)}"
+        raise Uneditable(member.name, Fault(reason, "remove that from the command: beside --config-file it has no effect"))
 
 
 def _present_flags(member: MemberState, text: str) -> Mapping[str, str] | None:
@@ -102,9 +122,10 @@ def reasons(members: Iterable[MemberState]) -> tuple[str, ...]:
     """Return why flags of these members change that the inventory does not set, one line each."""
     hosts = defaultdict[str, list[str]](list)
     for member in members:
-        flags = _present_flags(member, member.manifest) if member.manifest else None
-        for reason in _changes(member, flags).reasons if flags else ():
-            hosts[reason].append(member.name)
+        with suppress(ValueError):  # `kept` reports it
+            flags = _present_flags(member, member.manifest) if member.manifest else None
+            for reason in _changes(member, flags).reasons if flags else ():
+                hosts[reason].append(member.name)
     return tuple(f"{', '.join(names)}: {reason}" for reason, names in hosts.items())
 
 
@@ -174,7 +195,7 @@ def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:
     former, expected = version_or_none(image_tag(image_of(text))), parse_version(settings.etcd_version)
     flags, changes, reasons = {**present, **inventory_flags}, dict[str, str | None](), list[str]()
     if former is not None and former.line != expected.line:
-        changes, reasons = translate_flags(flags, expected)
+        changes, reasons = translate_flags(_spelled_out(member, flags), expected)
     for name in refused_with_tls_min(flags):
         conflict = f"--{name} together with --tls-min-version={flags['tls-min-version']}"
         if name in inventory_flags:
@@ -182,6 +203,16 @@ def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:
         changes[name] = None
         reasons.append(f"--{name} is removed: etcd does not start with {conflict}")
     return _Changes({**inventory_flags, **changes}, reasons)
+
+
+def _spelled_out(member: MemberState, flags: Mapping[str, str]) -> dict[str, str]:
+    """Return the flags that have an effect. A switch without a value is true, and an empty variable is not set."""
+    in_command = flags if member.hidden_by else member.form.strict_flags(member.manifest or "")
+    return {
+        name: value or ("true" if value_form(name) is BOOLEAN else "")
+        for name, value in flags.items()
+        if value or name in in_command
+    }
 
 
 def _has_release(member: MemberState, text: str) -> bool:

@@ -8,6 +8,8 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.texts import config_file
 from nornir_etcd.texts.arguments import variable_name
+from nornir_etcd.texts.config_edit import config_line
+from nornir_etcd.texts.config_keys import has_key, place
 
 IN_TURN = "then restart etcd, one member at a time"
 
@@ -36,24 +38,37 @@ def by_hand(member: MemberState, flags: Mapping[str, str | None], release: str =
 
 def _change(member: MemberState, flag: str, value: str | None) -> str:
     """Return the change of one flag, in the words of the place that has it now."""
-    if path := member.flag(config_file.FLAG):
-        return (
-            f"remove {flag} from {path}" if value is None else f"set `{config_file.config_line(flag, value)}` in {path}"
-        )
+    if path := member.written_flag(config_file.FLAG):
+        return _change_in_config(path, flag, value)
     variable = variable_name(flag)
-    place, line = _line_with(member, rf"(?:-{re.escape(flag)}|\b{variable})(?![\w-])")
-    name = variable if variable in line else f"--{flag}"
+    option = rf"(?<![\w-])--?{re.escape(flag)}(?![\w-])"
+    where = _line_with(member, rf"(?<![\w${{]){variable}(?:=|\s*$)")
+    name = variable if where else f"--{flag}"
+    where = where or _line_with(member, option)
     if value is None:
-        return f"remove {name}{place and f' from {place}'}"
-    return f"set `{name}={value}` in {place}" if place else f"give etcd `{name}={value}`"
+        return f"remove {name}{where and f' from {where}'}"
+    return f"set `{name}={value}` in {where}" if where else f"give etcd `{name}={value}`"
 
 
-def _line_with(member: MemberState, pattern: str) -> tuple[str, str]:
-    """Return the place of the last line of a member's text that matches and is no comment, and the line itself."""
-    matches = [
-        (f"{path} line {number}", line)
+def _change_in_config(path: str, flag: str, value: str | None) -> str:
+    *section, key = place(flag)
+    where = f"{section[0]} in {path}" if section else path
+    if value is None:
+        return f"remove {key} from {where}"
+    if not has_key(flag):
+        return f"remove {flag} from etcd_extra_args (etcd does not read it from {path})"
+    try:
+        return f"set `{config_line(flag, value)}` {'under' if section else 'in'} {where}"
+    except ValueError:
+        return f"correct {flag} in the inventory"
+
+
+def _line_with(member: MemberState, pattern: str) -> str:
+    """Return the file and the number of the last line of a member's text that matches and is no comment."""
+    places = [
+        f"{path} line {number}"
         for path, content in member.form.parts(member.manifest or "", member.paths.manifest).items()
         for number, line in enumerate(content.split("\n"), 1)
-        if re.search(pattern, line) and not line.lstrip().startswith("#")
+        if re.search(pattern, line) and not line.lstrip().startswith(("#", ";"))
     ]
-    return matches[-1] if matches else ("", "")
+    return places[-1] if places else ""

@@ -6,8 +6,8 @@ from itertools import pairwise
 _PREFIX = "ETCD_"
 """The environment variable of a flag is its name in capitals after this prefix
 (https://etcd.io/docs/v3.5/op-guide/configuration/)."""
-_NO_FLAGS = ("unsupported-arch",)
-"""Variables of etcd that are no flags."""
+_NO_FLAGS = ("unsupported-arch", "version")
+"""Variables that set no flag. Images and guides set ETCD_VERSION, which etcd drops (configFromCmdLine)."""
 
 
 class Hidden(ValueError):
@@ -18,7 +18,7 @@ def flag_name(assignment: str) -> str:
     """Return the flag that NAME=VALUE sets; empty if the variable is not for a flag."""
     name = assignment.partition("=")[0]
     flag = name.removeprefix(_PREFIX).lower().replace("_", "-")
-    return flag if name.startswith(_PREFIX) and flag not in _NO_FLAGS else ""
+    return flag if name == variable_name(flag) and flag not in _NO_FLAGS else ""
 
 
 def variable_name(flag: str) -> str:

@@ -2,7 +2,7 @@
 
 import posixpath
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from nornir_etcd.texts import config_file
@@ -43,13 +43,14 @@ def process_flags(arguments: Sequence[str], assignments: Iterable[str], config: 
             flags = {**config_file.config_flags(config), config_file.FLAG: path}
         except ValueError as error:
             raise ValueError(f"{path}: {error}") from None
-    if not directory:
-        return flags
-    if not flags.get("data-dir"):  # see startEtcdOrProxyV2 in server/etcdmain/etcd.go
-        flags["data-dir"] = f"{flags.get('name') or 'default'}.etcd"
-    return flags | {
-        name: posixpath.normpath(posixpath.join(directory, flags[name])) for name in PATHS if flags.get(name)
-    }
+    return with_full_paths(flags, directory) if directory else flags
+
+
+def with_full_paths(flags: Mapping[str, str], directory: str) -> dict[str, str]:
+    """Return flags with the paths that etcd uses in a working directory, also that of its data if none is set."""
+    paths = {name: flags[name] for name in PATHS if flags.get(name)}
+    paths.setdefault("data-dir", f"{flags.get('name') or 'default'}.etcd")  # see server/etcdmain/etcd.go
+    return {**flags, **{name: posixpath.normpath(posixpath.join(directory, path)) for name, path in paths.items()}}
 
 
 def process_mounts(own: Iterable[str], of_host: Iterable[str]) -> tuple[Mount, ...]:

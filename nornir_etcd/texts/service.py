@@ -8,16 +8,17 @@ import posixpath
 import re
 import shlex
 from collections.abc import Iterator
-from itertools import dropwhile
 
 from nornir_etcd.texts import config_file, unit
 from nornir_etcd.texts.arguments import Hidden, flag_name, given_flags
 from nornir_etcd.texts.pod import Mount
+from nornir_etcd.texts.process import PATHS, with_full_paths
 from nornir_etcd.texts.unit import Word
 
 SHELLS = ("sh", "bash", "dash")
 PREFIXES = ("env", "nice", "ionice", "chrt", "taskset", "numactl")
 """Programs that start the command at the end of their arguments."""
+WRAPPERS = (*SHELLS, *PREFIXES)
 
 _RELEASE = r"etcd Version: (\S+)\n"
 """The first line of `etcd --version`."""
@@ -30,7 +31,25 @@ _NOTES = "[X-nornir-etcd]"
 """The section with what this program notes in its own units. systemd ignores it (systemd.unit(5))."""
 _OTHER_VARIABLES = r"""\s*(?:(?!ETCD_)[A-Za-z_]\w*=(?:\$\([\w ./-]*\)|`[\w ./-]*`|[\w.,:/%-]*)\s+)*(?:exec\s+)?"""
 """What a shell's command may have before etcd, such as GOMAXPROCS=$(nproc) in the packages of RHEL and Fedora."""
-_OF_A_SHELL = r"[$`;&|<>(){}*?\n]"
+_OF_A_SHELL = r"[$`;&|<>(){}*?#~\n]"
+_SHELL_OPTIONS = r"(?:-[eux]+ )*-[eux]*c[eux]*"
+"""Others, such as -l, make a shell read files that may set variables."""
+_OPERAND = r"-[\w=,!+-]+|[0-9a-fA-Fx,!+-]+|all|none|idle|best-effort|realtime"
+"""The options of `nice` and its like, with their priorities, classes, processors and nodes."""
+_OWN_SETTINGS = r"\bETCD_\w+=|\s--?(?:listen-|initial-|advertise-|data-dir|config-file)"
+"""In a script, which then does more than pass on what it gets."""
+
+
+def started_flags(text: str) -> dict[str, str]:
+    """Return `unit_flags` with the full paths that the process has, also that of its data if none is set."""
+    flags = unit_flags(text)
+    if docker_options(text):
+        return flags
+    directory = _directory(text)
+    full = with_full_paths(flags, directory)
+    if not directory.startswith("/") and any(not full[name].startswith("/") for name in PATHS if full.get(name)):
+        raise Hidden(f"etcd has paths below WorkingDirectory={directory}, which is no full path")
+    return full | {name: value for name, value in flags.items() if value.startswith("/")}
 
 
 def unit_flags(text: str) -> dict[str, str]:
@@ -41,65 +60,94 @@ def unit_flags(text: str) -> dict[str, str]:
         ValueError: the text cannot be read; the message has one line.
     """
     arguments = [word.value for word in etcd_words(text)[1:]]
+    _require_whole_files(text)
     flags = given_flags(arguments, (variable.value for variable in unit.environment_variables(text)))
-    if not (path := flags.get(config_file.FLAG)):
+    if not flags.get(config_file.FLAG):
         return flags
-    if path not in unit.parts(text):
-        raise Hidden(f"etcd reads its settings from {path}, which is not there or has no full path")
+    path = posixpath.normpath(posixpath.join(_directory(text), flags[config_file.FLAG]))
+    content = next((each for part, each in unit.parts(text).items() if posixpath.normpath(part) == path), None)
+    if content is None:
+        raise Hidden(f"etcd reads its settings from {path}, which is not there, or whose path is made of variables")
     try:
-        return {**config_file.config_flags(unit.parts(text)[path]), config_file.FLAG: path}
+        return {**config_file.config_flags(content), config_file.FLAG: path}
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from None
 
 
+def _directory(text: str) -> str:
+    """Return the working directory of the service (systemd.exec(5))."""
+    return unit.setting(text, "WorkingDirectory").removeprefix("-") or "/"
+
+
+def _require_whole_files(text: str) -> None:
+    """Refuse a text in which a comment looks like the heading of a part, and so cuts a file in two."""
+    paths = unit.headings(text)
+    named = "".join(re.findall(r"(?i)config.file[=\s\\]+\S+", text))
+    own = unit.own_files(text)
+    for position, path in enumerate(paths[:-1]):
+        is_config = posixpath.basename(path) in named or "%" in named
+        if path in paths[:position] or not (path in own or is_config):
+            cut = paths[position - 1]
+            raise Hidden(f"{cut} has the comment `### {path}`, which nornir-etcd takes for the start of another file")
+
+
 def etcd_words(text: str) -> list[Word]:
-    """Return the words of etcd's own command, without a program that passes it on.
+    """Return the words of etcd's own command, without the programs that pass it on.
 
     Raises:
         Hidden: another program or a script starts etcd.
         ValueError: the unit has no command that can be read; the message has one line.
     """
     words = unit.command_words(text)
-    program = words[0].value
-    name = posixpath.basename(program)
-    content = unit.parts(text).get(program, "")
+    for name in ("RootDirectory", "RootImage"):
+        if root := unit.setting(text, name):
+            raise Hidden(f"etcd is started in {name}={root}")
+    while (name := posixpath.basename(words[0].value)) in WRAPPERS:
+        passed_on = _in_shell(words) if name in SHELLS else _passed_on(words)
+        if not passed_on:
+            raise Hidden(f"etcd is started by a command line of {words[0].value}")
+        words = passed_on
+    path, content = _program_part(text, words[0].value)
     if content and not re.match(_RELEASE, content):
-        if _DOCKER_RUN in content:  # kubespray's passes on the unit's environment and arguments
+        # kubespray's script passes on the unit's environment and arguments.
+        if _DOCKER_RUN in content and not re.search(_OWN_SETTINGS, content):
             return words
-        raise Hidden(f"etcd is started by the script {program}")
-    if name.startswith("etcd"):
-        return words
-    passed_on = _passed_on(words) if name in PREFIXES else _in_shell(words) if name in SHELLS else []
-    if not passed_on:
-        raise Hidden(f"etcd is started by {'a command line of ' * (name in SHELLS)}{program}")
-    return passed_on
+        raise Hidden(f"etcd is started by the script {path}")
+    if not name.startswith("etcd"):
+        raise Hidden(f"etcd is started by {words[0].value}")
+    return words
 
 
-def _is_etcd(word: Word) -> bool:
-    return posixpath.basename(word.value) == "etcd"
+def _program_part(text: str, program: str) -> tuple[str, str]:
+    """Return the path of a program, which a command may name without its folder, and what the text has of it."""
+    path, content = list(unit.parts(text).items())[-1]
+    if program not in {path, posixpath.basename(path)} or path in unit.own_files(text):
+        return program, ""
+    return path, re.sub(unit.NOTED_SPECIFIERS + "\n", "", content)
 
 
 def _passed_on(words: list[Word]) -> list[Word]:
-    """Return etcd's command at the end of another one; nothing if it has none, or sets variables of etcd before."""
-    command = list(dropwhile(lambda word: not _is_etcd(word), words))
-    before = words[: len(words) - len(command)]
-    is_changed = any(flag_name(word.value) or word.value in {"-i", "-u", "-"} for word in before)
-    is_contained = any(word.value in {"run", "exec"} for word in before)
-    return [] if is_changed or is_contained else command
+    """Return the command behind the options of `nice` and its like; nothing if they change what etcd gets."""
+    is_env = posixpath.basename(words[0].value) == "env"
+    for position, word in enumerate(words[1:], 1):
+        if is_env and (word.value.startswith("-") or flag_name(word.value)):
+            return []
+        if not re.fullmatch(r"(?s)\w+=.*" if is_env else _OPERAND, word.value):
+            return words[position:]
+    return []
 
 
 def _in_shell(words: list[Word]) -> list[Word]:
-    """Return the command of `sh -c`, if it only starts etcd. Its words have no place in the unit."""
-    if [word.value for word in words[1:-1]] not in (["-c"], ["-ec"]):
+    """Return the command of `sh -c`, if it only starts one program. Its words have no place in the unit."""
+    if not re.fullmatch(_SHELL_OPTIONS, " ".join(word.value for word in words[1:-1])):
         return []
     command = re.sub(_OTHER_VARIABLES, "", words[-1].value, count=1)
-    if re.search(_OF_A_SHELL, command):
+    if re.search(_OF_A_SHELL, command) or re.match(r"\w+=", command):
         return []
     try:
-        passed_on = [Word("", 0, 0, value) for value in shlex.split(command)]
+        return [Word("", 0, 0, value) for value in shlex.split(command)]
     except ValueError:
         return []
-    return passed_on if passed_on and _is_etcd(passed_on[0]) else []
 
 
 def flag_words(text: str) -> Iterator[tuple[str, list[Word]]]:
@@ -120,7 +168,7 @@ def program_of(text: str) -> str:
 
 def docker_options(text: str) -> str:
     """Return what follows `docker run` in a unit or its script; empty if etcd runs on the host itself."""
-    return text.partition(_DOCKER_RUN)[2]
+    return unit.without_comments(text).partition(_DOCKER_RUN)[2] if _DOCKER_RUN in text else ""
 
 
 def docker_mounts(options: str) -> tuple[Mount, ...]:

@@ -7,8 +7,11 @@ change.
 
 import re
 from collections.abc import Iterator, Mapping
+from fnmatch import fnmatchcase
 from itertools import chain
 from typing import NamedTuple
+
+from nornir_etcd.texts.arguments import Hidden
 
 _HEAD = r"(?m)^### (/\S+)\n"
 _DROP_IN = r"\.service\.d/[^/]+\.conf$"
@@ -28,7 +31,7 @@ _VARIABLE = rf"(?m)^[ \t]*([A-Za-z_]\w*)[ \t]*=((?:[ \t]*(?:{_IN_QUOTES}))*)((?:
 _FIXED_SPECIFIERS = {"t": "/run", "S": "/var/lib", "C": "/var/cache", "L": "/var/log", "E": "/etc"}
 _FIXED_SPECIFIERS |= {"u": "root", "U": "0", "g": "root", "G": "0", "h": "/root", "%": "%"}
 """Specifiers with the same value on all hosts (systemd.unit(5), SPECIFIERS)."""
-_NOTED_SPECIFIERS = r"(?m)^# specifiers (.*)$"
+NOTED_SPECIFIERS = r"(?m)^# specifiers (.*)$"
 """The values of those that depend on the host, which an observation notes with the program if the unit uses one."""
 
 
@@ -82,14 +85,48 @@ def assigned(value: str) -> str:
     return f'"{escaped}"'
 
 
+def headings(text: str) -> list[str]:
+    """Return the path in each line that looks like the heading of a part."""
+    return re.findall(_HEAD, text)
+
+
+def own_files(text: str) -> list[str]:
+    """Return the paths of the parts that systemd reads: the unit, its drop-ins, and the files with its environment."""
+    return [*_units(parts(text)), *environment_files(text)]
+
+
+def setting(text: str, name: str) -> str:
+    """Return the value of a setting that has only one, such as WorkingDirectory; empty if it is not set."""
+    lines = _setting(parts(text), name)
+    return " ".join(word.value for word in lines[-1]) if lines else ""
+
+
+def environment_files(text: str) -> list[str]:
+    """Return the paths of the parts that EnvironmentFile names, in their order."""
+    contents = parts(text)
+    patterns = [words[0].value.removeprefix("-") for words in _setting(contents, "EnvironmentFile")]
+    return [path for pattern in patterns for path in contents if fnmatchcase(path, pattern)]
+
+
 def environment_variables(text: str) -> list[Word]:
     """Return the variables of the service's environment, each as NAME=VALUE. The last one of a name counts."""
-    contents, program = parts(text), _commands(text)[-1][0].value
-    files = [path for path in contents if path not in _units(contents) and path != _without_prefix(program)]
-    return [
+    contents = parts(text)
+    in_files = {path: re.finditer(_VARIABLE, contents[path]) for path in reversed(environment_files(text))}
+    variables = [
         *chain.from_iterable(_setting(contents, "Environment")),
-        *(_variable(path, match) for path in files for match in re.finditer(_VARIABLE, contents[path])),
+        *(_variable(path, match) for path in reversed(in_files) for match in in_files[path]),
     ]
+    unset = {word.value for words in _setting(contents, "UnsetEnvironment") for word in words}
+    return [variable for variable in variables if unset.isdisjoint((variable.value, variable.value.partition("=")[0]))]
+
+
+def written_command(text: str) -> list[Word]:
+    """Return the words of the command as the unit has them, with its variables by their names.
+
+    Raises:
+        ValueError: the unit has no command that can be read; the message has one line.
+    """
+    return _commands(text)[-1]
 
 
 def command_words(text: str) -> list[Word]:
@@ -98,16 +135,30 @@ def command_words(text: str) -> list[Word]:
     Raises:
         ValueError: the unit has no command that can be read; the message has one line.
     """
-    program, *operands = _commands(text)[-1]
+    program, *operands = written_command(text)
+    words = [program._replace(value=program.value.lstrip("-@:+!|"))]
+    prefix = program.value.removesuffix(words[0].value)
+    if "@" in prefix:  # the next word is the name of the process
+        del operands[:1]
+    if ":" in prefix:
+        return [*words, *operands]
     values = dict(variable.value.partition("=")[::2] for variable in environment_variables(text))
-    words = [program._replace(value=_without_prefix(program.value))]
     for operand in operands:
-        if name := re.fullmatch(r"\$(\w+)", operand.value):  # systemd splits its value into words
-            words += [Word("", 0, 0, value) for value in values.get(name[1], "").split()]
+        if name := re.fullmatch(r"\$(\w+)", operand.value):
+            words += [Word("", 0, 0, value) for value in _split(values.get(name[1], ""))]
         else:
             expanded = re.sub(_EXPANDED, lambda match: values.get(match[1], "") if match[1] else "$", operand.value)
             words.append(operand._replace(value=expanded))
     return words
+
+
+def _split(value: str) -> list[str]:
+    """Return the words for $NAME. Quotes hold a word together, and are removed (systemd.service(5), COMMAND LINES)."""
+
+    def unquoted(match: re.Match[str]) -> str:
+        return re.sub(r"\\([\s\S])", r"\1", match[0][1:-1] if match[0][0] in "\"'" else match[0])
+
+    return [re.sub(rf"{_QUOTED}|\\.", unquoted, word) for word in re.findall(_WORD, value)]
 
 
 def _commands(text: str) -> list[list[Word]]:
@@ -117,14 +168,9 @@ def _commands(text: str) -> list[list[Word]]:
     return commands
 
 
-def _without_prefix(program: str) -> str:
-    return program.lstrip("-@:+!|")
-
-
 def _units(contents: Mapping[str, str]) -> list[str]:
     """Return the paths of the unit and its drop-ins."""
-    unit, *files = contents
-    return [unit, *(path for path in files if re.search(_DROP_IN, path))]
+    return [path for position, path in enumerate(contents) if not position or re.search(_DROP_IN, path)]
 
 
 def _setting(contents: Mapping[str, str], name: str) -> list[list[Word]]:
@@ -145,7 +191,7 @@ def _specifiers(contents: Mapping[str, str]) -> dict[str, str]:
     name = next(iter(contents), "").rpartition("/")[2]
     stem = name.rpartition(".")[0]
     prefix, _, instance = stem.partition("@")
-    notes = re.search(_NOTED_SPECIFIERS, "".join(contents.values()))
+    notes = re.search(NOTED_SPECIFIERS, "".join(contents.values()))
     values = dict(note.partition("=")[::2] for note in notes[1].split()) if notes else {}
     names = {"n": name, "N": stem, "p": prefix, "i": instance, "j": prefix.rpartition("-")[2]}
     return {**_FIXED_SPECIFIERS, **values, **names}
@@ -154,7 +200,7 @@ def _specifiers(contents: Mapping[str, str]) -> dict[str, str]:
 def _words(path: str, line: re.Match[str], specifiers: Mapping[str, str]) -> Iterator[Word]:
     def specified(match: re.Match[str]) -> str:
         if match[1] not in specifiers:
-            raise ValueError(f"expected a value instead of systemd's specifier {match[0]}, which is not known here")
+            raise Hidden(f"{path} has systemd's specifier {match[0]}, which is not known here")
         return specifiers[match[1]]
 
     position, content = line.start(1), line.string

@@ -3,18 +3,23 @@
 Another tool owns the files (such as kubespray), so nothing else in them changes.
 """
 
+import posixpath
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
 from nornir_etcd.texts import config_file, unit, yaml_text
 from nornir_etcd.texts.arguments import flag_name, variable_name
+from nornir_etcd.texts.config_edit import edited_config
+from nornir_etcd.texts.pod import SIZE_LIMIT
 from nornir_etcd.texts.service import etcd_words, flag_words, unit_flags, with_release
 from nornir_etcd.texts.unit import Word, environment_variables, joined, parts
 from nornir_etcd.texts.yaml_text import Edit
 
 _SIMPLE = r"[^\s\"'\\#;$%]+"
 """A value that needs no quotes, and has the same meaning in a unit and in a file with variables."""
+_TEMPORARY = ("/run/", "/var/run/")
+"""Files there are lost when the host restarts, so another program writes them."""
 
 
 def edited_unit(text: str, changes: Mapping[str, str | None], release: str) -> str:
@@ -32,9 +37,36 @@ def edited_unit(text: str, changes: Mapping[str, str | None], release: str) -> s
         ValueError: it has a form that cannot be edited; the message has one line.
     """
     present = unit_flags(text)
-    if path := present.get(config_file.FLAG):
-        contents = parts(text)
-        return with_release(joined(contents | {path: config_file.edited_config(contents[path], changes)}), release)
+    path = present.get(config_file.FLAG)
+    result = _in_config(text, path, changes) if path else _in_unit_and_environment(text, present, changes)
+    contents = parts(text)
+    for path, content in parts(result).items():
+        if content != contents.get(path):
+            _require_writable(path, contents.get(path, ""))
+    return with_release(result, release)
+
+
+def _require_writable(path: str, content: str) -> None:
+    """Refuse a file that would be damaged, or whose change would not last."""
+    if path.startswith(_TEMPORARY):
+        raise ValueError(f"expected files that last, found {path}, which another program writes again at each boot")
+    if "\ufffd" in content:
+        raise ValueError(f"expected UTF-8 in {path}, found other bytes")
+    if len(content.encode()) > SIZE_LIMIT:
+        raise ValueError(f"expected at most {SIZE_LIMIT} bytes in {path}, found more")
+
+
+def _in_config(text: str, path: str, changes: Mapping[str, str | None]) -> str:
+    contents = parts(text)
+    part = next(part for part in contents if posixpath.normpath(part) == path)
+    try:
+        content = edited_config(contents[part], changes)
+    except ValueError as error:
+        raise ValueError(f"{path}: {error}") from None
+    return joined(contents | {part: content.removesuffix("\n") + "\n"})
+
+
+def _in_unit_and_environment(text: str, present: Mapping[str, str], changes: Mapping[str, str | None]) -> str:
     expected = {name: value for name, value in {**present, **changes}.items() if value is not None}
     added = {name: value for name, value in expected.items() if name not in present}
     edits: dict[str, list[Edit]] = defaultdict(list)
@@ -47,7 +79,7 @@ def edited_unit(text: str, changes: Mapping[str, str | None], release: str) -> s
         edits[path].append(edit)
     result = joined({path: yaml_text.apply_edits(content, edits[path]) for path, content in parts(text).items()})
     yaml_text.require_expected(unit_flags(result), expected, "a service")
-    return with_release(result, release)
+    return result
 
 
 def _edits(text: str, name: str, value: str | None) -> Iterator[tuple[str, Edit]]:
@@ -60,10 +92,7 @@ def _edits(text: str, name: str, value: str | None) -> Iterator[tuple[str, Edit]
         raise ValueError(f"expected --{name} in the command itself, found it in {place}")
     if value is None:
         for words in in_command:
-            before = command[command.index(words[0]) - 1]
-            if before.path != words[0].path:
-                raise ValueError(f"expected --{name} after another argument, found it after a variable")
-            yield before.path, Edit(before.end, words[-1].end, "")
+            yield words[0].path, _word_removal(text, words)
         for variable in as_variable:
             yield variable.path, _removal(contents[variable.path], variable)
     elif in_command:
@@ -74,6 +103,16 @@ def _edits(text: str, name: str, value: str | None) -> Iterator[tuple[str, Edit]
     else:
         last = as_variable[-1]
         yield last.path, Edit(last.start, last.end, _assignment(contents[last.path], last, value))
+
+
+def _word_before(text: str, word: Word) -> Word:
+    """Return the word of the unit before one of its command. It may be a variable without a value."""
+    return max((each for each in unit.written_command(text) if each.start < word.start), default=word)
+
+
+def _word_removal(text: str, words: list[Word]) -> Edit:
+    """Return the edit that removes a flag from the command, with the space before it."""
+    return Edit(_word_before(text, words[0]).end, words[-1].end, "")
 
 
 def _removal(content: str, variable: Word) -> Edit:
@@ -89,29 +128,39 @@ def _assignment(content: str, variable: Word, value: str) -> str:
     """Return a variable with another value. It keeps its quotes."""
     name = variable.value.partition("=")[0]
     if not variable.is_line:
-        return _in_unit(f"{name}={value}")
+        return _in_unit(f"{name}={value}").replace("$$", "$")  # only a command expands variables
     has_quotes = '="' in content[variable.start : variable.end]
     return f"{name}={unit.assigned(value) if has_quotes else _in_file(value)}"
 
 
 def _addition(text: str, added: Mapping[str, str]) -> tuple[str, Edit]:
     """Return the edit that adds flags, with the path of its part."""
-    contents, command = parts(text), etcd_words(text)
-    in_files = [variable for variable in environment_variables(text) if flag_name(variable.value) and variable.is_line]
-    if in_files:
-        path = in_files[-1].path
-        end = contents[path].index("\n", in_files[-1].end) + 1
-        lines = "".join(f"{variable_name(name)}={_in_file(value)}\n" for name, value in added.items())
+    contents = parts(text)
+    if place := _place_in_file(text):
+        path, end = place
+        newline = "\r\n" if "\r\n" in contents[path] else "\n"
+        lines = "".join(f"{variable_name(name)}={_in_file(value)}{newline}" for name, value in added.items())
         return path, Edit(end, end, lines)
-    if not command[0].path:
-        raise ValueError("expected an EnvironmentFile with variables of etcd, found only the command line of a shell")
-    last = [word for word in command if word.path][-1]
-    first = next((words[0] for _, words in flag_words(text) if words[-1] == last), last)
-    before = command[max(0, command.index(first) - 1)]
-    space = contents[last.path][before.end : first.start]
+    if not etcd_words(text)[0].path:
+        raise ValueError("expected an EnvironmentFile for new flags, found only the command line of a shell")
+    last = unit.written_command(text)[-1]
+    first = next((words[0] for _, words in flag_words(text) if words[-1].start == last.start), last)
+    space = contents[last.path][_word_before(text, first).end : first.start]
     space = space if "\n" in space and "#" not in space else " "
     options = "".join(f"{space}{_in_unit(f'--{name}={value}')}" for name, value in added.items())
     return last.path, Edit(last.end, last.end, options)
+
+
+def _place_in_file(text: str) -> tuple[str, int] | None:
+    """Return the file and the position for new variables; None if flags belong in the command."""
+    contents = parts(text)
+    files = [path for path in unit.environment_files(text) if not path.startswith(_TEMPORARY)]
+    variables = [each for each in environment_variables(text) if flag_name(each.value) and each.path in files]
+    if variables:
+        last = variables[-1]
+        return last.path, contents[last.path].index("\n", last.end - 1) + 1
+    has_flags = any(words[0].path for _, words in flag_words(text))
+    return (files[-1], len(contents[files[-1]])) if files and not has_flags else None
 
 
 def _in_unit(text: str) -> str:

@@ -3,10 +3,12 @@
 Commands that only read a cluster, or change it through etcd, never get here.
 """
 
+import posixpath
 from collections.abc import Iterator
 
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.new_texts import started_text
@@ -17,7 +19,7 @@ from nornir_etcd.plan.deployment.releases import present_version
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan
 
-READING = "verify, backup, usage, maintain, move-leader, safe-to-stop, certs and nightly"
+READING = "verify, backup, usage, maintain, move-leader, safe-to-stop, certs status and nightly"
 """The commands that work however etcd was started."""
 
 _STARTING = frozenset({"manifests", "version", "authority", "members", "data", "quorum"})
@@ -32,9 +34,10 @@ def edit_refusals(desired: Desired, state: ClusterState) -> Iterator[str]:
     """Yield why a command that starts members cannot be planned, one line each."""
     if _STARTING.isdisjoint(desired.allowed):
         return
-    if names := [member.name for member in state.hosts if not member.form.can_start]:
-        reason = "etcd_deploy_mode is process, so nornir-etcd cannot stop or start etcd, which this command needs"
-        yield f"{', '.join(names)}: {reason}; these work: {READING}"
+    if members := [member for member in state.hosts if not member.form.can_start]:
+        names = ", ".join(member.name for member in members)
+        reason = "so nornir-etcd cannot stop or start etcd, which this command needs"
+        yield f"{names}: etcd_deploy_mode is {members[0].form.mode}, {reason}; these work: {READING}"
         return
     applies_inventory = not {"manifests", "version"}.isdisjoint(desired.allowed)
     for member in state.on(desired.scope):
@@ -66,8 +69,12 @@ def _join_fault(member: MemberState, text: str, state: ClusterState) -> Fault | 
     """Try the edit that a host gets when it joins. The order of the members is only known then, and may be another."""
     entries = state.cluster.initial_cluster.split(",")
     try:
-        for order in (entries, entries[::-1]):
-            started_text(text, member, FirstStart(",".join(order), joining=True))
+        texts = [started_text(text, member, FirstStart(",".join(each), joining=True)) for each in (entries, entries[::-1])]
     except Uneditable as error:
         return error.fault
+    # Without --data-dir, the folder is named after the member, so it is not that of the member whose text this was.
+    data = host_flags(texts[0]).get("data-dir")
+    if data and posixpath.normpath(data) != member.paths.data:
+        reason = f"expected etcd's data in {member.paths.data}, found that it would keep them in {data}"
+        return Fault(reason, f"set etcd_data_dir of this host to {data}")
     return None
