@@ -16,7 +16,7 @@ from nornir_etcd.observe.scripts.processes import parse_processes
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.texts.pod import SIZE_LIMIT
 from nornir_etcd.texts.process import ON_THE_HOST
-from nornir_etcd.texts.service import docker_options, release_of
+from nornir_etcd.texts.service import WRAPPERS, docker_options, release_of
 
 POD = "/etc/kubernetes/manifests/etcd.yaml"
 APISERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
@@ -98,7 +98,7 @@ def host_script(function: str, *arguments: str, places: Sequence[str] = ()) -> s
     """
     shared = (f"observe/scripts/{name}.sh" for name in ("packages", "service", "processes"))
     values = {"places": " ".join(places), "texts": " ".join(TEXTS), "limit": SIZE_LIMIT, "usual_unit": UNIT}
-    functions = load_scripts(*shared, "adoption/host_facts.sh", **values)
+    functions = load_scripts(*shared, "adoption/host_facts.sh", wrappers=" ".join(WRAPPERS), **values)
     return f"{functions}\n{shell_call(function, *arguments)}"
 
 

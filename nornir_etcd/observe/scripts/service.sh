@@ -1,6 +1,7 @@
 # shellcheck shell=sh
-# Prints the text of a service: see texts/unit.py. `limit` is the most bytes of a file.
-: "${limit?}"
+# Prints the text of a service: see texts/unit.py. `limit` is the most bytes of a file, and `wrappers` has the names of the
+# programs that only pass a command on.
+: "${limit?}" "${wrappers?}"
 
 # heading PATH COMMAND...: prints a part of the service's text: its path, then the command's output as whole lines.
 heading() { printf '### %s\n' "$1"; shift; "$@" | head -c "$limit" | awk 1; }
@@ -13,11 +14,10 @@ settings() {
         sed -n "s/^[[:space:]]*${setting}[[:space:]]*=[[:space:]]*//p"
 }
 # program FILE...: prints the path of the program that units start; that of etcd, if the first one only passes it on.
-# The programs are those of texts/service.py.
 program() {
     line=$(settings ExecStart "$@" | tail -n 1)
     started=$(printf '%s\n' "$line" | sed 's/^"\{0,1\}[-@:+!|]*\([^ "]*\).*/\1/')
-    case ${started##*/} in sh | bash | dash | env | nice | ionice | chrt | taskset | numactl)
+    case " $wrappers " in *" ${started##*/} "*)
         case $line in *docker\ run* | *podman\ run* | *ctr\ run* | *ctl\ run*) line= ;; esac
         started=$(printf '%s\n' "$line" | tr -s " \t\"'" '\n' | sed -nE '/^(\/.*\/)?etcd$/p' | while read -r word; do
             case $word in /*) [ -f "$word" ] || continue ;; esac

@@ -22,6 +22,7 @@ from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings.addresses import ip
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.texts.pod import SIZE_LIMIT
+from nornir_etcd.texts.service import WRAPPERS
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 READ_CLOCK = "date +%s.%N"
@@ -78,6 +79,7 @@ class Survey(NamedTuple):
             observed=" ".join(paths.observed),
             texts=" ".join(paths.texts),
             limit=SIZE_LIMIT + 1,
+            wrappers=" ".join(WRAPPERS),
             unit=paths.unit,
             user=paths.user,
             data=paths.data,
