@@ -86,7 +86,7 @@ class Service(Form):
         return f"the tool that made {self.unit} may start it again; run kubespray's playbooks with --skip-tags=etcd"
 
     recognises = staticmethod(has_parts)
-    flags = staticmethod(service.unit_flags)
+    flags = staticmethod(service.started_flags)
     content = staticmethod(without_comments)
     with_additions = staticmethod(with_drop_ins)
 
