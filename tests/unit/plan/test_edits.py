@@ -1,0 +1,185 @@
+"""A text that cannot be edited stops only what would edit it, with the cause and what to change by hand."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from nornir_etcd.model.cluster import load_clusters
+from nornir_etcd.model.expected_text import expected_text
+from nornir_etcd.model.in_place import as_found, kept, reasons
+from nornir_etcd.model.member_state import UNASKED, MemberState
+from nornir_etcd.model.observation import ClusterObservation, FileState, HostObservation, Process
+from nornir_etcd.model.state import ClusterState, cluster_state
+from nornir_etcd.model.uneditable import IN_TURN, Uneditable, by_hand
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.deployment.edits import READING, edit_refusals, join_refusals
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.settings import HostVariables
+from nornir_etcd.texts.process import ON_THE_HOST
+from tests.unit.builders import NOW
+from tests.unit.texts.test_service import CONFIG, ETCD, READS, SHAPES, UNIT, VARIABLES, service
+
+if TYPE_CHECKING:
+    from nornir_etcd.plan.desired import Difference
+
+SCRIPT = service(ETCD, program="#!/bin/sh\nexec /opt/etcd \\\n  --experimental-max-wals=1 \\\n  --max-wals=5\n")
+SHELL = service(f"/bin/sh -c '{ETCD} --name=m1 --data-dir=/data --initial-cluster=m1=https://192.0.2.1:2380'")
+
+
+def found(*texts: str | None, flags: dict[str, str] | None = None, **data: Any) -> ClusterState:
+    """Return a cluster that others built, with a host for each text. `flags` are those of each process."""
+    data = {"etcd_preset": "found", "etcd_deploy_mode": "systemd", "etcd_data_dir": "/data", **data}
+    hosts = [HostVariables(f"m{at}", f"192.0.2.{at}", (("all", data),)) for at in range(1, len(texts) + 1)]
+    (cluster,), _ = load_clusters(hosts)
+    pairs = list(zip(cluster.members, texts, strict=True))
+    cluster = replace(cluster, members=tuple(replace(each, settings=as_found(each, text)) for each, text in pairs))
+    observed = {
+        each.name: HostObservation(
+            each.name,
+            files={UNIT: FileState("file" if text else "absent")},
+            texts={UNIT: text} if text else {},
+            process=Process(7, flags, ON_THE_HOST) if flags else None,
+        )
+        for each, text in pairs
+    }
+    return cluster_state(cluster, ClusterObservation(0.0, observed, dict.fromkeys(observed, UNASKED)))
+
+
+def member(text: str, flags: dict[str, str] | None = None, **data: Any) -> MemberState:
+    """Return the only member of such a cluster."""
+    return found(text, flags=flags, **data).members[0]
+
+
+def desired(state: ClusterState, *allowed: Difference) -> Desired:
+    """Return what a command expects."""
+    texts = {}
+    faults = {}
+    for each in state.members:
+        try:
+            texts[each.name] = expected_text(each, state.cluster, templates={}, trusted=None, members=state.members)
+        except Uneditable as error:
+            texts[each.name] = each.manifest or ""
+            faults[each.name] = error.fault
+    return Desired(state.cluster, texts, frozenset(texts), frozenset(allowed), NOW, uneditable=faults)
+
+
+def refusals(state: ClusterState, *allowed: Difference) -> list[str]:
+    """Return why a command is refused before it is planned."""
+    return list(edit_refusals(desired(state, *allowed), state))
+
+
+def test_a_script_only_stops_a_command_that_changes_its_flags() -> None:
+    state = found(SCRIPT, flags={"max-wals": "5"}, etcd_extra_args={"max-wals": "7"})
+    assert refusals(state, "manifests") == [
+        f"m1: {UNIT}: etcd is started by the script {ETCD}; by hand, set `--max-wals=7` in {ETCD} line 4; {IN_TURN}"
+    ]
+    assert refusals(state, "space") == refusals(state, "certificates") == refusals(state, "members") == []
+    assert refusals(found(SCRIPT, flags={"max-wals": "7"}, etcd_extra_args={"max-wals": "7"}), "manifests") == []
+
+
+def test_a_release_behind_a_script_is_installed_by_hand() -> None:
+    (refusal,) = refusals(found(SCRIPT, flags={"name": "m1"}, etcd_version="3.6.5-0"), "version")
+    assert f"the script {ETCD}; by hand, install etcd 3.6.5; " in refusal
+
+
+def test_a_plain_process_is_never_stopped() -> None:
+    state = found(None, None, flags={"name": "m"}, etcd_deploy_mode="process")
+    (refusal,) = refusals(state, "data")
+    assert refusal.startswith("m1, m2: etcd_deploy_mode is process")
+    assert refusal.endswith(READING)
+    assert refusals(state, "leader") == []
+
+
+def test_a_change_by_hand_counts_in_the_spelling_of_a_configuration_file() -> None:
+    data = {"etcd_extra_args": {"grpc-keepalive-interval": "1m"}}
+    flags = {"config-file": CONFIG}
+    with pytest.raises(Uneditable, match=f"set `grpc-keepalive-interval: 60000000000` in {CONFIG}"):
+        kept(member(SCRIPT, flags, **data))
+    assert kept(member(SCRIPT, flags | {"grpc-keepalive-interval": "60s"}, **data)) == SCRIPT
+
+
+BOTH = service(
+    f"{ETCD} --cert-file=/a \\\n --peer-cert-file=/b --cors=${{ETCD_NAME}}",
+    "; --max-wals=1",
+    f"{READS}\nExecStartPost=/bin/echo $ETCD_NAME",
+    files={VARIABLES: "ETCD_NAME=m1\n#ETCD_NAME=old\n"},
+)
+
+
+@pytest.mark.parametrize(
+    ("text", "flag", "value", "advice"),
+    [
+        (BOTH, "cert-file", "/c", f"set `--cert-file=/c` in {UNIT} line 5"),
+        (BOTH, "name", "m2", f"set `ETCD_NAME=m2` in {VARIABLES} line 1"),
+        (BOTH, "cors", None, f"remove --cors from {UNIT} line 6"),
+        (BOTH, "max-wals", "2", "give etcd `--max-wals=2`"),
+        (SHAPES["Patroni"], "peer-key-file", "/k", f'set `key-file: "/k"` under peer-transport-security in {CONFIG}'),
+        (SHAPES["Patroni"], "peer-key-file", None, f"remove key-file from peer-transport-security in {CONFIG}"),
+        (
+            SHAPES["Patroni"],
+            "peer-crl-file",
+            "/c",
+            f"remove peer-crl-file from etcd_extra_args (etcd does not read it from {CONFIG})",
+        ),
+    ],
+    ids=lambda value: "" if "\n" in str(value) else None,
+)
+def test_the_advice_names_the_place_that_counts(text: str, flag: str, value: str | None, advice: str) -> None:
+    assert by_hand(member(text), {flag: value}) == f"by hand, {advice}; {IN_TURN}"
+
+
+def test_an_upgrade_translates_a_configuration_file() -> None:
+    before = "name: m1\nenable-v2: true\nproxy-refresh-interval: 30000\nexperimental-snapshot-catch-up-entries: 9\n"
+    before += "experimental-corrupt-check-time: 60000000000\n"
+    after = "name: m1\ncorrupt-check-time: 60000000000\nsnapshot-catchup-entries: 9\n"
+    text = service(f"{ETCD} --config-file={CONFIG}", files={CONFIG: before})
+    assert kept(member(text, etcd_version="3.6.5-0")) == text.replace(before, after).replace("3.5.16", "3.6.5")
+
+
+def test_an_upgrade_is_refused_for_an_unknown_flag_beside_a_configuration_file() -> None:
+    text = SHAPES["one dash"].replace("--name=ignored", "--enable-v2")
+    assert kept(member(text)) == text
+    with pytest.raises(Uneditable, match=r"etcd 3\.6\.5 does not start with --enable-v2; remove that from the command"):
+        kept(member(text, etcd_version="3.6.5-0"))
+
+
+def test_an_upgrade_keeps_a_switch_on_and_an_empty_variable_off() -> None:
+    files = {VARIABLES: "ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=\n"}
+    text = service(f"{ETCD} --experimental-memory-mlock", READS, files=files)
+    expected = service(ETCD, READS, files={VARIABLES: "ETCD_MEMORY_MLOCK=true\n"}).replace("3.5.16", "3.7.1")
+    assert kept(member(text, etcd_version="3.7.1-0")) == expected
+
+
+def test_a_broken_configuration_file_is_a_refusal_and_no_error() -> None:
+    state = found(service(f"{ETCD} --config-file={CONFIG}", files={CONFIG: "name: [\n"}))
+    assert reasons(state.members) == ()
+    (refusal,) = refusals(state, "manifests")
+    assert f"{CONFIG}: expected etcd's configuration as YAML or JSON, found an error in line 2" in refusal
+
+
+def before_joining(state: ClusterState, host: str) -> list[str]:
+    """Return why a plan is refused in which a host joins."""
+    planned = Plan(waves=((Step(host, Action.ADD_LEARNER, "joins"),),))
+    return list(join_refusals(planned, desired(state, "members"), state))
+
+
+def test_no_member_is_touched_whose_text_cannot_join_again() -> None:
+    assert before_joining(found(SHAPES["Patroni"], SHAPES["RHEL and Fedora"]), "m2") == []
+    (refusal,) = before_joining(found(SHELL, SHELL), "m1")
+    assert "found it in the command line of a shell; add the member by hand" in refusal
+
+
+def test_no_host_is_made_after_a_script() -> None:
+    (refusal,) = refusals(found(SCRIPT, None), "members")
+    assert refusal.startswith(f"m2: its files are made after those of m1: {UNIT}: etcd is started by the script")
+
+
+def test_a_host_without_data_dir_only_joins_if_the_inventory_has_its_folder() -> None:
+    text = service(f"{ETCD} --name=m1", "WorkingDirectory=/srv")
+    (refusal,) = before_joining(found(text, None, etcd_data_dir="/srv/m1.etcd"), "m2")
+    assert refusal.endswith("set etcd_data_dir of this host to /srv/m2.etcd")
+    assert before_joining(found(text, None, etcd_data_dir="/srv/{{ inventory_hostname }}.etcd"), "m2") == []
