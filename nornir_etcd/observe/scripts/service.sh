@@ -35,8 +35,14 @@ specifiers() {
     host=$(uname -n)
     echo "# specifiers H=$host l=${host%%.*} m=$(cat /etc/machine-id)"
 }
-# named NAME: replaces the specifiers that stand for the name of a unit, or for /etc.
-named() { sed "s/%[pN]/${1%.service}/g; s/%n/$1/g; s/%E/\/etc/g"; }
+# named NAME: replaces the specifiers that stand for the name of a unit or of the host, or for /etc.
+named() {
+    while IFS= read -r line; do
+        case $line in *%*) ;; *) printf '%s\n' "$line"; continue ;; esac
+        host=$(uname -n)
+        printf '%s\n' "$line" | sed "s/%[pN]/${1%.service}/g; s/%n/$1/g; s/%E/\/etc/g; s/%H/$host/g; s/%l/${host%%.*}/g"
+    done
+}
 # drop_ins NAME: prints them in the order of their names. Of those with the same name, the first folder's counts. That
 # of a move is left out.
 drop_ins() {
@@ -46,6 +52,26 @@ drop_ins() {
         done
     done | awk '!seen[$1]++' | LC_ALL=C sort | awk '{ print $2 }'
 }
+# config_file NAME ENVIRONMENT FILE...: prints the path of the --config-file that units name. ENVIRONMENT has the paths
+# of the files with their variables.
+config_file() {
+    name=$1
+    files=$2
+    shift 2
+    # shellcheck disable=SC2086 # a list of paths
+    given=$({ settings Environment "$@"; [ -z "$files" ] || awk 1 $files; settings ExecStart "$@" | tail -n 1; } |
+        sed '/^[[:space:]]*[#;]/d' | tr "\\\\\"'\t\r" '     ')
+    path=$(printf '%s\n' "$given" | word_after '-config-file[= ]|ETCD_CONFIG_FILE=')
+    variable=$(printf '%s\n' "$path" | sed -nE 's/^[$][{]?([A-Za-z0-9_]+)[}]?$/\1/p')
+    [ -z "$variable" ] || path=$(printf '%s\n' "$given" | sed 's/^/ /' | word_after " $variable=")
+    case $path in /* | %E/* | '') ;; *)
+        directory=$(settings WorkingDirectory "$@" | tail -n 1 | sed 's/^-//')
+        path=${directory%/}/${path#./}
+    esac
+    printf '%s\n' "$path" | named "$name"
+}
+# word_after PATTERN: prints the word behind the last match.
+word_after() { sed -nE "s/.*($1) *([^ ]+).*/\2/p" | tail -n 1; }
 # service UNIT: prints the unit with its drop-ins, the files with its environment, etcd's configuration file, and the
 # release of its program. A script is shown, and never run. Neither is a program that is not etcd.
 service() {
@@ -60,10 +86,7 @@ service() {
     # shellcheck disable=SC2086 # a list of paths and patterns
     environment=$(for file in $environment; do [ ! -f "$file" ] || echo "$file"; done)
     for file in $environment; do heading "$file" cat "$file"; done
-    # shellcheck disable=SC2086 # a list of paths
-    config=$({ settings Environment "$@"; [ -z "$environment" ] || cat $environment; settings ExecStart "$@" | tail -n 1; } |
-        sed -nE "/^[[:space:]]*[#;]/d; s/.*(-config-file[= ]|ETCD_CONFIG_FILE=)[ \\\"']*(\/[^[:space:]\\\"']*).*/\2/p" |
-        tail -n 1 | named "$name")
+    config=$(config_file "$name" "$environment" "$@")
     [ ! -f "$config" ] || heading "$config" cat "$config"
     program=$(program "$@")
     [ -n "$program" ] || return
