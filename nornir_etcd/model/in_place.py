@@ -82,9 +82,13 @@ def _has_flag(present: Mapping[str, str], name: str, value: str | None) -> bool:
 def _require_known_command(member: MemberState, text: str) -> None:
     """Refuse a release that does not know a flag beside --config-file. etcd ignores them, but only those it knows."""
     release = parse_version(member.settings.etcd_version)
-    if unknown := [f"--{name}" for name in sorted(member.form.strict_flags(text)) if knows_flag(release, name) is False]:
+    if unknown := [
+        f"--{name}" for name in sorted(member.form.strict_flags(text)) if knows_flag(release, name) is False
+    ]:
         reason = f"{member.paths.manifest}: etcd {release} does not start with {', '.join(unknown)}"
-        raise Uneditable(member.name, Fault(reason, "remove that from the command: beside --config-file it has no effect"))
+        raise Uneditable(
+            member.name, Fault(reason, "remove that from the command: beside --config-file it has no effect")
+        )
 
 
 def _present_flags(member: MemberState, text: str) -> Mapping[str, str] | None:
@@ -195,7 +199,9 @@ def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:
     former, expected = version_or_none(image_tag(image_of(text))), parse_version(settings.etcd_version)
     flags, changes, reasons = {**present, **inventory_flags}, dict[str, str | None](), list[str]()
     if former is not None and former.line != expected.line:
-        changes, reasons = translate_flags(_spelled_out(member, flags), expected)
+        effective = _spelled_out(member, flags)
+        changes, reasons = translate_flags(effective, expected)
+        changes |= {name: None for name in flags if name not in effective and knows_flag(expected, name) is False}
     for name in refused_with_tls_min(flags):
         conflict = f"--{name} together with --tls-min-version={flags['tls-min-version']}"
         if name in inventory_flags:

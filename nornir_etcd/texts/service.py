@@ -67,7 +67,9 @@ def unit_flags(text: str) -> dict[str, str]:
     path = posixpath.normpath(posixpath.join(_directory(text), flags[config_file.FLAG]))
     content = next((each for part, each in unit.parts(text).items() if posixpath.normpath(part) == path), None)
     if content is None:
-        raise Hidden(f"etcd reads its settings from {path}, which is not there, or whose path is made of variables")
+        raise Hidden(
+            f"etcd reads its settings from {path}, which is not there, or whose path is put together from variables"
+        )
     try:
         return {**config_file.config_flags(content), config_file.FLAG: path}
     except ValueError as error:
@@ -85,7 +87,8 @@ def _require_whole_files(text: str) -> None:
     named = "".join(re.findall(r"(?i)config.file[=\s\\]+\S+", text))
     own = unit.own_files(text)
     for position, path in enumerate(paths[:-1]):
-        is_config = posixpath.basename(path) in named or "%" in named
+        is_named = posixpath.basename(path) in named or "%" in named or "$" in named
+        is_config = is_named and position == len(paths) - 2
         if path in paths[:position] or not (path in own or is_config):
             cut = paths[position - 1]
             raise Hidden(f"{cut} has the comment `### {path}`, which nornir-etcd takes for the start of another file")
@@ -98,7 +101,7 @@ def etcd_words(text: str) -> list[Word]:
         Hidden: another program or a script starts etcd.
         ValueError: the unit has no command that can be read; the message has one line.
     """
-    words = unit.command_words(text)
+    words = command = unit.command_words(text)
     for name in ("RootDirectory", "RootImage"):
         if root := unit.setting(text, name):
             raise Hidden(f"etcd is started in {name}={root}")
@@ -113,7 +116,8 @@ def etcd_words(text: str) -> list[Word]:
         if _DOCKER_RUN in content and not re.search(_OWN_SETTINGS, content):
             return words
         raise Hidden(f"etcd is started by the script {path}")
-    if not name.startswith("etcd"):
+    # Behind a wrapper, an observation only looks at a program of this very name.
+    if name != "etcd" and not (name.startswith("etcd") and words is command):
         raise Hidden(f"etcd is started by {words[0].value}")
     return words
 

@@ -19,7 +19,7 @@ from nornir_etcd.plan.deployment.releases import present_version
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan
 
-READING = "verify, backup, usage, maintain, move-leader, safe-to-stop, certs status and nightly"
+READING = "verify, backup, usage, maintain, move-leader, safe-to-stop, certs status, certs renew and nightly"
 """The commands that work however etcd was started."""
 
 _STARTING = frozenset({"manifests", "version", "authority", "members", "data", "quorum"})
@@ -69,7 +69,9 @@ def _join_fault(member: MemberState, text: str, state: ClusterState) -> Fault | 
     """Try the edit that a host gets when it joins. The order of the members is only known then, and may be another."""
     entries = state.cluster.initial_cluster.split(",")
     try:
-        texts = [started_text(text, member, FirstStart(",".join(each), joining=True)) for each in (entries, entries[::-1])]
+        texts = [
+            started_text(text, member, FirstStart(",".join(each), joining=True)) for each in (entries, entries[::-1])
+        ]
     except Uneditable as error:
         return error.fault
     # Without --data-dir, the folder is named after the member, so it is not that of the member whose text this was.

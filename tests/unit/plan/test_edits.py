@@ -61,7 +61,7 @@ def desired(state: ClusterState, *allowed: Difference) -> Desired:
     for each in state.members:
         try:
             texts[each.name] = expected_text(each, state.cluster, templates={}, trusted=None, members=state.members)
-        except Uneditable as error:
+        except Uneditable as error:  # noqa: PERF203 - a few hosts
             texts[each.name] = each.manifest or ""
             faults[each.name] = error.fault
     return Desired(state.cluster, texts, frozenset(texts), frozenset(allowed), NOW, uneditable=faults)
