@@ -25,9 +25,10 @@ TYPES: dict[str, dict[str, object]] = {
     "adoption.credentials": {"Credentials": "adoption.reading"},
     "adoption.found": {"Found": "adoption.members:ClusterMember"},
     "adoption.host": {"Host": "adoption.host_facts:HostFacts", "Process": "adoption.host_facts:EtcdProcess"},
-    "apiserver": {"ApiServer": "model.apiserver", "Mount": "model.pod"},
+    "apiserver": {"ApiServer": "model.apiserver", "Mount": "texts.pod"},
     "etcd.writes": {"KeyRange": "etcd.raft_log", "Kind": "etcd.raft_log:WriteKind", "Write": "etcd.raft_log"},
     "manifest": {"FirstStart": "model.manifest"},
+    "model.pod": {"Mount": "texts.pod"},
     "observation": {
         **dict.fromkeys(("Alarm", "HashKv", "MemberInfo", "MemberList", "MemberStatus"), "etcd.answers"),
         **dict.fromkeys(("Metrics", "Probes", "Quantile"), "etcd.answers"),
