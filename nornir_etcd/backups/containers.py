@@ -22,8 +22,10 @@ else:
 
 MOST_FILES = 10_000
 """In a folder, or in all archives together. A data directory has about 15."""
-_MOST_AT_ONCE = 4 * CHUNK
-"""tarfile and zipfile read a header or a directory into memory at once, whatever size it claims."""
+MOST_TAR_HEADERS = 32 * CHUNK
+"""Bytes of all headers of a tar, which tarfile keeps in memory. With a long name, a file has 1.5 KiB of them."""
+_MOST_ZIP_DIRECTORY = 4 * CHUNK
+"""zipfile reads it into memory at once, whatever size it claims."""
 _MOST_PADDING = 16 * CHUNK
 """After the end of a tar, which is filled up to 10 KiB by default."""
 _ZSTD: dict[int, int] = {DecompressionParameter.window_log_max: 31}
@@ -114,7 +116,9 @@ def tar_files(stream: Stream) -> Generator[PackedFile]:
                 raise too_many_files(stream.name)
             if entry.isreg() and (content := tar.extractfile(entry)):
                 name = f"{printable(entry.name)} in {stream.name}"
+                source.is_in_file = True
                 yield PackedFile(entry.name, entry.size, Stream(content, name, "tar"))
+                source.is_in_file = False
         # tarfile takes any header that it cannot read for the end.
         if source.last_read.strip(b"\0"):
             raise EOFError if len(source.last_read) < tarfile.BLOCKSIZE else tarfile.ReadError("invalid header")
@@ -128,11 +132,14 @@ class _Forward:
 
     def __init__(self, stream: Stream) -> None:
         self._stream = stream
+        self._header_bytes = 0
+        self.is_in_file = False
         self.last_read = b""
 
     def read(self, size: int) -> bytes:
-        if not 0 <= size <= _MOST_AT_ONCE:
-            raise over_limit(self._stream.name, f"{_MOST_AT_ONCE // CHUNK} MiB in a header of a tar")
+        self._header_bytes += 0 if self.is_in_file else size
+        if size < 0 or self._header_bytes > MOST_TAR_HEADERS:
+            raise over_limit(self._stream.name, f"{MOST_TAR_HEADERS // CHUNK} MiB in the headers of a tar")
         self.last_read = self._stream.read(size)
         return self.last_read
 
@@ -192,7 +199,7 @@ class _Limited:
         self.seekable = file.seekable
 
     def read(self, size: int = -1, /) -> bytes:
-        if size > _MOST_AT_ONCE:
+        if size > _MOST_ZIP_DIRECTORY:
             raise too_many_files(self._name)
         data = self._file.read(size)
         self._done += len(data)

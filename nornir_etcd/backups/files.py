@@ -28,13 +28,14 @@ def read_small(file: Input, path: str) -> bytes:
     """Return the content of a small file.
 
     Raises:
-        BackupError: it is too large.
+        BackupDamaged: it is too large. Like any other damaged file, it does not hide the other backups.
     """
     content = bytearray()
     while chunk := file.read(SMALL + 1 - len(content)):
         content += chunk
     if len(content) > SMALL:
-        raise BackupError(path, expected=f"at most {SMALL} bytes", found="more", remedy="it is no file of a backup")
+        expected = f"at most {SMALL // 2**20} MiB"
+        raise BackupDamaged(path, expected=expected, found="more", remedy="it is no file of a backup")
     return bytes(content)
 
 

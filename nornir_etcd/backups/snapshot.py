@@ -17,7 +17,7 @@ from nornir_etcd.backups.containers import MOST_FILES, printable, too_many_files
 from nornir_etcd.backups.files import Input
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.signatures import HEAD_BYTES, container_of, foreign_file
-from nornir_etcd.backups.stream import CHUNK, GIB, Stream, check_room, cut_off, over_limit, temporary_copy
+from nornir_etcd.backups.stream import CHUNK, GIB, Stream, cut_off, over_limit, temporary_copy
 from nornir_etcd.etcd.database import Meta, is_of_etcd, read_meta, reader
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.textfile import nearest
@@ -76,6 +76,19 @@ class Snapshot(NamedTuple):
         return checksum.sha256
 
 
+def file_status(path: Path) -> os.stat_result:
+    """Return the status of the file or folder that a user has passed as a snapshot.
+
+    Raises:
+        BackupError: there is none; with a similar name beside it.
+    """
+    with file_errors(path):
+        try:
+            return path.stat()
+        except FileNotFoundError:
+            raise BackupError(str(path.absolute()), expected=_EXPECTED, found=f"no such file{nearest(path)}") from None
+
+
 @contextmanager
 def open_snapshot(path: Path, name: str, identities: Identities, tell: Callable[[int], None]) -> Iterator[Snapshot]:
     """Yield the only snapshot in a file or a folder.
@@ -94,11 +107,10 @@ def open_snapshot(path: Path, name: str, identities: Identities, tell: Callable[
     with ExitStack() as opened:
         search = _Search(name, opened, identities, tell)
         with file_errors(path):
-            if not path.exists():
-                raise BackupError(str(path.absolute()), expected=_EXPECTED, found=f"no such file{nearest(path)}")
-            if path.is_dir():
+            mode = file_status(path).st_mode
+            if stat.S_ISDIR(mode):
                 search.in_folder(path)
-            elif stat.S_ISREG(path.stat().st_mode):
+            elif stat.S_ISREG(mode):
                 search.in_file(path, name)
             else:  # opening a pipe would wait
                 remedy = "save its content in a file, and pass that"
@@ -203,10 +215,10 @@ class _Search:
     def _unpack(self, stream: Stream, meta: Meta) -> None:
         if meta.size > MOST_BYTES:
             raise over_limit(stream.name, f"{MOST_BYTES // GIB} GiB of a packed database")
-        check_room(meta.size)
         with ExitStack() as opened:
             most = meta.size + _SPARE_BYTES
-            file = opened.enter_context(temporary_copy(stream, most, f"a database of {meta.size:,} bytes"))
+            content = f"a database of {meta.size:,} bytes"
+            file = opened.enter_context(temporary_copy(stream, most, content, least=meta.size))
             self._take(file, stream.name, Path(f"/proc/self/fd/{file.fileno()}"), meta, opened)
 
     def _take(self, file: BinaryIO, name: str, path: Path, meta: Meta, opened: ExitStack) -> None:

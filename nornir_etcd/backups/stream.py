@@ -12,6 +12,8 @@ from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError
 CHUNK = 1024 * 1024
 """Bytes to read at once."""
 GIB = 1024 * CHUNK
+USABLE_PERCENT = 95
+"""Of the free space of TMPDIR. The rest is for other programs, such as an etcd on the same disk."""
 
 
 class Stream:
@@ -59,11 +61,11 @@ def unpacking_errors(name: str, packing: str) -> Iterator[None]:
         yield
     except NornirEtcdError:
         raise
-    except (MemoryError, ImportError) as error:
-        found = "too little memory" if isinstance(error, MemoryError) else f"a Python without {error.name}"
-        remedy = "unpack it yourself, and pass the snapshot"
-        raise BackupError(name, expected=f"to unpack {packing}", found=found, remedy=remedy) from error
     except Exception as error:
+        if isinstance(error, (MemoryError, ImportError)) or "not enough memory" in str(error):  # the latter is zstd's
+            found = f"a Python without {error.name}" if isinstance(error, ImportError) else "too little memory"
+            remedy = "unpack it yourself, and pass the snapshot"
+            raise BackupError(name, expected=f"to unpack {packing}", found=found, remedy=remedy) from error
         if isinstance(error, OSError) and error.strerror:  # gzip and bz2 raise it for bad data, without a number
             raise BackupError(name, expected="a file that can be read", found=error.strerror) from error
         if isinstance(error, EOFError) or "unexpected end of data" in str(error):  # the latter is tarfile's
@@ -73,23 +75,27 @@ def unpacking_errors(name: str, packing: str) -> Iterator[None]:
 
 
 @contextmanager
-def temporary_copy(stream: Stream, most: int, content: str) -> Iterator[BinaryIO]:
+def temporary_copy(stream: Stream, most: int, content: str, least: int = 0) -> Iterator[BinaryIO]:
     """Yield the rest of a stream as a file without a name, with mode 0600.
 
     Args:
         stream: what is copied.
         most: limit in bytes.
         content: what it is, for the message about that limit.
+        least: the bytes that it is known to have.
 
     Raises:
-        BackupError: it is larger or cannot be read, or TMPDIR is full.
+        BackupError: it is larger or cannot be read, or would fill TMPDIR.
     """
     with ExitStack() as opened:
         try:
+            free = shutil.disk_usage(tempfile.gettempdir()).free
+            _check_room(least, free)
             file = opened.enter_context(tempfile.TemporaryFile(buffering=0))
             while unwritten := memoryview(stream.read(CHUNK)):
                 if stream.position > most:
                     raise over_limit(stream.name, f"{most // CHUNK:,} MiB for {content}")
+                _check_room(stream.position, free)
                 while unwritten:
                     unwritten = unwritten[file.write(unwritten) :]
         except OSError as error:
@@ -97,18 +103,10 @@ def temporary_copy(stream: Stream, most: int, content: str) -> Iterator[BinaryIO
         yield file
 
 
-def check_room(size: int) -> None:
-    """Refuse at once what would fill TMPDIR, which other programs need too.
-
-    Raises:
-        BackupError: it has fewer free bytes.
-    """
-    try:
-        free = shutil.disk_usage(tempfile.gettempdir()).free
-    except OSError as error:
-        raise no_room(error.strerror or str(error)) from error
-    if free < size:
-        raise no_room(f"{free // CHUNK:,} MiB free, and the database needs {size // CHUNK + 1:,} MiB")
+def _check_room(size: int, free: int) -> None:
+    needed = size * 100 // USABLE_PERCENT
+    if needed > free:
+        raise no_room(f"{free // CHUNK:,} MiB free, and the snapshot needs at least {needed // CHUNK + 1:,} MiB")
 
 
 def no_room(reason: str) -> BackupError:

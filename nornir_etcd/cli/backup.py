@@ -218,7 +218,7 @@ def _check_file(path: Path, config: Path, settings: list[str] | None, *, rehears
     """Verify the snapshot in a file or folder, print the result, and return the exit code. It needs no workspace."""
     from nornir_etcd.backups.contents import Contents
     from nornir_etcd.backups.folder import file_errors
-    from nornir_etcd.backups.snapshot import open_snapshot
+    from nornir_etcd.backups.snapshot import file_status, open_snapshot
     from nornir_etcd.cli.progress import Transfers
     from nornir_etcd.report.figures import plural, size
     from nornir_etcd.run.saved_usage import identities_of
@@ -235,7 +235,7 @@ def _check_file(path: Path, config: Path, settings: list[str] | None, *, rehears
     try:
         with Transfers("reading") as transfers, file_errors(path):
             on_interrupt(UNCHANGED, transfers.interrupted)
-            tell = transfers.begin(name, path.stat().st_size)
+            tell = transfers.begin(name, file_status(path).st_size)
             with open_snapshot(path, name, identities, tell) as snapshot:
                 contents = Contents(snapshot, lambda _: None)
                 key_count = sum(key_size > 0 for _, key_size, _, _ in contents)

@@ -14,7 +14,7 @@ from nornir_etcd.backups.encryption import IDENTITY, identities_in
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.line import break_text
 from nornir_etcd.backups.manifest import NEWEST
-from nornir_etcd.backups.snapshot import Snapshot, open_snapshot, unpack_snapshot
+from nornir_etcd.backups.snapshot import Snapshot, file_status, open_snapshot, unpack_snapshot
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.cluster import Cluster
@@ -75,7 +75,7 @@ def file_usage(nr: Nornir | None, options: Options) -> Report:
     begin = partial(teller, announce._replace(cluster=cluster), cluster, interrupted=bool)
     announce("run-started", total=1)
     with file_errors(path):
-        status = path.stat()
+        status = file_status(path)
         identities = partial(identities_of, nr, options.overrides or {})
         with open_snapshot(path, name, identities, begin(status.st_size)) as snapshot:
             written = (snapshot.path if path.is_dir() and snapshot.path.is_relative_to(path) else path).stat().st_mtime

@@ -105,7 +105,7 @@ def test_without_locks_only_old_files_are_abandoned(tmp_path: Path, monkeypatch:
 
 def test_a_large_file_is_not_read_at_once(store: FolderStore) -> None:
     store.put("east/x", bytes(SMALL + 1))
-    with pytest.raises(BackupError, match="found more"):
+    with pytest.raises(BackupDamaged, match="expected at most 16 MiB, found more"):
         store.read("east/x")
 
 

@@ -9,6 +9,7 @@ import hashlib
 import io
 import lzma
 import os
+import shutil
 import stat
 import struct
 import sys
@@ -18,6 +19,7 @@ import zipfile
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
 import pyrage
@@ -230,6 +232,11 @@ def zeros(mib: int) -> bytes:
     return zstd(bytes(64 * MIB)) * (mib // 64)
 
 
+def with_window_of_2_gib(content: bytes) -> bytes:
+    """Return a frame with one uncompressed block, and the header of `zstd --long=31` for a pipe (RFC 8878, 3.1.1)."""
+    return b"\x28\xb5\x2f\xfd\x00\xa8" + (len(content) << 3 | 1).to_bytes(3, "little") + content
+
+
 def nested(layers: int) -> bytes:
     return gzip.compress(nested(layers - 1)) if layers else SNAPSHOT
 
@@ -238,7 +245,9 @@ EXCESSES: dict[str, Callable[[], bytes]] = {
     "zeros at its beginning": lambda: zeros(100_000),
     "at most 128 GiB": lambda: zstd(claiming(2**26)) + zeros(100_000),
     "at most 16 GiB of other files": lambda: zstd(header(2**36)) + zeros(100_000),
-    "in a header of a tar": lambda: zstd(header(2**32, tarfile.GNUTYPE_LONGNAME)) + zeros(100_000),
+    "in the headers of a tar": lambda: zstd(header(2**32, tarfile.GNUTYPE_LONGNAME)) + zeros(100_000),
+    "32 MiB in the headers": lambda: zstd(header(MIB, tarfile.GNUTYPE_LONGNAME) + b"a" * MIB + header(0)) * 1000,
+    "found too little memory": lambda: with_window_of_2_gib(SNAPSHOT),
     "after the end of a tar": lambda: zstd(WHOLE["tar"]) + zeros(100_000),
     "at most 10,000 files": lambda: zstd(header(0, tarfile.DIRTYPE) * 10_000) * 1000,
     "at most 6 layers": lambda: nested(7),
@@ -269,6 +278,21 @@ def test_what_exceeds_a_limit_is_refused_under_caps_on_memory_processor_time_and
         assert cause in line
 
 
+def test_a_file_of_zstd_long_is_read_if_there_is_memory_for_its_window() -> None:
+    assert sha256_of(with_window_of_2_gib(SNAPSHOT)) == hashlib.sha256(SNAPSHOT).hexdigest()
+
+
+@pytest.mark.parametrize(
+    "content",
+    [zstd(claiming(2**10)), zstd(DATABASE + bytes(4 * MIB)), zstd(zipped({"a": bytes(4 * MIB)}, zipfile.ZIP_STORED))],
+    ids=["pages", "spare pages", "zip"],
+)
+def test_unpacking_ends_before_the_disk_is_full(content: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=4 * MIB))
+    with pytest.raises(BackupError, match=r"expected room for temporary files, found 4 MiB free.*set TMPDIR"):
+        sha256_of(content)
+
+
 def test_a_snapshot_of_a_big_endian_host_is_counted_and_restored_only_on_such_a_host() -> None:
     counted = usage(None, source=S390X).clusters[0].usage
     assert [(resource.name, resource.key_count) for resource in counted.resources] == [("pods", 3)]
@@ -288,6 +312,7 @@ def test_backup_check_verifies_a_file_without_a_workspace(tmp_path: Path) -> Non
         ([archive], 2, "the backup is encrypted"),
         ([archive.replace(".tar.zst.age", ".json")], 2, "found the manifest of a backup"),
         (["half"], 1, "a truncated archive"),
+        (["./halt"], 2, "found no such file; nearest is half"),
     ):
         done = run(PROGRAM, "backup", "check", *words, cwd=tmp_path)
         assert (done.code, (done.out + done.err).count("\n")) == (code, 1), done
