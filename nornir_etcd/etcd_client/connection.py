@@ -17,6 +17,7 @@ from nornir_etcd import textfile
 from nornir_etcd.etcd.transport import WITH_FILES, Tls
 from nornir_etcd.etcd.urls import CLIENT_PORT, url_host
 from nornir_etcd.exceptions import InventoryError, PkiError
+from nornir_etcd.notation.quantities import SECOND, seconds_in
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys, pem
 
@@ -82,7 +83,7 @@ class Etcd:
         from etcd3 import Endpoint, MultiEndpointEtcd3Client  # noqa: PLC0415
 
         host = hostname or ""
-        options = extras or {}
+        options = _with_seconds(extras or {})
         _check_extras(host, options)
         timeout = float(options.get("timeout", DEFAULT_TIMEOUT))
         target = options.get("target") or f"{url_host(host)}:{options.get('port', CLIENT_PORT)}"
@@ -106,6 +107,12 @@ class Etcd:
         if self.relay is not None:
             self.relay.close()
             self.relay = None
+
+
+def _with_seconds(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the extras with timeouts such as `5s` as numbers."""
+    texts = {name: text for name in ("timeout", "connect_timeout") if isinstance(text := options.get(name), str)}
+    return {**options, **{name: float(time) for name, text in texts.items() if (time := seconds_in(text, SECOND))}}
 
 
 def _check_extras(host: str, options: dict[str, Any]) -> None:
@@ -201,10 +208,12 @@ def load_pem_file(host: str, path: str, load: Callable[[bytes], T]) -> T:
         PkiError: the file is missing or unreadable, or `load` refuses its content.
     """
     try:
-        return load(pem.text(textfile.read_bytes(Path(path).expanduser()), path))
+        content = textfile.read_bytes(Path(path).expanduser())
+        return load(pem.text(content, path))
     except OSError as error:
         reason = error.strerror or str(error)
         raise PkiError(f"file {path}", host=host, expected="a readable PEM file", found=reason, remedy=FILES) from error
     except PkiError as error:
         error.host, error.thing, error.remedy = host, f"file {path}", error.remedy or FILES
+        error.found = pem.fault(content) or error.found
         raise

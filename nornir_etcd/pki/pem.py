@@ -16,6 +16,7 @@ from nornir_etcd.pki import keys
 _UNREADABLE = (ValueError, UnsupportedAlgorithm, x509.InvalidVersion)
 """What cryptography raises for other formats."""
 
+_BEGIN_IN_BASE64 = b"LS0tLS1CRUdJTi"
 _PKCS12 = rb"(?s)0.{1,5}\x02\x01\x03"
 """A sequence that starts with the version 3 (RFC 7292, 4). Every other format starts with 0, 1 or no version."""
 
@@ -51,6 +52,20 @@ def text(content: bytes, source: object) -> bytes:
     with suppress(*_UNREADABLE):
         return _key(content)
     return b""
+
+
+def fault(content: bytes) -> str:
+    """Return what a file is from which nothing could be loaded, if its form shows that; otherwise empty."""
+    ascii_text = content.replace(b"\0", b"")
+    if not ascii_text.strip():
+        return "an empty file"
+    if ascii_text.count(b"-----BEGIN ") > len(re.findall(rb"-----END [^-]+-----", ascii_text)):
+        return "a truncated one, without its line -----END"
+    if b"certificate-authority-data" in ascii_text or b"client-certificate-data" in ascii_text:
+        return "a kubeconfig, which is for the API server"
+    if ascii_text.lstrip(b"\xef\xbb\xbf\xff\xfe").startswith(_BEGIN_IN_BASE64):
+        return "PEM in base64, as in a Secret (decode it with `base64 -d`)"
+    return ""
 
 
 def _key(der: bytes) -> bytes:

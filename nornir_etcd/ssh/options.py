@@ -24,6 +24,7 @@ from netmiko.base_connection import BaseConnection
 from nornir.core.inventory import ConnectionOptions, Defaults, Host
 
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.notation.quantities import seconds_in
 from nornir_etcd.ssh.known_hosts import OWN, HostKeyCheck
 
 OPTIONS_NAME = "netmiko"
@@ -34,6 +35,8 @@ _TYPES: dict[str, set[type]] = {
     for name, option in inspect.signature(BaseConnection).parameters.items()
 }
 """The types of netmiko's options."""
+_DURATIONS = ("timeout", "timeout_override", "keepalive")
+"""How the names of its options in seconds end."""
 _WORDS = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
 """What YAML 1.1 means by them. Nornir reads YAML 1.2, for which `yes` and `no` are text."""
 
@@ -59,7 +62,7 @@ def merged_options(host: Host) -> ConnectionOptions:
 
 
 def _convert_types(options: ConnectionOptions) -> ConnectionOptions:
-    """Return the options with the types that netmiko expects, if a text has such a meaning: `"20"`, `no`."""
+    """Return the options with the types that netmiko expects, if a text has such a meaning: `"20"`, `5s`, `no`."""
     extras = {name: _convert_type(name, value) for name, value in (options.extras or {}).items()}
     return ConnectionOptions(**options.dict() | {"port": _convert_type("port", options.port), "extras": extras})
 
@@ -72,12 +75,18 @@ def _convert_type(name: str, value: object) -> Any:
         return value
     if bool in types:
         return _WORDS.get(value.lower(), value)
-    if types & {int, float}:
-        with suppress(ValueError):
-            return int(value)
-        with suppress(ValueError):
-            return float(value)
-    return value
+    return _number(name, value) if types & {int, float} else value
+
+
+def _number(name: str, text: str) -> float | str:
+    """Return the number in the text of an option; the text itself if it has none."""
+    if name.endswith(_DURATIONS) and (seconds := seconds_in(text)) is not None:
+        return float(seconds)
+    with suppress(ValueError):
+        return int(text)
+    with suppress(ValueError):
+        return float(text)
+    return text
 
 
 def resolve_options(

@@ -293,7 +293,8 @@ def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
         try:
             key = kind.from_private_key(io.StringIO(_key_text(path)), passphrase)
         except OSError as cause:
-            problem = (cause.strerror or "unreadable").lower()
+            reason = cause.strerror or "unreadable"
+            problem = reason[0].lower() + reason[1:]
             break
         except paramiko.PasswordRequiredException:
             problem = "it is encrypted and no passphrase is set"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import logging
 import os
 import subprocess
@@ -22,6 +23,7 @@ from tests.unit.program import run
 from tests.unit.tools import need
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from pathlib import Path
 
 
@@ -69,6 +71,33 @@ def test_the_target_comes_from_hostname_port_and_extras(
     extras: dict[str, Any], hostname: str | None, changes: dict[str, Any], expected: str
 ) -> None:
     assert netloc(hostname, {**extras, **changes}) == expected
+
+
+@pytest.mark.parametrize("timeout", ["1.5s", "1500ms", "1.5", 1.5])
+def test_a_timeout_may_have_a_unit(extras: dict[str, Any], timeout: object) -> None:
+    plugin = Etcd()
+    plugin.open("m1", extras={**extras, "timeout": timeout, "connect_timeout": "1s"})
+    plugin.close()
+    assert plugin.connection.timeout == 1.5
+
+
+@pytest.mark.parametrize(
+    ("change", "cause"),
+    [
+        (lambda _: b"\r\n", "an empty file"),
+        (lambda pem: pem[:-10], "a truncated one"),
+        (base64.b64encode, "PEM in base64"),
+        (lambda pem: b"- cluster:\n    certificate-authority-data: " + base64.b64encode(pem), "a kubeconfig"),
+    ],
+)
+@pytest.mark.parametrize("name", ["cacert", "cert", "key"])
+def test_a_file_without_pem_is_named_for_what_it_is(
+    extras: dict[str, Any], tmp_path: Path, name: str, change: Callable[[bytes], bytes], cause: str
+) -> None:
+    path = tmp_path / extras[name]
+    path.write_bytes(change(path.read_bytes()))
+    with pytest.raises(PkiError, match=f"file {path}: expected .*, found {cause}"):
+        netloc("m1", extras)
 
 
 def test_everything_wrong_in_the_extras_is_reported_at_once() -> None:

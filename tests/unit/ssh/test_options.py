@@ -78,6 +78,12 @@ def test_a_wrong_option_is_named_with_its_value(platform: str | None, extras: di
     assert problem in found
 
 
+def test_a_time_may_have_a_unit() -> None:
+    extras = {"conn_timeout": "1.5s", "timeout": "2m", "keepalive": "30 s", "global_delay_factor": "5s"}
+    merged = merged_options(Host("node-1", connection_options=options(extras=extras)))
+    assert merged.extras == {"conn_timeout": 1.5, "timeout": 120, "keepalive": 30, "global_delay_factor": "5s"}
+
+
 def test_yes_no_and_numbers_in_quotes_have_the_type_of_their_option(tmp_path: Path) -> None:
     given = {
         "conn_timeout": "20",
