@@ -51,11 +51,11 @@ def templates(workspace: Path | None = None) -> dict[str, str]:
         workspace: the workspace; None for the working directory.
 
     Raises:
-        InventoryError: a template in the workspace cannot be read.
+        InventoryError: a template in the workspace cannot be read. A broken link does not select that of the package.
     """
     places = ((workspace or Path.cwd()) / "templates", _shipped() / "templates")
     return {
-        name: textfile.read(next(path for place in places if (path := place / name).is_file()))
+        name: textfile.read(next(path for place in places if os.path.lexists(path := place / name)))
         for name in (TEMPLATE, UNIT_TEMPLATE)
     }
 

@@ -16,7 +16,7 @@ from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.flags import server_flags
 from nornir_etcd.etcd.urls import CLIENT_PORT, METRICS_PORT, PEER_PORT, host_in, url_host, urls_in
 from nornir_etcd.etcd.versions import live_path, ready_path
-from nornir_etcd.exceptions import InventoryError, one_line
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
 from nornir_etcd.forms import Form, reader_of, static_pod, systemd
 from nornir_etcd.forms.static_pod import StaticPod
 from nornir_etcd.forms.systemd import Service
@@ -131,9 +131,13 @@ def template_errors(member: Member, name: str) -> Iterator[None]:
     """Raise the errors of a template with this name as `InventoryError`, in one line."""
     try:
         yield
-    except jinja2.TemplateError as error:
+    except NornirEtcdError:
+        raise
+    except Exception as error:  # compiled Jinja code can raise anything
         line = f" line {error.lineno}" if isinstance(error, jinja2.TemplateSyntaxError) else ""
-        raise InventoryError(f"{member.name}: template {name}{line}: {one_line(error)}") from error
+        is_too_deep = isinstance(error, (RecursionError, SyntaxError))  # Python's limits for frames and for blocks
+        cause = "its blocks, brackets or macros are nested too deeply" if is_too_deep else one_line(error)
+        raise InventoryError(f"{member.name}: template {name}{line}: {cause}") from error
 
 
 def fingerprint(trusted: bytes | None) -> str:
