@@ -1,7 +1,7 @@
 """Reads what a playbook sets for the etcd members, as options of Ansible's commands."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -20,7 +20,8 @@ _KEYWORDS = (
     "|throttle|timeout|vars|when"
 )
 """The keywords of a role in a play. Ansible takes every other key as a variable."""
-_MAX_IMPORTS = 20
+MAX_IMPORTS = 25
+"""Imports within each other."""
 
 
 class Play(NamedTuple):
@@ -122,9 +123,14 @@ def _plays(path: Path, depth: int) -> Iterator[tuple[Path, Mapping[str, Any]]]:
         raise InventoryError(f"{path}: expected a playbook, a list of plays, found something else or nothing")
     for play in content:
         imported = play.get("import_playbook") or play.get("ansible.builtin.import_playbook")
+        if parts := [part for part in ("roles", *_TASKS) if not isinstance(play.get(part) or [], Iterable)]:
+            raise InventoryError(f"{path}: {parts[0]}: expected a list, found a single value")
         if not imported:
             yield path, play
-        elif not isinstance(imported, str) or "{{" in imported or depth > _MAX_IMPORTS:
+        elif depth >= MAX_IMPORTS:
+            problem = f"expected at most {MAX_IMPORTS} imports within each other, found more, or a cycle"
+            raise InventoryError(f"{path}: import_playbook: {problem}")
+        elif not isinstance(imported, str) or "{{" in imported:
             raise InventoryError(f"{path}: import_playbook: expected the path of a playbook, found {imported!r}")
         else:
             yield from _plays(path.parent / imported, depth + 1)

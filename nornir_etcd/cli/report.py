@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from traceback import clear_frames
 from typing import TYPE_CHECKING, Annotated, Literal
 
 import typer
@@ -75,5 +76,6 @@ def _errors_reported(*paths: Path) -> Iterator[None]:
         except NornirEtcdError:
             raise
         except Exception as error:
+            clear_frames(error.__traceback__)  # they hold the reports, and a message needs memory too
             cause = "too little memory" if isinstance(error, MemoryError) else one_line(error)
             raise InventoryError(f"{' and '.join(map(str, paths))}: cannot be shown: {cause}") from error

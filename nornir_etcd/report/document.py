@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 
 from pydantic import ValidationError
 
+from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import SCHEMA_VERSION, ClusterReport, Report
 from nornir_etcd.report.summary import summary_line
 
@@ -162,7 +163,8 @@ def _validated(model: type[_Model], document: Any, *place: str | int) -> _Model:
     if any(isinstance(problem["input"], str) and problem["input"].startswith("@{") for problem in differences):
         raise ValueError("one that PowerShell has shortened; pass -Depth 100 to ConvertTo-Json")
     field = ".".join(map(str, (*place, *differences[0]["loc"])))
-    raise ValueError(f"{len(differences)} differences from its schema, first {field}: {differences[0]['msg']}")
+    count = plural(len(differences), "difference")
+    raise ValueError(f"{count} from its schema, first {field}: {differences[0]['msg']}")
 
 
 def report_schema() -> dict[str, Any]:

@@ -23,8 +23,17 @@ def read_report(path: Path, warn: Callable[[str], None]) -> Report:
         InventoryError: the file cannot be read, or has no report.
     """
     with textfile.errors_named(path):
-        text = textfile.output_text(textfile.read_bytes(path, MAX_BYTES), path)
         try:
-            return from_json(text, lambda note: warn(f"{path}: {note}"))
+            return from_json(_text(path), lambda note: warn(f"{path}: {note}"))
         except ValueError as error:
             raise InventoryError(f"{path}: expected a report of nornir-etcd, found {error}") from None
+        except MemoryError:
+            pass  # its traceback holds all that was read, and a message needs memory too
+        raise MemoryError
+
+
+def _text(path: Path) -> str:
+    content = textfile.read_bytes(path, MAX_BYTES)
+    if not content:
+        raise ValueError("no JSON: the file is empty")
+    return textfile.output_text(content, path)

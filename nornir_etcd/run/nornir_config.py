@@ -2,8 +2,9 @@
 
 import os
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
+from typing import Any
 
 from nornir import InitNornir
 from nornir.core import Nornir
@@ -12,15 +13,18 @@ from nornir.core.inventory import Defaults, Host
 
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import OPTIONS, InventoryError, one_line
+from nornir_etcd.notation.quantities import number_in, whole
 from nornir_etcd.run import log
 from nornir_etcd.run.groups import check_groups
 from nornir_etcd.run.inventory import WholeInventory
-from nornir_etcd.run.inventory_files import FILES, check_files
+from nornir_etcd.run.inventory_files import FILES, KINDS, check_files
 from nornir_etcd.settings.load import WORKSPACE
+from nornir_etcd.settings.problems import shortened
 from nornir_etcd.workspace import working_in
 
 EXTRAS = {"netmiko": ("key_file", "alt_key_file", "ssh_config_file", "session_log"), "etcd": ("cacert", "cert", "key")}
 """Connection options with paths on the controller, by connection."""
+_WORKERS = "num_workers"
 
 
 def load_workspace(path: str | os.PathLike[str] = ".") -> Nornir:
@@ -63,24 +67,47 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
     content = textfile.read_yaml(path)
     if not isinstance(content, dict):
         raise InventoryError(f"{path}: expected a mapping with Nornir's configuration, found something else or nothing")
+    sections = _sections(path, content)
     folder = workspace_of(path)
     try:
-        config = InventoryConfig(**content.get("inventory", {}))
+        config = InventoryConfig(**sections.get("inventory", {}))
         if config.plugin == "SimpleInventory":
             check_files(config.options, folder, warn)
         with working_in(folder):
-            nr = InitNornir(**{name: part for name, part in content.items() if name in Config.__slots__})
+            nr = InitNornir(**sections)
     except (InventoryError, UserWarning):
         raise  # has one line for each problem; a program may turn warnings into errors
     except Exception as error:  # a Nornir plugin may raise anything at its start
         raise InventoryError(f"{path}: Nornir cannot use it: {one_line(error)}") from error
     check_groups(nr.inventory)
     log.make_readable(nr.config.logging.loggers)
-    whole = nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
-    whole.config_file = path.absolute()
+    inventory = nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
+    inventory.config_file = path.absolute()
     if (absolute := folder.resolve()) != Path.cwd():  # the user sees these paths in messages and reports
         _anchor_paths(nr, absolute)
     return nr
+
+
+def _sections(path: Path, content: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the parts of a configuration that Nornir knows, without empty ones.
+
+    Raises:
+        InventoryError: one has a value that Nornir would only fail on later, or without naming it.
+    """
+    sections = {name: section for name, section in content.items() if name in Config.__slots__ and section}
+    for name, section in sections.items():
+        if not isinstance(section, dict) and name != "user_defined":
+            kind = type(section).__name__
+            raise InventoryError(f"{path}: {name}: expected a mapping, found {KINDS.get(kind, kind)}")
+    runner = sections.get("runner", {})
+    options = runner.get("options")
+    if runner.get("plugin", "threaded") == "threaded" and isinstance(options, dict) and _WORKERS in options:
+        workers = whole(number_in(options[_WORKERS]))
+        if options[_WORKERS] is not None and (workers is None or workers < 1):
+            problem = f"expected a whole number from 1, found {shortened(options[_WORKERS])}"
+            raise InventoryError(f"{path}: runner: options: {_WORKERS}: {problem}")
+        options[_WORKERS] = workers
+    return sections
 
 
 def workspace_of(config: Path) -> Path:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 
 import pytest
@@ -56,7 +57,7 @@ def test_a_version_stays_if_a_host_has_that_very_image() -> None:
 )
 def test_no_member_is_restarted_with_a_flag_that_its_release_rejects(flags: dict[str, object], fault: str) -> None:
     world = deployed()
-    world.want(etcd_extra_args=flags)
+    world.want(etcd_extra_args=json.dumps(flags))
     desired = Desired(world.cluster, world.expected, world.names, DEPLOY, NOW)
     plan, _ = preflighted(desired, world.observe(), world.plan())
     assert not plan.steps
@@ -66,7 +67,7 @@ def test_no_member_is_restarted_with_a_flag_that_its_release_rejects(flags: dict
 
 def test_a_flag_that_is_not_known_here_is_left_to_etcd() -> None:
     world = deployed()
-    world.want(etcd_extra_args={"a-later-flag": "1d", "log-level": "debug"})
+    world.want(etcd_extra_args="{a-later-flag: 1d, log-level: debug}")
     plan = world.plan()
     assert plan.steps
     assert flag_refusals(Desired(world.cluster, world.expected, world.names, DEPLOY, NOW), plan) == []

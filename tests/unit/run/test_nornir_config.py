@@ -143,6 +143,28 @@ def test_a_bad_file_is_reported_with_the_faults_location(workspace: Path, name: 
     assert faults()[0].startswith(said)
 
 
+@pytest.mark.parametrize(
+    ("section", "fault"),
+    [
+        ("runner: threaded", "runner: expected a mapping, found text"),
+        ("ssh: [a]", "ssh: expected a mapping, found a list"),
+        (
+            "runner: {options: {num_workers: 0}}",
+            "runner: options: num_workers: expected a whole number from 1, found 0",
+        ),
+        ("runner: {options: {num_workers: all}}", "runner: options: num_workers: expected a whole number from 1"),
+    ],
+)
+def test_a_bad_section_of_the_configuration_is_named(workspace: Path, section: str, fault: str) -> None:
+    (workspace / "config.yaml").write_text(CONFIG + section, encoding="utf-8")
+    assert faults()[0].startswith(f"config.yaml: {fault}")
+
+
+def test_a_section_may_be_empty_and_the_workers_in_quotes(workspace: Path) -> None:
+    (workspace / "config.yaml").write_text(CONFIG + "ssh:\nrunner: {options: {num_workers: '5'}}", encoding="utf-8")
+    assert load_workspace().run(lambda task: task.nornir.runner.num_workers)["node-1"].result == 5
+
+
 def test_every_fault_of_every_file_is_reported_at_once(workspace: Path) -> None:
     (workspace / "hosts.yaml").write_text("a: {port: x, hostnam: y}\nb: {groups: [no]}\nc: []\n", encoding="utf-8")
     (workspace / "groups.yaml").write_text("etcd: {data: 1}\n", encoding="utf-8")

@@ -1,0 +1,96 @@
+"""Dry runs with what users have and type: packed snapshots, the word newest, a bare version. Hosts are in memory."""
+
+from __future__ import annotations
+
+import socket
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from nornir.core.inventory import Host
+
+from nornir_etcd import WholeInventory, deploy, restore, upgrade
+from nornir_etcd.backups.archive import save_archive
+from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.run import changes, look, sources
+from nornir_etcd.signers.store import store_of
+from tests.unit.backups import samples
+from tests.unit.backups.test_snapshot import SNAPSHOT, WHOLE
+from tests.unit.builders import deployed
+from tests.unit.run.test_upgrade import nornir
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+    from nornir_etcd.backups.manifest import Manifest
+    from nornir_etcd.report.model import ClusterReport, Report
+
+
+@pytest.fixture(autouse=True)
+def _hosts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    """A healthy cluster on hosts with the byte order of the sample."""
+    world = deployed()
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(look, "observe", lambda *_, **__: world.observe())
+    monkeypatch.setattr(type(store_of(world.cluster)), "read", lambda *_, **__: world.store)
+    monkeypatch.setattr(look, "observe_handshakes", lambda _nr, _cluster, _store, observation: observation)
+    monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
+    monkeypatch.setattr(changes, "observe_v2store", lambda *_: {})
+    monkeypatch.setattr(changes, "write_refusals", lambda *_: [])
+    monkeypatch.setattr(sources, "platform_of", lambda *_: "linux/s390x")
+    monkeypatch.setattr(Host, "open_connection", lambda *_, **__: pytest.fail("a host was contacted"))
+    monkeypatch.setattr(socket.socket, "connect", lambda *_: pytest.fail("a host was contacted"))
+
+
+def planned(runbook: Callable[..., Report] = restore, **arguments: Any) -> ClusterReport:
+    nr = nornir()
+    nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
+    return runbook(nr, dry_run=True, **arguments).clusters[0]
+
+
+def restores(report: ClusterReport, name: str) -> bool:
+    assert not report.refusals
+    return any(name in step.reason for step in report.plan)
+
+
+def stored(folder: Path, hours: int) -> Manifest:
+    manifest = samples.manifest(hours, cluster="example")
+    return save_archive(FolderStore(folder / "backups"), manifest, samples.sources(SNAPSHOT), ())
+
+
+@pytest.mark.parametrize("kind", ["gzip", "zip"])
+def test_a_packed_snapshot_is_planned(tmp_path: Path, kind: str) -> None:
+    (tmp_path / "packed").write_bytes(WHOLE[kind])
+    assert restores(planned(file="packed"), "snapshot packed")
+
+
+def test_our_own_archive_is_planned_as_a_file(tmp_path: Path) -> None:
+    archive = stored(tmp_path, 0).path_in("backups")
+    assert restores(planned(file=archive), f"etcd.db in snapshot {archive}")
+
+
+def test_newest_is_the_last_backup_and_an_oversized_manifest_does_not_hide_it(tmp_path: Path) -> None:
+    first, last = (stored(tmp_path, hours).backup for hours in (0, 1))
+    with (tmp_path / "backups" / first.manifest).open("wb") as file:
+        file.truncate(2**30)
+    assert restores(planned(backup="newest"), f"backup {last.id}")
+
+
+def test_hosts_of_the_other_byte_order_are_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sources, "platform_of", lambda *_: "linux/amd64")
+    (tmp_path / "packed").write_bytes(WHOLE["gzip"])
+    report = planned(file="packed")
+    assert not report.plan
+    assert "found one of a big-endian host (s390x)" in report.refusals[0]
+
+
+def test_the_plan_of_an_upgrade_shows_the_tag_in_the_form_of_the_running_one() -> None:
+    report = planned(upgrade, to="3.5.30")
+    assert not report.refusals
+    assert any("etcd:3.5.30-0" in step.reason for step in report.plan)
+
+
+def test_a_retention_that_etcd_rejects_is_refused_before_the_run() -> None:
+    with pytest.raises(InventoryError, match="write 24h"):
+        planned(deploy, overrides={"etcd_extra_args": "{auto-compaction-retention: 1d}"})

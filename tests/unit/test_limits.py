@@ -1,0 +1,249 @@
+"""What exceeds a limit of docs/limits.md is one line and the exit code 2, under caps on memory and processor time."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from nornir_etcd import textfile
+from nornir_etcd.ansible import ask, playbook
+from nornir_etcd.backups import containers, files, snapshot, stream
+from nornir_etcd.images import archive, blob
+from nornir_etcd.notation import quantities
+from nornir_etcd.report import document, saved
+from nornir_etcd.run import groups
+from nornir_etcd.run.nornir_config import load_workspace
+from nornir_etcd.settings import inline
+from nornir_etcd.ssh import known_hosts
+from nornir_etcd.texts import pod, yaml_limits
+from tests.unit.backups.test_snapshot import claiming, zeros, zstd
+from tests.unit.program import ROOT, Done, run
+
+MIB = 2**20
+CAPPED = """
+import gc, json, os, resource, sys
+from nornir_etcd.cli.main import main
+import nornir_etcd.report.saved, nornir_etcd.run.nornir_config, nornir_etcd.run.saved_usage
+import nornir_etcd.ansible.playbook, nornir_etcd.cli.progress, nornir_etcd.texts.yaml_document
+
+gc.freeze()
+for folder, words in json.loads(sys.argv[1]).items():
+    if child := os.fork():
+        print(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), flush=True)
+        continue
+    os.chdir(folder)
+    for stream, name in enumerate(("out", "err"), 1):
+        os.dup2(os.open(name, os.O_WRONLY | os.O_CREAT), stream)
+    with open("/proc/self/statm") as status:
+        memory = int(status.read().split()[0]) * resource.getpagesize() + (200 << 20)
+    resource.setrlimit(resource.RLIMIT_AS, (memory, memory))
+    resource.setrlimit(resource.RLIMIT_CPU, (20, 20))
+    sys.argv[1:] = words
+    main()
+"""
+"""Runs each command in a process of its own, which gets 200 MiB beyond what Python and the imports take."""
+WORKSPACE = {
+    "config.yaml": "inventory: {options: {host_file: hosts.yaml, group_file: groups.yaml}}\nlogging: {enabled: false}",
+    "hosts.yaml": "node-1: {groups: [etcd]}",
+    "groups.yaml": "etcd: {}",
+}
+LIST = "backup list"
+"""It loads the whole workspace, and connects to no host."""
+
+Content = str | bytes | Callable[[Path], object]
+
+
+def huge(path: Path) -> None:
+    with path.open("wb") as file:
+        file.truncate(1500 * MIB)
+
+
+def endless(path: Path) -> None:
+    path.unlink(missing_ok=True)
+    path.symlink_to("/dev/zero")
+
+
+def nested(levels: int) -> str:
+    return "".join(f"{' ' * level}data:\n" for level in range(levels))
+
+
+def aliases(levels: int, value: str = "a") -> str:
+    """Return ten times as many values with each line."""
+    lines = (f"l{level + 1}: &l{level + 1} [{', '.join([f'*l{level}'] * 10)}]\n" for level in range(levels))
+    return f"l0: &l0 {value}\n{''.join(lines)}"
+
+
+def chain(length: int) -> str:
+    names = ["etcd", *(f"g{number}" for number in range(1, length))]
+    return "".join(f"{name}: {{groups: {names[at + 1 : at + 2]}}}\n" for at, name in enumerate(names))
+
+
+def ladder(steps: int) -> str:
+    """Return groups with two parents each, and so twice as many paths with each step."""
+    rungs = (f"{side}{step}: {{groups: [a{step + 1}, b{step + 1}]}}\n" for step in range(steps) for side in "ab")
+    return f"etcd: {{groups: [a0]}}\n{''.join(rungs)}a{steps}: {{}}\nb{steps}: {{}}\n"
+
+
+def references(count: int) -> str:
+    variables = {f"v{number}": f"{{{{ v{number + 1} }}}}" for number in range(count)}
+    return json.dumps({"etcd": {"data": {"etcd_timeout": "{{ v0 }}", **variables}}})
+
+
+def many_lists(path: Path) -> None:
+    path.write_bytes(b"[" + b"[]," * 5_000_000 + b"[]]")
+
+
+PLAYBOOK = "init new --from-ansible hosts.yaml --playbook site.yml"
+CASES: dict[str, tuple[str, str, Content, str]] = {
+    "huge report": (
+        "report diff a a",
+        "a",
+        huge,
+        "a: expected a file that can be read, found: 1,500 MiB, and the limit is 512 MiB",
+    ),
+    "report beyond the memory": ("report diff a a", "a", many_lists, "a: expected enough memory to read it"),
+    "deep report": (
+        "report show a",
+        "a",
+        '{"a":' * 2000,
+        "a: expected a report of nornir-etcd, found no JSON within the limit of 100 levels",
+    ),
+    "huge configuration": (
+        LIST,
+        "config.yaml",
+        huge,
+        "config.yaml: expected a file that can be read, found: 1,500 MiB, and the limit is 16 MiB",
+    ),
+    "endless inventory": (
+        LIST,
+        "hosts.yaml",
+        endless,
+        "hosts.yaml: expected a file that can be read, found: more than the limit of 16 MiB",
+    ),
+    "deep configuration": (LIST, "config.yaml", nested(2000), "config.yaml: line 101: expected at most 100 levels"),
+    "deep inventory": (LIST, "groups.yaml", nested(2000), "groups.yaml: line 101: expected at most 100 levels"),
+    "deep brackets": (
+        LIST,
+        "defaults.yaml",
+        "[" * 2000 + "]" * 2000,
+        "defaults.yaml: line 1: expected at most 100 levels",
+    ),
+    "many values": (LIST, "defaults.yaml", aliases(10), "defaults.yaml: line 8: expected at most 2,000,000 values"),
+    "many characters": (
+        LIST,
+        "defaults.yaml",
+        aliases(5, "a" * 10_000),
+        "defaults.yaml: line 6: expected at most 200,000,000 characters",
+    ),
+    "alias of itself": (
+        LIST,
+        "defaults.yaml",
+        "data: &a {b: *a}",
+        "defaults.yaml: line 1: expected an alias of a value that ends before it",
+    ),
+    "chain of groups": (
+        LIST,
+        "groups.yaml",
+        chain(1500),
+        "a chain of at most 100 groups, found a longer one; correct groups.yaml",
+    ),
+    "paths of groups": (
+        LIST,
+        "groups.yaml",
+        ladder(40),
+        "at most 2,000 groups, counting each path, found more; correct groups.yaml",
+    ),
+    "chain of variables": (
+        LIST,
+        "groups.yaml",
+        references(60),
+        "etcd_timeout: refers to others that refer to others, more than 50 deep",
+    ),
+    "deep value": (f"{LIST} --set etcd_extra_args={'[' * 20}", "a", "", "nested at most 8 deep"),
+    "deep playbook": (PLAYBOOK, "site.yml", nested(2000), "site.yml: line 101: expected at most 100 levels"),
+    "cycle of playbooks": (
+        PLAYBOOK,
+        "site.yml",
+        "- import_playbook: site.yml",
+        "site.yml: import_playbook: expected at most 25 imports",
+    ),
+    "number of roles": (PLAYBOOK, "site.yml", "- {hosts: etcd, roles: 5}", "site.yml: roles: expected a list"),
+    "huge database": ("usage --from a", "a", zstd(claiming(2**26)) + zeros(100_000), "a: expected at most 128 GiB"),
+}
+"""The command, its file with the content, and a part of the error."""
+
+
+def create(folder: Path, contents: dict[str, Content]) -> None:
+    folder.mkdir(exist_ok=True)
+    for name, content in (WORKSPACE | contents).items():
+        if callable(content):
+            content(folder / name)
+        else:
+            (folder / name).write_bytes(content.encode() if isinstance(content, str) else content)
+
+
+@pytest.fixture(scope="module")
+def results(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Done]:
+    """One program runs all cases, because the imports take longer than they do."""
+    root = tmp_path_factory.mktemp("limits")
+    for case, (_, name, content, _) in CASES.items():
+        create(root / case, {name: content})
+    commands = {case: words.split() for case, (words, *_) in CASES.items()}
+    done = run(sys.executable, "-c", CAPPED, json.dumps(commands), cwd=root)
+    assert (done.code, done.err) == (0, "")
+    return {
+        case: Done(int(code), (root / case / "out").read_text(), (root / case / "err").read_text())
+        for case, code in zip(CASES, done.out.split(), strict=True)
+    }
+
+
+def test_each_excess_is_one_line_with_its_limit(results: dict[str, Done]) -> None:
+    for case, done in results.items():
+        assert (done.code, done.out, done.err.count("\n")) == (2, "", 1), (case, done)
+        assert CASES[case][-1] in done.err, case
+
+
+def test_what_is_just_within_the_limits_is_loaded(tmp_path: Path) -> None:
+    create(tmp_path, {"groups.yaml": chain(groups.MAX_CHAIN), "defaults.yaml": nested(yaml_limits.MAX_DEPTH)})
+    host = load_workspace(tmp_path).inventory.hosts["node-1"]
+    assert len(host.extended_groups()) == groups.MAX_CHAIN
+    assert json.dumps(host["data"]).count("{") == yaml_limits.MAX_DEPTH - 2
+
+
+STATED = {
+    "configuration, inventory": (f"{textfile.MAX_BYTES // MIB} MiB", f"{files.SMALL // MIB} MiB"),
+    "`known_hosts`": (f"{known_hosts.MAX_BYTES // MIB} MiB",),
+    "a saved report": (f"{saved.MAX_BYTES // MIB} MiB",),
+    "a YAML file": (f"{yaml_limits.MAX_VALUES:,} values", f"{yaml_limits.MAX_CHARACTERS:,} characters"),
+    "the manifest of a static Pod": (f"{pod.SIZE_LIMIT // 1024} KiB",),
+    "YAML in a variable": (f"{inline.MAX_LENGTH:,} characters",),
+    "a number": (f"{quantities.MAX_LENGTH} characters",),
+    "lists and mappings in a YAML": (
+        f"{yaml_limits.MAX_DEPTH} levels",
+        f"{document.MAX_DEPTH} levels",
+        f"{ask.DEEPEST} levels",
+    ),
+    "lists and mappings in a variable": (f"{inline.MAX_DEPTH} levels",),
+    "groups, of which": (f"of {groups.MAX_CHAIN},",),
+    "groups from which": (f"{groups.MAX_PATHS:,}",),
+    "`import_playbook`": (f"{playbook.MAX_IMPORTS} levels",),
+    "a packed database": (f"{snapshot.MOST_BYTES // stream.GIB} GiB",),
+    "what is unpacked": (f"{stream.USABLE_PERCENT} %",),
+    "other files": (f"{snapshot.MOST_OTHER_BYTES // stream.GIB} GiB",),
+    "files in a folder": (f"{containers.MOST_FILES:,}",),
+    "all headers": (f"{containers.MOST_TAR_HEADERS // MIB} MiB",),
+    "layers": (f"{snapshot.MOST_LAYERS}",),
+    "an archive of images": (f"{blob.MEMBERS:,} files", f"{archive.LIMIT // MIB} MiB", f"{archive.DEPTH} levels"),
+}
+"""How a row of the page begins, and the limits of the code that it has to state."""
+
+
+def test_the_page_states_the_limits_of_the_code() -> None:
+    rows = (ROOT / "docs/limits.md").read_text(encoding="utf-8").splitlines()
+    for start, limits in STATED.items():
+        (row,) = (row for row in rows if row.startswith(f"| {start}"))
+        assert all(f" {limit}" in row.split("|")[2] for limit in limits), row
