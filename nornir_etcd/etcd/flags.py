@@ -317,3 +317,8 @@ def server_flags(version: Version, tls_min_version: str) -> dict[str, str]:
     if has_feature(version, TLS_MIN_VERSION):
         flags["tls-min-version"] = tls_min_version
     return flags
+
+
+def is_on(flags: Mapping[str, str], name: str) -> bool:
+    """Whether a switch is set, in any spelling of Go. Without a value, it is."""
+    return flags.get(name, "false").lower() in {"", "1", "t", "true"}

@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 from typing import Literal
 
+from nornir_etcd.etcd.flags import is_on
+
 Port = Literal["client", "peer"]
 Tls = Literal["mutual", "server", "auto", "none"]
 """mutual: both sides have a certificate of a CA. server: only the port has one. auto: the port has one that etcd has
@@ -13,8 +15,6 @@ WITH_FILES: tuple[Tls, ...] = ("mutual", "server")
 _PREFIXES = {"client": "", "peer": "peer-"}
 _ADVERTISED = {"client": "advertise-client-urls", "peer": "initial-advertise-peer-urls"}
 _DEFAULT_URLS = {"client": "http://localhost:2379", "peer": "http://localhost:2380"}
-_TRUE = {"", "1", "t", "true"}
-"""A boolean flag without a value, and what Go's strconv.ParseBool accepts, in lower case."""
 
 
 def scheme_of(tls: Tls) -> str:
@@ -44,7 +44,7 @@ def tls_in(flags: Mapping[str, str], port: Port) -> Tls:
     prefix = _PREFIXES[port]
     if not flags.get(f"{prefix}cert-file"):
         return "auto"
-    requires_certificate = flags.get(f"{prefix}client-cert-auth", "false").lower() in _TRUE
+    requires_certificate = is_on(flags, f"{prefix}client-cert-auth")
     return "mutual" if requires_certificate or flags.get(f"{prefix}trusted-ca-file") else "server"
 
 

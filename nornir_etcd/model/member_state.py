@@ -7,6 +7,7 @@ from functools import cached_property
 from typing import TypeVar
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
+from nornir_etcd.etcd.flags import is_on
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.host_paths import host_flags, known_mounts, with_host_paths
@@ -136,6 +137,10 @@ class MemberState(Member):
     def flag(self, name: str) -> str:
         """Return the value of one of `flags`; empty if it has none or is unknown."""
         return "" if isinstance(self.flags, Unknown) else self.flags.get(name, "")
+
+    def has_switch(self, name: str) -> bool:
+        """Whether one of `flags` is a switch that is on."""
+        return not isinstance(self.flags, Unknown) and is_on(self.flags, name)
 
     def written_flag(self, name: str) -> str:
         """Return the value of one of `written_flags`, or of `flags` if its files do not show them."""

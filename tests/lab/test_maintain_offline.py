@@ -41,6 +41,12 @@ def files(lab: Lab) -> list[str]:
     return [lab.run(node, script).stdout for node in NODES]
 
 
+def configuration(lab: Lab) -> list[str]:
+    """Return the manifests, units and certificates on each host, with their inodes and times."""
+    find = "find /etc/kubernetes /etc/systemd/system /etc/etcd* /etc/ssl/etcd -type f -printf '%p %m %i %T@\\n'"
+    return [lab.run(node, f"{find} 2>/dev/null | sort").stdout for node in NODES]
+
+
 def work(run: Run) -> list[str]:
     assert run.code == 0, run.out
     return [action for action in actions(run) if action != "move-leader"]
@@ -50,7 +56,7 @@ def is_defragmented_under_a_writer(workspace: Workspace, etcdctl: str) -> None:
     lab = workspace.lab
     fragment(lab, etcdctl)
     lab.run("node-2", f"chmod 640 {SNAP}/db")
-    before = files(lab), [workspace.fingerprint(node) for node in NODES]
+    before = files(lab), configuration(lab)
     with in_place.writer(workspace) as writes:
         run = workspace.run("maintain", *ASKED)
         writes.wait()
@@ -58,7 +64,7 @@ def is_defragmented_under_a_writer(workspace: Workspace, etcdctl: str) -> None:
     assert work(run) == ["save-backup", *[STOP] * 3]
     assert verdict.ok, verdict
     assert max(sizes(lab, etcdctl)) < 4 * MIB
-    assert (files(lab), [workspace.fingerprint(node) for node in NODES]) == before
+    assert (files(lab), configuration(lab)) == before
 
 
 def test_static_pods_are_only_stopped_for_free_space_if_that_is_asked(fresh_lab: Lab, tmp_path: Path) -> None:

@@ -153,8 +153,8 @@ def test_a_link_needs_one_of_the_two_and_a_member_moves_with_one(workspace: Work
     second, third = lab.nodes[1:]
     for tool, address, code in (("ip6tables", third.address6, 0), ("iptables", third.address, 1)):
         second.run(f"{tool} -I INPUT -p tcp -s {address} --dport 2380 -j DROP")
-        answer = workspace.run("safe-to-stop", "node-1")
-        assert bool(answer.code) == code, answer.out
+        answer = workspace.finish(workspace.start("safe-to-stop", "node-1"))
+        assert answer.code == code, answer.out
     second.run("iptables -F INPUT && ip6tables -F INPUT")
 
     new = str(IPv6Address(third.address6) + 100)

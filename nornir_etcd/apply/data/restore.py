@@ -95,7 +95,8 @@ def disarm_alarms_of_former_members(task: Task, cluster: Cluster) -> Result:
 def keep_former_data(task: Task, cluster: Cluster) -> Result:
     """Give the former data the name of removed data, which marks the restore as complete."""
     member, paths = _member_and_paths(task, cluster)
-    return _run_functions(task, member, shell_call("keep", paths.stopped))
+    of_others = (paths.manifest, paths.cleared) if paths.foreign else ()
+    return _run_functions(task, member, shell_call("keep", paths.stopped, *of_others))
 
 
 def start_apiserver(task: Task, cluster: Cluster) -> Result:

@@ -64,8 +64,10 @@ put_back() {
     sync
     if [ -d "$member/wal" ]; then put_in "$2" "$1"; elif is_there "$2"; then set_aside "$2" "$2-$stamp"; fi
 }
-# keep KEPT: gives the former data its final name, and removes the former manifest.
+# keep KEPT [MANIFEST CLEARED]: gives the former data its final name, and removes the former manifest. If the host is yet
+# to join, another tool's manifest stays as CLEARED, for its owner or its link.
 keep() {
+    if [ -n "${2-}" ] && is_there "$1" && ! is_there "$2"; then attempt "$1" mv -fT "$1" "$3"; fi
     rm -f "$1"
     for old in "$member$replaced"*; do
         [ -d "$old" ] || continue

@@ -119,7 +119,7 @@ def _difference(task: Task, cluster: Cluster) -> str:
         return f"no answer at {path}: {endpoint.probes.reason}"
     answer = endpoint.probes.answers.get(path)
     # With the v2 API on, 3.5 serves only /health there (see the check member.probes).
-    accepted = (None, 200, 404) if member.flag("enable-v2") == "true" else (None, 200)
+    accepted = (None, 200, 404) if member.has_switch("enable-v2") else (None, 200)
     return "" if answer in accepted else f"{answer} at {path}"
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd.checks.hosts import kubelet
 from nornir_etcd.checks.kinds import HOST, Check, Checks, ClusterState, Finding, MemberState, declared, managed
 from nornir_etcd.checks.members.membership import MEMBERS
+from nornir_etcd.etcd.flags import is_on
 from nornir_etcd.model.manifest import image_of, trusted_ca
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE
@@ -164,10 +165,11 @@ def _shared_flags(member: MemberState) -> Maybe[dict[str, str]]:
     flags = member.flags
     if isinstance(flags, Unknown):
         return Unknown("there is no manifest on the host") if member.lacks_manifest else flags
-    # A boolean flag may have no value.
-    renamed = {GATES.get(name, name.removeprefix("experimental-")): value or "true" for name, value in flags.items()}
+    renamed = {GATES.get(name, name.removeprefix("experimental-")): value for name, value in flags.items()}
     defaults = EQUAL_FLAGS | dict.fromkeys(GATES.values(), "false")
     shared = {name: renamed.get(name, default) for name, default in defaults.items()}
+    switches = [name for name, default in defaults.items() if default in {"true", "false"}]
+    shared |= {name: str(is_on(shared, name)).lower() for name in switches}
     gates = (gate.partition("=") for gate in flags.get("feature-gates", "").split(",") if gate)
     return shared | {name: value for name, _, value in gates}
 

@@ -164,7 +164,7 @@ def _probes(check: Check, member: MemberState) -> Finding:
     if not answers:
         return check.unknown("no probe was sent")
     check = check.showing(**answers)
-    if member.flag("enable-v2") == "true":
+    if member.has_switch("enable-v2"):
         # Its client port then has only /health (NewClientHandler in server/etcdserver/api/v2http/client.go of 3.5).
         answers = {path: status for path, status in answers.items() if status != HTTPStatus.NOT_FOUND}
     failed = {path: status for path, status in answers.items() if status != HTTPStatus.OK}

@@ -45,6 +45,8 @@ def build_stacked_etcd(site: Site) -> None:
         members = site._replace(hosts=tuple(member.name for member in reversed(site.nodes[: count + 1])))
         state = {"initial-cluster-state": "existing"} if count else {}
         write_kubeadm_manifest(site, node, {"initial-cluster": members.initial_cluster()} | state)
+    if len(site.nodes) == 1:  # its manifest is unchanged
+        return
     for _ in attempts(RESTART_TIMEOUT):
         containers = _running_containers(site)
         if all(container and container != first_containers[host] for host, container in containers.items()):

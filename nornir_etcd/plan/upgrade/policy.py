@@ -26,7 +26,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from nornir_etcd.etcd import versions
-from nornir_etcd.etcd.flags import flag_faults, unrecognized_flags
+from nornir_etcd.etcd.flags import flag_faults, is_on, unrecognized_flags
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.state import ClusterState
@@ -275,9 +275,8 @@ def _v2(change: VersionChange) -> Iterator[str]:
 
 
 def _v2_on(flags: Mapping[str, str]) -> bool:
-    """Return whether flags enable the v2 API. As in Go, a flag without a value is true."""
-    served = flags.get("enable-v2", "false").lower() not in ("false", "0", "f")
-    return served or bool(flags.get("experimental-enable-v2v3"))
+    """Return whether flags enable the v2 API."""
+    return is_on(flags, "enable-v2") or bool(flags.get("experimental-enable-v2v3"))
 
 
 def _downgrade(change: VersionChange) -> Iterator[str]:
