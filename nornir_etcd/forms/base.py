@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar, NamedTuple, Protocol
+from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -21,11 +21,12 @@ class FormFile(NamedTuple):
     mode: int
 
 
-class Form(Protocol):
+class Form:
     """How etcd is configured, started, stopped and restarted on one host.
 
     A form has one text, with all that decides how etcd starts. Its static methods read such a text; they raise
     ValueError with one line if it cannot be read. Scripts are POSIX sh, and empty if the host does the work by itself.
+    A form without `can_start` has no text, and leaves out the methods for one.
     """
 
     mode: ClassVar[str]
@@ -47,8 +48,6 @@ class Form(Protocol):
     """Whether a release is a set of programs that are installed on the host, and not an image of its runtime."""
     is_in_container: ClassVar[bool] = False
     """Whether etcd runs in a container that `runtime` does not list."""
-
-    settings: Settings
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
@@ -94,14 +93,17 @@ class Form(Protocol):
     @property
     def title(self) -> str:
         """The form as a plan names it."""
+        raise NotImplementedError
 
     @property
     def starter(self) -> str:
         """What starts etcd, as a message names it."""
+        raise NotImplementedError
 
     @property
     def runtime(self) -> Runtime:
         """What lists the runs of etcd, and has their logs."""
+        raise NotImplementedError
 
     def runs(self, listed: tuple[Container, ...], own: Container | None) -> tuple[Container, ...]:  # noqa: ARG002
         """Return the runs of etcd, newest first, from those that `runtime` lists and the process on its ports."""
@@ -134,10 +136,12 @@ class Form(Protocol):
     @property
     def disable_remedy(self) -> str:
         """How an operator keeps this form from starting etcd."""
+        return ""
 
     @property
     def move_remedy(self) -> str:
         """What the tool that built a cluster in this form does after its members were moved out of it."""
+        return ""
 
     # How its text is read.
 
@@ -149,26 +153,32 @@ class Form(Protocol):
     @staticmethod
     def flags(text: str) -> dict[str, str]:
         """Return etcd's flags by name without dashes. Raises `arguments.Hidden` if the text does not show them."""
+        raise NotImplementedError
 
     @staticmethod
     def strict_flags(text: str) -> frozenset[str]:
         """Return the flags that etcd must know to start. It ignores unknown variables and keys, but not arguments."""
+        raise NotImplementedError
 
     @staticmethod
     def mounts(text: str) -> tuple[Mount, ...]:
         """Return what etcd sees of its host."""
+        raise NotImplementedError
 
     @staticmethod
     def image(text: str) -> str:
         """Return the image, or `etcd:` and the release of the program; empty if the text does not show it."""
+        raise NotImplementedError
 
     @staticmethod
     def trusted_ca(text: str) -> str:
         """Return the fingerprint of the CAs, which only the texts of this program have."""
+        raise NotImplementedError
 
     @staticmethod
     def content(text: str) -> object:
         """Return what decides whether etcd has to restart: the text without comments and the like."""
+        raise NotImplementedError
 
     @staticmethod
     def parts(text: str, path: str) -> dict[str, str]:
@@ -180,6 +190,7 @@ class Form(Protocol):
     @staticmethod
     def flag_word(value: object, name: str) -> str:
         """Return a flag as its template writes it, quoted."""
+        raise NotImplementedError
 
     def completed(self, rendered: str) -> str:
         """Return the text for what its template has rendered."""
@@ -195,6 +206,7 @@ class Form(Protocol):
 
         One stops a member from starting empty after it has lost its data, one restarts it after its CAs have changed.
         """
+        raise NotImplementedError
 
     @staticmethod
     def edited(text: str, flags: Mapping[str, str | None], image: str) -> str:
@@ -208,6 +220,7 @@ class Form(Protocol):
         Raises:
             ValueError: the text has a form that cannot be edited; the message has one line.
         """
+        raise NotImplementedError
 
     def files(self, text: str) -> tuple[FormFile, ...]:
         """Return the files to write for a text. The last one starts etcd."""
@@ -229,6 +242,7 @@ class Form(Protocol):
 
     def by_hand(self, text: str) -> str:
         """Return the command with which an operator goes back to a former text, which the host has kept."""
+        raise NotImplementedError
 
     def keep(self, text: str) -> str:  # noqa: ARG002
         """Return the script that keeps the programs of a text on the host."""

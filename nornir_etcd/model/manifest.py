@@ -5,7 +5,7 @@ from __future__ import annotations
 import difflib
 import hashlib
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cache, lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -17,7 +17,7 @@ from nornir_etcd.etcd.flags import server_flags
 from nornir_etcd.etcd.urls import CLIENT_PORT, METRICS_PORT, PEER_PORT, host_in, url_host, urls_in
 from nornir_etcd.etcd.versions import live_path, ready_path
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
-from nornir_etcd.forms import Form, reader_of, static_pod, systemd
+from nornir_etcd.forms import reader_of, static_pod, systemd
 from nornir_etcd.forms.static_pod import StaticPod
 from nornir_etcd.forms.systemd import Service
 from nornir_etcd.model.paths import layout
@@ -121,7 +121,7 @@ def render(
     values = context(member, cluster, trusted=trusted, first_start=first_start)
     form = member.form
     with template_errors(member, form.template):
-        text = form.completed(_compiled(template, type(form)).render(values, **form.template_values))
+        text = form.completed(_compiled(template, form.flag_word).render(values, **form.template_values))
     require_safeguards(text, member, trusted)
     return text
 
@@ -267,9 +267,9 @@ def _without_secrets(text: str) -> str:
 
 
 @lru_cache(maxsize=8)
-def _compiled(template: str, form: type[Form]) -> jinja2.Template:
+def _compiled(template: str, flag_word: Callable[[object, str], str]) -> jinja2.Template:
     environment = template_environment().overlay()
-    environment.filters = {**environment.filters, "flag": form.flag_word}
+    environment.filters = {**environment.filters, "flag": flag_word}
     return environment.from_string(template)
 
 

@@ -13,6 +13,7 @@ from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
 from nornir_etcd.lab.clusters.kubeadm import member_flags, write_certificates
 from nornir_etcd.lab.clusters.site import Site
 from tests.contract.releases import programs
+from tests.lab.conftest import lab_of
 from tests.lab.databases import MIB, fill, is_repaired
 from tests.lab.in_place import vary_group
 from tests.lab.test_adopt import adopt, wrong
@@ -167,3 +168,33 @@ def test_disasters_are_repaired_or_refused_before_any_change(systemd_lab: Lab, t
     else:
         assert repair.code == 0, repair.out
         assert not wrong(workspace.verify())
+
+
+def test_a_container_with_published_ports_is_read(tmp_path: Path) -> None:
+    """As in etcd's guide for containers, without TLS."""
+    with lab_of("-published", docker=3) as lab:
+        site = Site(lab, "3.5.30-0", tmp_path, tuple(node.name for node in lab.nodes))
+        site.run_on_all(
+            "docker network create --subnet 172.30.0.0/24 own && echo 1 >/proc/sys/net/ipv4/ip_forward && "
+            f"iptables -t nat -A POSTROUTING -s 172.30.0.0/24 -o eth0 -j MASQUERADE && docker pull --quiet {site.image}"
+        )
+        for node in site.nodes:
+            flags = {"name": node.name, "data-dir": "/etcd-data"}
+            flags["initial-cluster"] = site.initial_cluster().replace("https:", "http:")
+            for port, advertised, number in (("client", "advertise", 2379), ("peer", "initial-advertise", 2380)):
+                flags[f"listen-{port}-urls"] = f"http://0.0.0.0:{number}"
+                flags[f"{advertised}-{port}-urls"] = f"http://{node.address}:{number}"
+            options = "--network own -p 2379:2379 -p 2380:2380 --volume /var/lib/etcd:/etcd-data --restart always"
+            words = " ".join(f"--{name} {value}" for name, value in flags.items())
+            node.run(f"docker run --detach --name etcd {options} {site.image} etcd {words}")
+        site.run_on_all("for _ in $(seq 30); do docker exec etcd etcdctl put key value && exit; sleep 1; done; exit 1")
+        done = adopt(lab, tmp_path)
+        assert done.code == 0, done.out + done.err
+        workspace = Workspace(lab, tmp_path / "etcd")
+        vary_group(workspace, etcd_programs=str(programs("3.5.30-0", tmp_path / "programs")))
+        assert wrong(workspace.verify()) == {"tls.missing"}
+        for words in READING:
+            succeed(workspace, *words)
+        succeed(workspace, "move-leader", "--to", "node-2")
+        answer = workspace.finish(workspace.start("safe-to-stop", "node-1"))
+        assert answer.code == 0, answer.out

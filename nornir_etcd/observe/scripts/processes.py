@@ -28,6 +28,7 @@ class EtcdProcess(NamedTuple):
     starter: Starter | None  # None if no service runs it
     mounts: tuple[Mount, ...]
     problem: str  # why its configuration file cannot be read, so that it has no flags
+    is_published: bool = False  # it has a network of its own, and another process passes the host's ports on to it
 
     @property
     def label(self) -> str:
@@ -80,7 +81,26 @@ def _process(pid: int, block: str) -> EtcdProcess | None:
     if not is_etcd or is_proxy or "version" in flags or program.startswith(("etcdctl", "etcdutl")):
         return None
     starter = next(iter(boot.parse_starters(block)), None)
-    return EtcdProcess(pid, flags, starter, process_mounts(lines["own"], lines["host"]), problem)
+    return EtcdProcess(
+        pid, flags, starter, process_mounts(lines["own"], lines["host"]), problem, bool(lines["network"])
+    )
+
+
+def with_published(listeners: Iterable[Listener], processes: Iterable[EtcdProcess]) -> tuple[Listener, ...]:
+    """Return the listeners, with an etcd in place of the proxy that holds its ports for it."""
+    published = [
+        process
+        for process in processes
+        if process.is_published and any(url.rstrip("/").endswith(f":{PEER_PORT}") for url in process.peer_urls)
+    ]
+    if len(published) != 1:
+        return tuple(listeners)
+    return tuple(
+        Listener(listener.port, listener.address, published[0].pid, "etcd")
+        if listener.port in {CLIENT_PORT, PEER_PORT} and listener.process != "etcd"
+        else listener
+        for listener in listeners
+    )
 
 
 def process_at(address: str, processes: Iterable[EtcdProcess], listeners: Iterable[Listener]) -> Process | None:

@@ -1,14 +1,23 @@
 # shellcheck shell=sh
 # Shows what the etcd processes of a host really have: their arguments, their environment, and the file that they name.
 
-# etcd_processes: prints their folders in /proc. A container with a network of its own counts as another host. The
-# program's own file counts: a script that starts etcd may have the same name.
+# etcd_processes: prints their folders in /proc. A container with a network of its own counts as another host, unless it
+# is published. The program's own file counts: a script that starts etcd may have the same name.
 etcd_processes() {
     # shellcheck disable=SC2012,SC2013 # one process for all links; the lines have no spaces
     for process in $(ls -l /proc/[0-9]*/exe 2>/dev/null | sed -nE 's|.* (/proc/[0-9]+)/exe -> .*/etcd[^/]*$|\1|p'); do
-        # shellcheck disable=SC3013 # dash and busybox have -ef
-        [ ! "$process/ns/net" -ef /proc/self/ns/net ] || echo "$process"
+        if shares_network "$process" || is_published "$process" 2>/dev/null; then echo "$process"; fi
     done
+}
+# shellcheck disable=SC3013 # dash and busybox have -ef
+shares_network() { [ "$1/ns/net" -ef /proc/self/ns/net ]; }
+# is_published PROCESS: whether its peers reach it at an address or the name of this host, as with `docker run -p`.
+is_published() {
+    own=$(uname -n; ip -o address show scope global | awk '{ sub("/.*", "", $4); print $4 }')
+    { tr '\000' '\n' <"$1/cmdline"; variables_of "$1"; config_of "$1"; } |
+        awk 'wanted { print } { name = tolower($0); wanted = name ~ /^--?initial-advertise-peer-urls$/ }
+            name ~ /initial.advertise.peer.urls/' |
+        grep -oE '://[^/, ]+:[0-9]+' | sed -E 's,^://\[?,,; s/\]?:[0-9]+$//' | grep -qxF -e "$own"
 }
 # variables_of PROCESS: prints its variables for etcd. Scripts keep passwords for etcd's clients among them.
 variables_of() { tr '\000' '\n' <"$1/environ" | sed -nE '/^[^=]*(PASS|SECRET)/d; /^ETCD_/p'; }
@@ -33,6 +42,7 @@ mounts_of() {
 show_process() {
     printf 'process %s\n' "${1#/proc/}"
     readlink "$1/exe" | sed 's,.*/,program ,'
+    shares_network "$1" || echo 'network own'
     readlink "$1/cwd" | sed 's/^/directory /'
     tr '\000' '\n' <"$1/cmdline" | sed 's/^/word /'
     variables_of "$1" | sed 's/^/variable /'

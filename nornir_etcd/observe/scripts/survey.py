@@ -120,7 +120,9 @@ class Survey(NamedTuple):
         sockets = _listeners(output)
         process = None
         if not isinstance(sockets, Unknown):
-            process = processes.process_at(self.address, processes.parse_processes(output["processes"].stdout), sockets)
+            running = processes.parse_processes(output["processes"].stdout)
+            sockets = processes.with_published(sockets, running)
+            process = processes.process_at(self.address, running, sockets)
         containers = output.read("containers", runtime.parse_containers, "containers of the runtime")
         if not isinstance(containers, Unknown):
             containers = paths.form.runs(containers, _run_of(process, sockets))
