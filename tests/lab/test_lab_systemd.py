@@ -10,6 +10,7 @@ import pytest
 
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.texts import unit
+from nornir_etcd.texts.service import WRAPPERS
 from tests.lab.conftest import lab_of
 from tests.lab.test_lab_life import index_of, start_pod, traces
 
@@ -121,8 +122,7 @@ def test_a_unit_is_confined_and_comes_back_beside_a_static_pod_until_the_host_is
 def test_units_and_environments_are_read_as_systemd_reads_them(machines: Lab, newline: str) -> None:
     root = machines.root("node-2")
     path = "/etc/systemd/system/etcd@a-b.service"
-    names = "token observed texts data guard wal_head fifths peers address user removed replaced"
-    functions = load_scripts("observe/scripts/survey.sh", **dict.fromkeys(names.split(), "-"), limit=10**6, unit=path)
+    functions = load_scripts("observe/scripts/service.sh", limit=10**6, wrappers=" ".join(WRAPPERS))
     program = root / "usr/local/bin/echo-words"
     program.write_text(ECHO)
     program.chmod(0o755)
@@ -132,7 +132,7 @@ def test_units_and_environments_are_read_as_systemd_reads_them(machines: Lab, ne
             (root / name[1:]).write_text(text, newline=newline)
         machines.run("node-2", "systemctl daemon-reload && systemctl start etcd@a-b")
         words, _, variables = (root / "run/words").read_bytes().decode().partition("=\n")
-        machines.run("node-2", f"{functions}\nservice >/run/shown")
+        machines.run("node-2", f"{functions}\nservice {path} >/run/shown")
         shown = (root / "run/shown").read_bytes().decode()
         assert [word.value for word in unit.command_words(shown)] == words.split("\0")[:-1]
         own = {one.value for one in unit.environment_variables(shown) if one.value.startswith("ETCD_")}
