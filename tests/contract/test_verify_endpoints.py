@@ -32,7 +32,8 @@ def verify(cluster: EtcdCluster, *words: str) -> Done:
     """Run verify with nothing but endpoints and certificates."""
     endpoints = ",".join(node.client_url for node in cluster.nodes)
     files = cluster.client_files
-    options = ("--cacert", str(cluster.ca.path), "--cert", str(files.cert), "--key", str(files.key))
+    paths = {"--cacert": cluster.ca.path, "--cert": files.cert, "--key": files.key}
+    options = [f"{option}={path}" for option, path in paths.items() if option not in words]
     return run(PROGRAM, "verify", "--endpoints", endpoints, *options, *words, cwd=cluster.directory)
 
 

@@ -11,7 +11,6 @@ from nornir_etcd.plan.members.data_directory import returning
 GUIDE = "https://etcd.io/docs/v3.5/op-guide/maintenance/"
 CORRUPTION = "https://etcd.io/docs/v3.5/op-guide/data_corruption/"
 DEFRAGMENT = "etcdctl defrag --command-timeout=10m"
-MAINTAIN = "run `nornir-etcd maintain`"
 SEE_RUN = "see the notes and errors of this run for why that is left"
 MAINTAIN = "nornir-etcd maintain"
 ACCEPT_RESTART = " --accept-restart"
@@ -31,7 +30,7 @@ def alarm_remedy(kind: str, state: ClusterState, *, is_maintained: bool = False)
 
 def _nospace_remedy(state: ClusterState) -> str:
     if not space.full_members(state):  # the quota was raised since, or space was freed
-        return MAINTAIN if state.cluster.declared else _by_hand(DISARM)
+        return f"run `{MAINTAIN}`" if state.cluster.declared else _by_hand(DISARM)
     statuses = [member.status for member in state.members if member.status]
     if unsafe := next(filter(None, map(space.unknown_release, statuses)), ""):
         if not state.cluster.declared:

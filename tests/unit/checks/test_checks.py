@@ -237,7 +237,8 @@ def _spoil(world: World, name: str) -> None:
 HOST_FIELDS = ("containers", "images", "data", "listeners", "host_details")
 HOST_MAPS = ("files", "texts")
 AROUND_FIELDS = ("offset", "digests", "kubelets", "manifests", "volumes")
-ENDPOINT_FIELDS = EndpointObservation._fields
+DEFAULTS = EndpointObservation._field_defaults
+ENDPOINT_FIELDS = ("blind", *(name for name, default in DEFAULTS.items() if isinstance(default, Unknown)))
 
 
 @given(

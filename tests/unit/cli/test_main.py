@@ -146,7 +146,7 @@ def test_a_bad_file_is_reported_with_the_faults_location(workspace: Path, name: 
 
 BAD_OPTIONS = {
     "missing configuration": (("--config", "no.yaml"), "no.yaml: expected Nornir's configuration, found no file"),
-    "folder as configuration": (("--config", "."), ".: expected Nornir's configuration, found no file"),
+    "folder as configuration": (("--config", "."), ".: expected the file with Nornir's configuration, found a folder"),
     "unknown host": (("--hosts", "node-9"), "--hosts: node-9 is not in the group etcd; it contains node-1, "),
     "host of another group": (("--hosts", "node-1,bastion"), "--hosts: bastion is not in the group etcd; "),
     "malformed variable": (("--set", "etcd_version"), "--set: expected KEY=VALUE, found 'etcd_version'"),

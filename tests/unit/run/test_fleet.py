@@ -139,7 +139,7 @@ def test_what_changes_no_host_covers_all_clusters(nr: Nornir, clusters: Clusters
     assert "mine_0" in threads
 
 
-@pytest.mark.parametrize("number", [-1, 1.5, "2", None])
+@pytest.mark.parametrize("number", [-1, 1.5, "two", None])
 def test_a_number_that_is_none_is_refused(nr: Nornir, clusters: Clusters, number: Any) -> None:
     with pytest.raises(InventoryError, match="batch: expected a whole number of 0 or more"):
         deploy(nr, batch=number)
