@@ -40,13 +40,13 @@ def build_stacked_etcd(site: Site) -> None:
         (node.root() / DATA[1:]).mkdir(mode=0o700)
         write_kubeadm_manifest(site, node, {"initial-cluster": site.initial_cluster()})
     site.await_health(CLIENT.etcdctl)
+    if len(site.nodes) == 1:  # nobody has joined
+        return
     first_containers = _running_containers(site)
     for count, node in enumerate(site.nodes):
         members = site._replace(hosts=tuple(member.name for member in reversed(site.nodes[: count + 1])))
         state = {"initial-cluster-state": "existing"} if count else {}
         write_kubeadm_manifest(site, node, {"initial-cluster": members.initial_cluster()} | state)
-    if len(site.nodes) == 1:  # its manifest is unchanged
-        return
     for _ in attempts(RESTART_TIMEOUT):
         containers = _running_containers(site)
         if all(container and container != first_containers[host] for host, container in containers.items()):
