@@ -51,4 +51,4 @@ def test_a_plain_cluster_is_read_and_maintained_and_its_backup_is_restored(syste
     name = ours.deploy().cluster["name"]
     restored = ours.run("restore", "--from", "etcd", "--confirm", name)
     assert restored.code == 0, restored.out + restored.err
-    assert ours.run("usage").cluster["usage"]["keys"] == 1
+    assert ours.run("usage").cluster["usage"]["total"]["key_count"] == 1
