@@ -114,3 +114,23 @@ def test_a_host_that_loses_power_during_a_move_starts_etcd_once(kubespray: Works
             time.sleep(0.5)
         assert kubespray.deploy().cluster["outcome"] == "changed"
         assert kubespray.deploy().cluster["outcome"] == "unchanged"
+
+
+@pytest.mark.long
+def test_a_move_is_finished_after_a_power_failure_that_left_both_files(kubespray: Workspace) -> None:
+    lab, host = kubespray.lab, "node-1"
+    deploy_as(kubespray, "manifest")
+    kubespray.deploy("--hosts", host, code=4)  # the others are yet to be moved
+    deploy_as(kubespray, "systemd")
+    slow = '#!/bin/sh\n[ "$2" != enable ] || { touch /run/held; sleep 600; }\nexec /usr/bin/systemctl "$@"\n'
+    lab.node(host).write("/usr/local/bin/systemctl", slow, 0o755)
+    with Watched(kubespray, "deploy", "--hosts", host) as run:
+        run.step("step-started", "move-member")
+        lab.run(host, "until [ -e /run/held ]; do sleep 0.2; done; rm /run/held /usr/local/bin/systemctl", timeout=120)
+        lab.kill(host)
+        run.kill()
+    lab.start(host)
+    lab.run(host, "until pgrep -x etcd; do sleep 0.2; done", timeout=60)
+    assert "its move to the service etcd.service is not finished" in kubespray.run("verify", "-v").out
+    assert kubespray.deploy("--hosts", host).cluster["outcome"] == "changed"
+    assert kubespray.deploy().cluster["outcome"] == "unchanged"

@@ -76,7 +76,7 @@ def compared(facts: ClusterFacts, member: str) -> bool:
 
 
 @check.member("manifest.drift", HOST, "critical", only=compared)
-def _manifest(check: Check, member: MemberState) -> Finding:
+def _manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - one for each cause
     """Is the manifest on the host the one that deploy would write?
 
     The planner compares it in the same way. A difference that deploy would not change does not count.
@@ -94,6 +94,8 @@ def _manifest(check: Check, member: MemberState) -> Finding:
         if member.is_overdue and member.awaits_start:
             return check.warning("the service was not restarted since its unit was changed", DEPLOY)
         return check.ok("deploy would not change the manifest")
+    if member.is_moving and member.has_manifest:
+        return check.warning(f"its move to {member.form.title} is not finished", DEPLOY, diff=diff)
     origin, remedy = "is", f"{remedy_for(member, check.state)}, or copy the change to the inventory"
     if is_roles(member):
         origin = "comes from the Ansible role and is"
