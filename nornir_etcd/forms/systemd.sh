@@ -41,8 +41,8 @@ stays() {
 can_install() {
     ! stays "$1" "$2" || return 0
     find_release "$1"
-    [ -n "$folder" ] || can_write "$2/etcd" 1
-    for path in ${folder:+"$folder"/etcd*}; do
+    [ -n "$folder" ] || { can_write "$2/etcd" 1; return; }
+    for path in "$folder"/etcd*; do
         digest=$(sha256sum <"$path")
         can_write "$2/${path##*/}" "$(wc -c <"$path")" "${digest%% *}"
     done
