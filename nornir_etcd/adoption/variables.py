@@ -51,7 +51,8 @@ def member_variables(name: str, host: HostFacts, origin: Origin) -> dict[str, An
 
 def _files(host: HostFacts, origin: Origin) -> dict[str, Any]:
     """Return the paths of certificates and keys. Folders come first, because other defaults follow from them."""
-    flags, folder = host.flags, posixpath.dirname(host.flags.get("cert-file") or host.flags.get("peer-cert-file", ""))
+    flags = host.flags
+    folder = posixpath.dirname(host.flags.get("cert-file") or host.flags.get("peer-cert-file", ""))
     if origin.preset == "cfssl":  # all paths of our own certificates follow from this folder
         return {"ca_dir": posixpath.dirname(folder)}
     files: dict[str, Any] = {

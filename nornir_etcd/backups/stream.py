@@ -61,7 +61,7 @@ def unpacking_errors(name: str, packing: str) -> Iterator[None]:
         yield
     except NornirEtcdError:
         raise
-    except Exception as error:
+    except Exception as error:  # each decompressor has its own errors
         if isinstance(error, (MemoryError, ImportError)) or "not enough memory" in str(error):  # the latter is zstd's
             found = f"a Python without {error.name}" if isinstance(error, ImportError) else "too little memory"
             remedy = "unpack it yourself, and pass the snapshot"

@@ -13,7 +13,7 @@ USUAL = (b"/registry/", b"/kubernetes.io/", OPENSHIFT)
 SAMPLE_BYTES = 256
 """The beginning of a value that is looked at. It has the group and the kind."""
 MOST = 1000
-"""Prefixes that are told apart. Hosted control planes share an etcd among some hundred clusters."""
+"""Prefixes that are counted separately. Hosted control planes share an etcd among some hundred clusters."""
 _ENCRYPTED = b"k8s:enc:"
 _BINARY = (b"k8s\0", _ENCRYPTED)
 """How protobuf begins (runtime/serializer/protobuf in apimachinery), and what is encrypted at rest."""

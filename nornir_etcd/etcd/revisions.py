@@ -123,7 +123,8 @@ def _leaf_numbers(read: Read, meta: Meta, root: bytes, pages: int) -> bytearray:
     """Return a byte for each page, which marks the leaves. They all have the same depth, so only branches are read."""
     head = meta.layout.head
     branch = meta.layout.branch
-    marks, level = bytearray(pages), [head.unpack_from(root)[0]]
+    marks = bytearray(pages)
+    level = [head.unpack_from(root)[0]]
     while level:
         branches, level, kind = sorted(level), [], 0
         for number in branches:

@@ -136,7 +136,8 @@ def _connect(label: str, address: str, port: int, timeout: float, dial: tls.Dial
     try:
         return dial(address, port, timeout)
     except ConnectionRefusedError as error:
-        reason, remedy = "connection refused", errors.RUNNING
+        reason = "connection refused"
+        remedy = errors.RUNNING
         raise EtcdUnreachable(label, expected="a connection", found=reason, remedy=remedy) from error
 
 

@@ -158,7 +158,8 @@ def as_found(member: Member, text: str | None, newest: str = "") -> Settings:
         text: the text with which it runs.
         newest: the newest release that a member has: see `newest_tag`.
     """
-    settings, present = member.settings, image_of(text or "")
+    settings = member.settings
+    present = image_of(text or "")
     name, _, tag = present.partition("@")[0].rpartition(":")
     if settings.etcd_preset == "cfssl" or version_or_none(tag) is None:
         return settings
@@ -191,13 +192,17 @@ def _release(tag: str) -> tuple[int, ...]:
 
 def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:
     """Return the flags to change. Those that the next minor release does not know are translated."""
-    settings, text = member.settings, member.manifest or ""
+    settings = member.settings
+    text = member.manifest or ""
     inventory_flags = {
         flag: str(getattr(settings, name)) for name, flag in FLAGS.items() if name in member.set_variables
     }
     inventory_flags |= settings.etcd_extra_args
-    former, expected = version_or_none(image_tag(image_of(text))), parse_version(settings.etcd_version)
-    flags, changes, reasons = {**present, **inventory_flags}, dict[str, str | None](), list[str]()
+    former = version_or_none(image_tag(image_of(text)))
+    expected = parse_version(settings.etcd_version)
+    flags = {**present, **inventory_flags}
+    changes = dict[str, str | None]()
+    reasons = list[str]()
     if former is not None and former.line != expected.line:
         effective = _spelled_out(member, flags)
         changes, reasons = translate_flags(effective, expected)

@@ -277,7 +277,8 @@ class MemberState(Member):
     @property
     def other_release(self) -> str:
         """The release that its service still runs, if another one has replaced it on disk; otherwise empty."""
-        container, on_disk = self.host.container, release_of(self.manifest or "")
+        container = self.host.container
+        on_disk = release_of(self.manifest or "")
         is_running = container is not None and container.running and self.form.has_programs
         running = container.image.rpartition(":")[2] if container is not None and is_running else ""
         return running if on_disk and on_disk != running else ""

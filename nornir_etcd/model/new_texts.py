@@ -95,14 +95,16 @@ def in_expected_form(member: MemberState, text: str) -> MemberState:
     Raises:
         Uneditable: the text cannot be edited.
     """
-    former, present = member.former_manifest, member.present or ""
+    former = member.former_manifest
+    present = member.present or ""
     if isinstance(member.written_flags, Unknown):
         raise Uneditable(member.name, Fault(member.written_flags.reason, _STAYS))
     text = f"{but_for_trust(text)}\n"  # its note about the CAs is only for clusters that this program builds
     if former is not None and isinstance(member.form, reader_of(former)) and not docker_options(former):
         text = text if member.has_other_data(former) else former
     if former != present:
-        flags, expected = host_flags(text), _known_flags(present, member)
+        flags = host_flags(text)
+        expected = _known_flags(present, member)
         if member.form.is_watched:
             expected[_METRICS] = _with_probes(expected.get(_METRICS, ""))
         elif text == former and _METRICS not in flags and expected.get(_METRICS) == METRICS_URL:
@@ -126,7 +128,8 @@ def _known_flags(present: str, member: MemberState) -> dict[str, str]:
 
     etcd ignores variables that it does not know, but not flags.
     """
-    release, flags = parse_version(member.settings.etcd_version), host_flags(present)
+    release = parse_version(member.settings.etcd_version)
+    flags = host_flags(present)
     in_command = reader_of(present).strict_flags(present)
     # A flag without a value is true; a variable without one is not set.
     return {

@@ -50,7 +50,8 @@ def observe_host(task: Task, cluster: Cluster, *, host_details: bool = False, fu
     """
     member = cluster.member(task.host.name)
     peers = [peer.address for peer in cluster.members if peer != member] + list(further)
-    runtime, token = member.form.runtime, secrets.token_hex(8)
+    runtime = member.form.runtime
+    token = secrets.token_hex(8)
     survey = Survey(layout(member.settings), runtime, token, member.address, peers, host_details)
     try:
         done = _survey(task, survey.script(), "look at the host")

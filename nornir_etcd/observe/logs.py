@@ -48,7 +48,8 @@ def read_last_lines(task: Task, cluster: Cluster) -> Maybe[list[str]]:
     member = cluster.member(task.host.name)
     runtime = member.form.runtime
     if host.container is None:
-        expected, remedy = "an etcd that runs or has run", f"read `{member.form.start_log}` there"
+        expected = "an etcd that runs or has run"
+        remedy = f"read `{member.form.start_log}` there"
         return Unknown(str(CommandFailed("no log", host=member.name, expected=expected, found="none", remedy=remedy)))
     return _lines(task, runtime.last_lines(host.container.id, LINES))
 

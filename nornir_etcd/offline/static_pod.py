@@ -43,7 +43,8 @@ class OfflinePod(Offline):
 
     def tool_fault(self, member: MemberState, release: Version) -> Fault:
         """The runtime's own client runs the image, because crictl cannot."""
-        tools, image = " or ".join(tools_of(release)), image_of(member.manifest or "")
+        tools = " or ".join(tools_of(release))
+        image = image_of(member.manifest or "")
         client = member.form.runtime.run("", "", (), "").split()[0]
         remedy = f"see that `{client} run` works on the host; if the image has no such program, upgrade etcd"
         return Fault(f"expected {tools} of {release} in {image}, found none that runs", remedy)
@@ -79,7 +80,8 @@ class OfflinePod(Offline):
 
 def _kubelet_fault(member: MemberState) -> Fault | None:
     """Return that no kubelet is known to run the member from its manifest."""
-    details, folder = member.host_details, member.paths.manifests
+    details = member.host_details
+    folder = member.paths.manifests
     if isinstance(details.kubelets, Unknown):
         return Fault(f"it is not known whether a kubelet runs: {details.kubelets.reason}", "look at it on the host")
     if not details.kubelets:
@@ -96,7 +98,9 @@ def _kubelet_fault(member: MemberState) -> Fault | None:
 
 def _image_fault(member: MemberState, manifest: str) -> Fault | None:
     """Return that the kubelet would need a registry, or start another image than the one that runs."""
-    images, running, image = member.host.images, member.host.container, image_of(manifest)
+    images = member.host.images
+    running = member.host.container
+    image = image_of(manifest)
     if isinstance(images, Unknown) or running is None:
         return Fault("its containers and images are not known", "see that the runtime answers on the host")
     name, _, digest = image.partition("@")

@@ -147,7 +147,9 @@ def _beginning(chunks: Iterator[Any]) -> tuple[bytes, int]:
 
 def _script(member: MemberState, image: str, manifest: str, size: int) -> str:
     settings, paths, token = member.settings, member.paths, secrets.token_hex(4)
-    runtime, name, copy = form_of(settings).runtime, f"rehearsal-{token}", f"{paths.data}/{REHEARSAL}{token}"
+    runtime = form_of(settings).runtime
+    name = f"rehearsal-{token}"
+    copy = f"{paths.data}/{REHEARSAL}{token}"
     flags = flags_for_copy(manifest, parse_version(image.rpartition(":")[2]), copy)
     return load_scripts(
         "ssh/failing.sh",

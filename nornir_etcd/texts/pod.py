@@ -144,7 +144,8 @@ def container_mounts(spec: dict[str, Any], container: dict[str, Any]) -> tuple[M
     }
     mounts = []
     for mount in mappings_in(container, "volumeMounts"):
-        path, below = mount.get("mountPath"), mount.get("subPath") or ""
+        path = mount.get("mountPath")
+        below = mount.get("subPath") or ""
         if not isinstance(path, str) or not path.startswith("/"):
             continue
         host_path = volumes.get(str(mount.get("name")), "")
@@ -195,7 +196,8 @@ def flags_of(words: Sequence[str], names: Iterable[str], program: str) -> dict[s
     index = _first_flag(words, program)
     while index < len(words):
         name, equals, value = words[index].partition("=")
-        first, head = index, name + equals
+        first = index
+        head = name + equals
         flag = name[2:].replace("_", "-") if name.startswith("--") else ""
         if words[index] == "--":
             raise ValueError("expected only flags, found the word --")

@@ -84,7 +84,8 @@ def _expected(
     changed, added, removed = _changes(words, name, flags)
     count = len(edited_container.get("command") or [])
     kept = [(index, changed.get(index, word)) for index, word in enumerate(words) if index not in removed]
-    command, args = [word for index, word in kept if index < count], [word for index, word in kept if index >= count]
+    command = [word for index, word in kept if index < count]
+    args = [word for index, word in kept if index >= count]
     (args or command).extend(added)
     lists = {"command": command, "args": args}
     edited_container |= {key: words for key, words in lists.items() if words or edited_container.get(key)}

@@ -203,7 +203,8 @@ def _words(path: str, line: re.Match[str], specifiers: Mapping[str, str]) -> Ite
             raise Hidden(f"{path} has systemd's specifier {match[0]}, which is not known here")
         return specifiers[match[1]]
 
-    position, content = line.start(1), line.string
+    position = line.start(1)
+    content = line.string
     while position < line.end():
         if space := re.compile(rf"(?:{_CONTINUED}|\s)+").match(content, position, line.end()):
             position = space.end()

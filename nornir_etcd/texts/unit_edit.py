@@ -84,7 +84,8 @@ def _in_unit_and_environment(text: str, present: Mapping[str, str], changes: Map
 
 def _edits(text: str, name: str, value: str | None) -> Iterator[tuple[str, Edit]]:
     """Yield the edits for a flag that the text has, each with the path of its part."""
-    contents, command = parts(text), etcd_words(text)
+    contents = parts(text)
+    command = etcd_words(text)
     in_command = [words for flag, words in flag_words(text) if flag == name]
     as_variable = [variable for variable in environment_variables(text) if flag_name(variable.value) == name]
     if any(not word.path for words in in_command for word in words):
@@ -117,8 +118,10 @@ def _word_removal(text: str, words: list[Word]) -> Edit:
 
 def _removal(content: str, variable: Word) -> Edit:
     """Return the edit that removes a variable, and its line if it is alone there. `Environment=` would reset them."""
-    start, end = content.rfind("\n", 0, variable.start) + 1, content.index("\n", variable.end)
-    before, after = content[start : variable.start], content[variable.end : end]
+    start = content.rfind("\n", 0, variable.start) + 1
+    end = content.index("\n", variable.end)
+    before = content[start : variable.start]
+    after = content[variable.end : end]
     if variable.is_line or (re.fullmatch(r"[ \t]*Environment[ \t]*=[ \t]*", before) and not after.strip()):
         return Edit(start, end + 1, "")
     return Edit(variable.start, variable.end, "")

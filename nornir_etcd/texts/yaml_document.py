@@ -35,11 +35,13 @@ def load(text: str, source: object, kind: str = "safe") -> Any:
         check_limits(text, source)
         return yaml.load(text)
     except _RefusedValue as error:
-        at, problem = error.node.start_mark.index, _refused(error.node, text)
+        at = error.node.start_mark.index
+        problem = _refused(error.node, text)
     except MarkedYAMLError as error:
         at, problem = _syntax(str(error.problem), error.problem_mark.index if error.problem_mark else 0, text)
     except ReaderError as error:
-        at, problem = error.position, f"expected text, found the control character U+{error.character:04X}; remove it"
+        at = error.position
+        problem = f"expected text, found the control character U+{error.character:04X}; remove it"
     except MemoryError:
         raise InventoryError(f"{source}: expected enough memory to read it, found too little") from None
     line = text.count("\n", 0, at) + 1

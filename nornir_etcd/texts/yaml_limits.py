@@ -18,7 +18,7 @@ MAX_CHARACTERS = 200_000_000
 
 
 def check_limits(text: str, source: object) -> None:
-    """Refuse a document that exceeds a limit, without building it. Errors of syntax are left to whoever loads it.
+    """Refuse a document that exceeds a limit, without building it. Errors of syntax are left to the loader.
 
     Raises:
         InventoryError: with the line and the limit.

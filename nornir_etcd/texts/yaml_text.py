@@ -195,7 +195,8 @@ def append_items(text: str, sequence: yaml.SequenceNode, values: Iterable[str], 
     end = last.end_mark.index
     if sequence.flow_style:
         return Edit(end, end, "".join(f", {quoted(value)}" for value in values))
-    before, at = _before(text, last), _line_end(text, end)
+    before = _before(text, last)
+    at = _line_end(text, end)
     return Edit(at, at, "".join(f"{_newline(text)}{before}{_plain(value)}" for value in values))
 
 
@@ -206,7 +207,8 @@ def remove_item(text: str, sequence: yaml.SequenceNode, at: int) -> Edit:
         ValueError: the item spans several lines, or does not follow a dash.
     """
     item = sequence.value[at]
-    start, end = item.start_mark.index, item.end_mark.index
+    start = item.start_mark.index
+    end = item.end_mark.index
     if sequence.flow_style:
         if not at:
             raise ValueError(f"expected to keep the first item in line {item.start_mark.line + 1}")
@@ -246,7 +248,8 @@ def insert_entries(text: str, pair: tuple[yaml.Node, yaml.Node], entries: dict[s
         if text[start] != "{":
             raise ValueError(f"expected a brace, found something else in line {node.start_mark.line + 1}")
         return Edit(start + 1, start + 1, quoted(entries)[1:-1] + (", " if node.value else ""))
-    first, at = node.value[0][0].start_mark, _line_end(text, key.end_mark.index)
+    first = node.value[0][0].start_mark
+    at = _line_end(text, key.end_mark.index)
     if first.index <= at:
         raise ValueError(f"expected a mapping below its key, found something else in line {first.line + 1}")
     start = f"{_newline(text)}{' ' * first.column}"

@@ -34,7 +34,8 @@ def start_member(task: Task, work: Work, first_start: FirstStart | None = None, 
 
     A member that joins a cluster first starts as a learner.
     """
-    cluster, observation = work.cluster, work.observation
+    cluster = work.cluster
+    observation = work.observation
     text = {"first_start": first_start, "planned": work.manifest}
     written = task.run(task=write_manifest, cluster=cluster, observation=observation, take_out=take_out, **text)[0]
     wait = await_learner if first_start else await_member

@@ -49,7 +49,8 @@ def _start_learner(task: Task, work: Work) -> Result:
 
     Its manifest names the members in the observation, which must be up to date.
     """
-    member, live = work.cluster.member(task.host.name), live_list(work.observation)
+    member = work.cluster.member(task.host.name)
+    live = live_list(work.observation)
     first_start = joining_start(member, live) if live else None
     if first_start is None:
         urls = sorted(url for info in live.members for url in info.peer_urls) if live else []

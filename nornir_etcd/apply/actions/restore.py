@@ -108,7 +108,8 @@ def _start_restored_member(task: Task, work: Work) -> Result:
 
     The alarms of its former cluster are disarmed.
     """
-    cluster, host = work.cluster, observe_host(task, work.cluster).result
+    cluster = work.cluster
+    host = observe_host(task, work.cluster).result
     observation = replace(work.observation, hosts={**work.observation.hosts, host.host: host})
     member = MemberState.of(cluster.member(task.host.name), host)
     if not member.paths.foreign or not member.host.has(member.paths.stopped):

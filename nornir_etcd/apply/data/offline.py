@@ -45,7 +45,8 @@ def defragment_offline(task: Task, state: ClusterState, compacted: int) -> Resul
     reading = read_start(task, state)
     if (obstacle := stop_obstacle(member, reading)) or isinstance(reading, Unknown):
         raise StepFailed("not defragmented", host=member.name, remedy=obstacle)
-    offline, staging = offline_of(member), member.paths.defragmenting
+    offline = offline_of(member)
+    staging = member.paths.defragmenting
     name = f"etcd-defrag-{secrets.token_hex(4)}"
     tool = offline.tool(member, reading, name, staging, "defrag", f"--data-dir={staging}")
     start = time.monotonic()

@@ -126,7 +126,8 @@ def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
 
 def _replay_call(member: Member, copy: str, seconds: int) -> str:
     """Return the line that runs etcd on the copy."""
-    name, runtime = f"replay-{secrets.token_hex(4)}", member.form.runtime
+    name = f"replay-{secrets.token_hex(4)}"
+    runtime = member.form.runtime
     client_url, peer_url = "http://127.0.0.1:2379", "http://127.0.0.1:2380"
     flags = [f"--name={member.etcd_name}", f"--data-dir={copy}", "--logger=zap", f"--listen-client-urls={client_url}"]
     flags += [f"--listen-peer-urls={peer_url}", f"--advertise-client-urls={client_url}"]

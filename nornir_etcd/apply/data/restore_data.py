@@ -185,7 +185,9 @@ def restore_script(member: Member, new: NewData) -> str:
         flags.append("--skip-hash-check")
     if has_feature(version, BUMP_REVISION):
         flags += [f"--bump-revision={new.bump}", "--mark-compacted"]
-    image, folders, run = settings.etcd_image, (posixpath.dirname(new.snapshot), staging), form_of(settings).runtime.run
+    image = settings.etcd_image
+    folders = (posixpath.dirname(new.snapshot), staging)
+    run = form_of(settings).runtime.run
     restore = run(image, name, folders, *tool, "restore", new.snapshot, *flags)
     check = "" if new.checksum else run(image, f"{name}-check", folders, *tool, "status", new.snapshot)
     paths = {"made": restored_folder(member, new.token), "staging": staging, "snapshot": new.snapshot}

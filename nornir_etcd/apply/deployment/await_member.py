@@ -257,7 +257,8 @@ def await_container(task: Task, member: Member, earlier: Sequence[str], name: st
         StepFailed: no new container appeared in time.
         RemoteError: the host could not be read or changed.
     """
-    seconds, runtime = member.settings.etcd_start_timeout, member.form.runtime
+    seconds = member.settings.etcd_start_timeout
+    runtime = member.form.runtime
     if_none = "exit 1" if not member.form.is_watched and name == ETCD else _REQUIRE_KUBELET
     script = f"(\n{runtime.await_container(earlier, seconds, name)}\n) || {if_none}"
     deadline, purpose = seconds + LOG_DEADLINE, f"wait for {name}"
@@ -274,7 +275,8 @@ def await_stop(task: Task, member: Member, name: str = "etcd") -> Completed:
     kubeadm waits for the same time.
     """
     seconds = member.settings.etcd_start_timeout
-    script, deadline = member.form.runtime.await_stop(seconds, name), seconds + LOG_DEADLINE + PUSH_DEADLINE
+    script = member.form.runtime.await_stop(seconds, name)
+    deadline = seconds + LOG_DEADLINE + PUSH_DEADLINE
     return run_script(task.host, task.nornir.config, script, deadline=deadline, check=False, purpose="wait for a stop")
 
 

@@ -56,7 +56,9 @@ def move_member(task: Task, cluster: Cluster, observation: ClusterObservation, p
         RemoteError: the host could not be read or changed.
     """
     member = member_state(task, cluster, observation)
-    paths, form, former = member.paths, member.form, in_other_form(member)
+    paths = member.paths
+    form = member.form
+    former = in_other_form(member)
     text = completed(planned, member, cluster)
     differs = restart_diff(member.manifest, text, paths.manifest) or member.awaits_start
     diff = move_diff(member, text) if differs else ""

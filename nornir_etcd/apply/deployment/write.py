@@ -106,7 +106,8 @@ def rewritten_files(member: MemberState, text: str) -> list[RewriteFile]:
 
     They keep their modes and owners, except for the one that starts etcd in a cluster that this program has built.
     """
-    paths, form = member.paths, member.form
+    paths = member.paths
+    form = member.form
     *parts, last = form.files(text)
     present = form.files(member.manifest) if member.manifest else ()
     starting_file = RewriteFile(

@@ -92,7 +92,8 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
         RemoteError: the host could not be read, or a path could not be removed; the error names it.
     """
     member, is_dry_run = member_state(task, cluster, observation), task.is_dry_run(dry_run)
-    paths, form = member.paths, member.form
+    paths = member.paths
+    form = member.form
     clearance = Clearance(
         certificates=_removable_files(member) if certificates and not paths.foreign else (),
         purge=purge,

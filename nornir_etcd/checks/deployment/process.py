@@ -45,7 +45,8 @@ def _see_runtime(member: MemberState) -> str:
 @check.member("container.down", HOST, "critical")
 def _running(check: Check, member: MemberState) -> Finding:
     """Does the etcd container run?"""
-    container, runtime = _container(check, member), member.form.runtime
+    container = _container(check, member)
+    runtime = member.form.runtime
     if member.is_moving and member.host.listens_on(CLIENT_PORT):
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
         return check.warning(f"{member.starting_file} starts etcd, expected {member.paths.manifest}", remedy)

@@ -72,7 +72,8 @@ def _file_fault(member: MemberState, reading: StartReading | None) -> Fault | No
 
 def _trust_fault(member: MemberState) -> Fault | None:
     """Return that the file with the peers' CA no longer fits. etcd reads it only when it starts."""
-    paths, texts = member.paths, member.host.texts
+    paths = member.paths
+    texts = member.host.texts
     if paths.peer_trusted_ca not in texts or paths.peer_certificate not in texts:
         return None
     try:

@@ -68,7 +68,8 @@ def _stranded(member: MemberState, state: ClusterState) -> list[str]:
 
     Its peers connect to the old address until a quorum has agreed on a new one.
     """
-    path, former = member.paths.manifest, advertised_address(member.manifest or "", member.address)
+    path = member.paths.manifest
+    former = advertised_address(member.manifest or "", member.address)
     if state.live is not None or not member.has_data or former in {"", member.address}:
         return []
     if new_addresses(member):
