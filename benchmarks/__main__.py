@@ -39,15 +39,18 @@ def main() -> None:
             _draw()
     if options.restarts:
         with on_new_lab(MEMBERS) as subject:
-            setting, pauses = _setting(), restarts.measure(subject.lab, subject)
+            setting = _setting()
+            pauses = restarts.measure(subject.lab, subject)
         save("restarts", {"setting": setting, "runs": {case: row._asdict() for case, row in pauses.items()}}, RESULTS)
         _write("restarts", f"{setting}. One run.\n\n{restarts.table(pauses)}")
     if options.imports:
-        setting, seconds = _setting(), imports.measure()
+        setting = _setting()
+        seconds = imports.measure()
         save("imports", {"setting": setting, "runs": seconds}, RESULTS)
         _write("imports", f"{setting}. Runs: {imports.RUNS}.\n\n{imports.table(seconds)}")
     if options.usage:
-        setting, (subject_text, runs) = _setting(), usage.measure(options.runs)
+        setting = _setting()
+        (subject_text, runs) = usage.measure(options.runs)
         save("usage", {"setting": f"{setting}, {subject_text}", "runs": runs}, RESULTS)
         _write("usage", f"{setting}, {subject_text}. Runs: {options.runs}.\n\n{usage.tables(runs)}")
     if options.redraw:
@@ -101,7 +104,8 @@ def _draw() -> None:
 
 
 def _redraw() -> None:
-    labs, sizes = load("compare", RESULTS), load("scale", RESULTS)
+    labs = load("compare", RESULTS)
+    sizes = load("scale", RESULTS)
     for figures in labs:
         _write(f"compare-{figures.hosts}", tables.comparison(figures))
     if sizes:

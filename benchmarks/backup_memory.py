@@ -65,7 +65,8 @@ def _snapshot(size: int) -> Iterator[bytes]:
 def _cost(work: Callable[[], object]) -> dict[str, float]:
     """Run something, and return its seconds and by how many MiB the process grew meanwhile at most."""
     Path("/proc/self/clear_refs").write_text("5", encoding="ascii")  # proc(5): resets VmHWM
-    before, start = _memory("VmRSS"), time.monotonic()
+    before = _memory("VmRSS")
+    start = time.monotonic()
     work()
     return {"seconds": round(time.monotonic() - start, 1), "MiB": round(_memory("VmHWM") - before, 1)}
 

@@ -21,9 +21,12 @@ def measure(hosts: int, runs: int, setting: str) -> Figures:
     """Return the figures of `runs` rounds, in each of which every program has one turn."""
     figures = Figures(hosts, setting)
     with on_new_lab(hosts) as subject:
-        lab, folder = subject.lab, subject.directory.parent
+        lab = subject.lab
+        folder = subject.directory.parent
         subject.be_patient()
-        floor, ansible, pyinfra = Floor(lab), Ansible(lab, folder / ANSIBLE), Pyinfra(lab, folder / PYINFRA)
+        floor = Floor(lab)
+        ansible = Ansible(lab, folder / ANSIBLE)
+        pyinfra = Pyinfra(lab, folder / PYINFRA)
         # Not measured: this fills bytecode and page cache, and creates the files that the others copy.
         retried(OURS, partial(_turn, subject, floor), figures.failures)
         for copier in (floor, ansible, pyinfra):

@@ -21,7 +21,8 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
 
 # Messages of sshd at LogLevel VERBOSE: one line per login, one line per command.
-LOGIN, COMMAND = b"Accepted publickey for ", b"Starting session: command for "
+LOGIN = b"Accepted publickey for "
+COMMAND = b"Starting session: command for "
 SECONDS = 1200
 """Limit of a run."""
 PATIENCE = 60
@@ -92,8 +93,10 @@ def measured(lab: Lab) -> Iterator[Cost]:
     """Measure the block. It sets the wall time itself, and waits for its child processes, whose CPU time is added."""
     logs = [node.root() / "var/log/sshd.log" for node in lab.nodes]
     servers = sshd_pids(lab)
-    host_cpu, sizes = _sessions_cpu(servers), [log.stat().st_size for log in logs]
-    cost, cpu = Cost(), _children_cpu()
+    host_cpu = _sessions_cpu(servers)
+    sizes = [log.stat().st_size for log in logs]
+    cost = Cost()
+    cpu = _children_cpu()
     yield cost
     cost.cpu += _children_cpu() - cpu
     cost.host_cpu = _sessions_cpu(servers) - host_cpu

@@ -14,7 +14,8 @@ OURS, ANSIBLE, PYINFRA, FLOOR = PROGRAMS = ("nornir-etcd", "ansible-core", "pyin
 FIRST, SECOND, VERIFY = CASES = ("first deploy", "second deploy", "verify")
 IMPORTS = "imports"
 WITH_SSH, WITHOUT_SSH = MODES = ("with SSH", "without SSH")
-START, FLEET = "one cluster", "all clusters"
+START = "one cluster"
+FLEET = "all clusters"
 
 
 @dataclass

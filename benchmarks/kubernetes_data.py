@@ -48,6 +48,7 @@ def _puts(chance: random.Random, share: float) -> Iterator[dict[str, bytes]]:
     chance.shuffle(kinds)
     weights = list(accumulate(1 / rank**1.3 for rank in range(1, len(NAMESPACES) + 1)))
     for kind in kinds:
-        (pattern, _, size), (namespace,) = OBJECTS[kind], chance.choices(NAMESPACES, cum_weights=weights)
+        (pattern, _, size) = OBJECTS[kind]
+        (namespace,) = chance.choices(NAMESPACES, cum_weights=weights)
         key = pattern.format(namespace=namespace, name=chance.randbytes(6).hex())
         yield {"key": f"/registry/{key}".encode(), "value": chance.randbytes(size)}

@@ -11,7 +11,8 @@ def with_block(page: str, name: str, text: str) -> str:
     Raises:
         ValueError: the page has no place for the block.
     """
-    opening, closing = f"<!-- {name} -->", f"<!-- /{name} -->"
+    opening = f"<!-- {name} -->"
+    closing = f"<!-- /{name} -->"
     block = f"{opening}\n\n{text}\n\n{closing}"
     if opening in page:
         start = page.index(opening)

@@ -25,7 +25,8 @@ STYLE |= {"axes.spines.top": False, "axes.spines.right": False}
 
 def main(results: Path, target: Path) -> None:
     """Draw one row for each number of hosts in the comparison, and one for the large inventories."""
-    labs, sizes = load("compare", results), load("scale", results)
+    labs = load("compare", results)
+    sizes = load("scale", results)
     count = len(labs) + bool(sizes)
     mpl.rcParams.update(STYLE)
     figure = Figure(figsize=(10, 3 * count), layout="constrained")

@@ -58,7 +58,8 @@ def measure(lab: Lab, subject: Subject) -> dict[str, Restarts]:
 def _watched(lab: Lab, restart: Callable[[], object]) -> Restarts:
     since = time.time()
     restart()
-    seconds, names = time.time() - since, [node.name for node in lab.nodes]
+    seconds = time.time() - since
+    names = [node.name for node in lab.nodes]
     time.sleep(1)  # for the last API server's next write
     pause = median(apiserver.longest_pause(lab, name, since) for name in names)
     failed = sum(line.time > since for name in names for line in apiserver.failures(lab, name))

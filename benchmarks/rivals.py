@@ -56,7 +56,8 @@ class Rival:
     def keep_files(self) -> None:
         """Store the current certificates and manifests of the hosts, for `deploy` to copy."""
         for node in self.lab.nodes:
-            root, folder = node.root(), self.directory / "files" / node.name
+            root = node.root()
+            folder = self.directory / "files" / node.name
             folder.mkdir(parents=True, exist_ok=True)
             for path in FILES:
                 shutil.copy(root / path, folder)
@@ -89,7 +90,8 @@ class Rival:
                 own = run(self.command(playbook), self.directory)
             finally:
                 cost.cpu = self._close()
-            cost.wall, cost.memory = own.wall, own.memory
+            cost.wall = own.wall
+            cost.memory = own.memory
         return cost
 
 

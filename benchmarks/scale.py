@@ -41,7 +41,8 @@ def measure(sizes: Sequence[int], runs: int, setting: str) -> Iterator[Figures]:
         start = _aliases(real, MEMBERS)
         start.run("verify")  # fills the caches of the machine
         for hosts in sizes:
-            fleet, figures = _aliases(real, hosts), Figures(hosts, " ".join([f"{setting}; verify", *STREAMED]))
+            fleet = _aliases(real, hosts)
+            figures = Figures(hosts, " ".join([f"{setting}; verify", *STREAMED]))
             rounds = min([runs, *(most for size, most in MOST_RUNS.items() if hosts >= size)])
             for mode in [WITHOUT_SSH] if hosts == THOUSAND_CLUSTERS else OPTIONS:
                 for _ in range(rounds):

@@ -28,7 +28,8 @@ def _run_as_a_stranger(*arguments: Any) -> Any:
     return _run_cluster(*arguments)
 
 
-_run_cluster, one_cluster.run_cluster = one_cluster.run_cluster, _run_as_a_stranger
+_run_cluster = one_cluster.run_cluster
+one_cluster.run_cluster = _run_as_a_stranger
 cluster._shared = _except_addresses  # noqa: SLF001 - as above; also in worker processes, which import this file
 
 if __name__ == "__main__":

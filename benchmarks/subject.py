@@ -76,7 +76,8 @@ class Subject:
         """
         with measured(self.lab) as cost:
             own = run([*self.program, *words], self.directory, seconds)
-            cost.wall, cost.memory = own.wall, own.memory
+            cost.wall = own.wall
+            cost.memory = own.memory
         return cost
 
 

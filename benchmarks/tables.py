@@ -37,9 +37,11 @@ AIMS = (
 """Case, quantity, the other program, and the highest ratio of ours to its."""
 AIMS_OF_MANY = ((FIRST, "wall", PYINFRA, 1), *AIMS)
 """For more than one cluster."""
-FLAT, FLAT_FROM = 1.2, 99
+FLAT = 1.2
+FLAT_FROM = 99
 """From FLAT_FROM hosts on, the cost per host may grow by this factor. Below, it is lost in the spread of the start."""
-THOUSAND_CLUSTERS, MEMBER_MS = 1000 * MEMBERS, 15
+THOUSAND_CLUSTERS = 1000 * MEMBERS
+MEMBER_MS = 15
 UNITS = {"wall": 1000, "cpu": 1000, "memory": 1024}
 """From seconds to ms, and from MiB to KiB."""
 AIM_COLUMNS = ("aim", "at most", "measured", "result")

@@ -33,7 +33,8 @@ PROGRAM = Path(sys.executable).with_name(OURS)
 FLAGS = ("--quota-backend-bytes=8589934592", "--heartbeat-interval=100", "--election-timeout=1000")
 SMALL = 0.01
 """The share of the keys with which memory is compared."""
-QUIET, PAUSE = 30, 0.02
+QUIET = 30
+PAUSE = 0.02
 """Seconds of a measurement without `usage`, and between two requests of a client."""
 SOURCES = LIVE, SNAPSHOT, BACKUP = ("live", "snapshot", "backup")
 FIGURES = ("median", "99th percentile", "slowest")
@@ -74,7 +75,8 @@ def _filled(share: float) -> Iterator[tuple[EtcdCluster, dict[str, Path]]]:
     """Yield a cluster with this share of a million keys, and a snapshot and a backup of it."""
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        cluster, binary = EtcdCluster(folder, MEMBERS, flags=FLAGS), programs(AT_HAND[-1], folder) / "etcd"
+        cluster = EtcdCluster(folder, MEMBERS, flags=FLAGS)
+        binary = programs(AT_HAND[-1], folder) / "etcd"
         for node in cluster.nodes:
             node.binary = binary
         with cluster, closing(cluster.open(cluster.nodes[0])) as plugin:
@@ -89,7 +91,8 @@ def _filled(share: float) -> Iterator[tuple[EtcdCluster, dict[str, Path]]]:
 
 
 def _endpoints(cluster: EtcdCluster) -> list[str | Path]:
-    files, addresses = cluster.client_files, ",".join(node.address for node in cluster.nodes)
+    files = cluster.client_files
+    addresses = ",".join(node.address for node in cluster.nodes)
     return ["--endpoints", addresses, "--cacert", cluster.ca.path, "--cert", files.cert, "--key", files.key]
 
 

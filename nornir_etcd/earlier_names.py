@@ -68,8 +68,16 @@ difference."""
 VARIABLES = {"etcd_snapshot_dir": "etcd_backup_store", "etcd_snapshot_keep": "etcd_backup_keep_last"}
 """Variables of the inventory. They apply if today's variable is not set."""
 _RUNBOOKS = (
-    *("certs", "certs_renew", "certs_rotate_ca", "certs_status"),
-    *("deploy", "members_apply", "members_plan", "members_status", "upgrade", "verify"),
+    "certs",
+    "certs_renew",
+    "certs_rotate_ca",
+    "certs_status",
+    "deploy",
+    "members_apply",
+    "members_plan",
+    "members_status",
+    "upgrade",
+    "verify",
 )
 OPTIONS = dict.fromkeys(_RUNBOOKS, ("dry_run", "accept_downtime", "ask_ca_passphrase"))
 """Options that a command accepts without showing them, by the name of its runbook."""

@@ -57,13 +57,7 @@ class NornirEtcdError(Exception):
         return self.expected
 
     def __str__(self) -> str:
-        line = f"{self.host}: {self.thing}" if self.host else self.thing
-        facts = [f"{word} {value}" for word, value in (("expected", self.expected), ("found", self.found)) if value]
-        if facts:
-            line += ": " + ", ".join(facts)
-        if self.remedy:
-            line += f"; {self.remedy}"
-        return " ".join(line.split())
+        return " ".join(problem_line(self.host, self.thing, self.expected, self.found, self.remedy).split())
 
 
 class _Several(NornirEtcdError):
@@ -183,6 +177,13 @@ def argument(name: str, value: str = "") -> str:
         value: what to pass, such as `=True`. Options for it need no value.
     """
     return OPTIONS.get(name, name + value)
+
+
+def problem_line(host: str, problem: str, expected: str, found: str, remedy: str) -> str:
+    """Return "HOST: PROBLEM: expected X, found Y; REMEDY", without the parts that are empty."""
+    facts = ", ".join(f"{word} {value}" for word, value in (("expected", expected), ("found", found)) if value)
+    line = ": ".join(filter(None, (host, problem, facts)))
+    return f"{line}; {remedy}" if remedy else line
 
 
 def one_line(error: Exception) -> str:

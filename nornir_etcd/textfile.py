@@ -207,7 +207,8 @@ def folder_of(path: Path) -> Iterator[tuple[int, str]]:
         PermissionError: another user has created a link in the path.
         OSError: there are too many links, for example a link to itself, or a folder is missing.
     """
-    links, ahead = 0, list(reversed(path.absolute().parts[1:]))
+    links = 0
+    ahead = list(reversed(path.absolute().parts[1:]))
     with ExitStack() as opened:
 
         def look(name: str, folder: int | None = None) -> int:

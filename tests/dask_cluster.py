@@ -28,7 +28,8 @@ class Dask(NamedTuple):
 def certificate(folder: Path) -> tuple[str, str]:
     """Return the paths of a certificate that is its own CA, and of its key."""
     folder.mkdir()
-    cert, key = str(folder / "dask.pem"), str(folder / "dask-key.pem")
+    cert = str(folder / "dask.pem")
+    key = str(folder / "dask-key.pem")
     kind = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=dask")
     subprocess.run(("openssl", "req", "-x509", *kind, "-out", cert, "-keyout", key), check=True, capture_output=True)  # noqa: S603, S607
     return cert, key
@@ -45,7 +46,8 @@ def dask_cluster(folder: Path, workers: Sequence[tuple[Path, str]]) -> Iterator[
     cert, key = certificate(folder)
     common = ("--no-dashboard", "--host", "127.0.0.1", "--dashboard-address", "127.0.0.1:0", "--protocol", "tls")
     common += ("--tls-ca-file", cert, "--tls-cert", cert, "--tls-key", key)
-    contact, log = folder / "scheduler.json", folder / "log"
+    contact = folder / "scheduler.json"
+    log = folder / "log"
     with ExitStack() as stack:
         # For what killed processes leave. The path of a test's own folder may be too long for the socket of a tunnel.
         scratch = stack.enter_context(TemporaryDirectory(prefix="dask-"))

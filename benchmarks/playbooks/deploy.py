@@ -4,7 +4,8 @@ from pyinfra import host
 from pyinfra.operations import files, server
 
 MODES = {"ca.pem": "644", "etcd.pem": "644", "etcd-key.pem": "600"}
-pki, source = host.data.pki, f"files/{host.name}"
+pki = host.data.pki
+source = f"files/{host.name}"
 
 for path in (f"{pki}/etcd", "/var/lib/etcd/member"):
     files.directory(path=path, mode="700")

@@ -92,7 +92,10 @@ def find_additions(
         InventoryError: the inventory is invalid.
         NornirEtcdError: a cluster does not answer.
     """
-    hosts, texts, notes, unread = dict[str, ClusterMember](), dict[Path, str](), list[str](), list[str]()
+    hosts = dict[str, ClusterMember]()
+    texts = dict[Path, str]()
+    notes = list[str]()
+    unread = list[str]()
     for cluster in clusters_in(nr.inventory)[0]:
         infos, differences = _compared(cluster, _live(nr, cluster))
         notes += differences
@@ -163,9 +166,11 @@ def _live(nr: Nornir, cluster: Cluster) -> Sequence[MemberInfo]:
 
 def _compared(cluster: Cluster, live: Sequence[MemberInfo]) -> tuple[list[MemberInfo], list[str]]:
     """Return the members that others have added, and what else differs from the inventory."""
-    live_urls, listed_urls = {url for info in live for url in info.peer_urls}, {host.peer_url for host in cluster.hosts}
+    live_urls = {url for info in live for url in info.peer_urls}
+    listed_urls = {host.peer_url for host in cluster.hosts}
     absent = {member.etcd_name: member.name for member in cluster.members if member.peer_url not in live_urls}
-    new, notes = [], []
+    new = []
+    notes = []
     for info in live:
         place = f"a member at {', '.join(info.peer_urls)}"
         if listed_urls & set(info.peer_urls):
@@ -184,7 +189,8 @@ def _compared(cluster: Cluster, live: Sequence[MemberInfo]) -> tuple[list[Member
 def _connection(host: Host) -> Connection:
     """Return how a run logs in to a host."""
     options = merged_options(host)
-    extras, proxy = dict(options.extras or {}), ""
+    extras = dict(options.extras or {})
+    proxy = ""
     if variable := host.get(VARIABLE):
         extras.setdefault("secret", os.environ.get(variable, ""))
     if options.hostname != host.hostname:  # a name in its ssh config, which a new host does not have yet
@@ -198,7 +204,8 @@ def _texts(members: Mapping[str, ClusterMember], cluster: Cluster, first: Host, 
     present: dict[str, Any] = textfile.read_yaml(host_file)
     shared = common_items([present[member.name].get("data") or {} for member in cluster.members])
     shared = {name: value for name, value in shared.items() if name not in OF_ONE_HOST}
-    entries, config = {}, ""
+    entries = {}
+    config = ""
     for name, member in members.items():
         entry = deepcopy(present[first.name])
         entry |= {"hostname": member.connection.hostname, "data": shared | name_and_address(name, member)}

@@ -209,7 +209,8 @@ def _member_notes(host: str, member: ClusterMember, *, kubeadm: bool) -> Iterato
         reason = member.problem.removeprefix(f"{member.session}: ")
         yield f"{host} is in the inventory, but it cannot be read: {reason}"
         return
-    data, processes = member.host.flags.get("data-dir"), member.host.processes
+    data = member.host.flags.get("data-dir")
+    processes = member.host.processes
     if not member.host.flags:
         yield f"{host} is in the inventory, but its etcd does not run"
     elif names := [process.flags.get("name", "") for process in processes if not process.is_main]:

@@ -25,8 +25,8 @@ from nornir_etcd.etcd_client.access import root_refusal
 from nornir_etcd.etcd_client.connection import Etcd
 from nornir_etcd.etcd_client.membership_rpc import live_members
 from nornir_etcd.exceptions import CommandFailed, NornirEtcdError, PkiError
+from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.paths import key_beside
-from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys, pem
 from nornir_etcd.pki.authority import load_authority
@@ -135,7 +135,8 @@ def read_credentials(sessions: Sessions, name: str, host: HostFacts) -> Credenti
     path = host.flags.get("trusted-ca-file", "")
     if path not in host.certificates:
         raise PkiError("etcd's CA", host=name, expected="a certificate in its --trusted-ca-file", found=path or "none")
-    ca, client = certificates.only_certificates(host.certificates[path]), _client_certificate(host)
+    ca = certificates.only_certificates(host.certificates[path])
+    client = _client_certificate(host)
     if client is None:
         return Credentials(ca)
     certificate, key = client
@@ -161,7 +162,9 @@ def for_all_members(credentials: Credentials, sessions: Sessions, members: Mappi
 
 def _client_certificate(host: HostFacts) -> tuple[str, str] | None:
     """Return the paths of a certificate with which etcd accepts a client, and of its key; None if the host has none."""
-    trusted, files, now = host.flags["trusted-ca-file"], apiserver_files(host), datetime.now(tz=timezone.utc)
+    trusted = host.flags["trusted-ca-file"]
+    files = apiserver_files(host)
+    now = datetime.now(tz=timezone.utc)
     key_paths = {host.flags["cert-file"]: host.flags.get("key-file", "")}
     if "etcd-certfile" in files:
         key_paths[files["etcd-certfile"]] = files["etcd-keyfile"]
@@ -243,7 +246,7 @@ def read_members(
 
 def read_refusal(
     sessions: Sessions, name: str, host: HostFacts, credentials: Credentials, folder: Path
-) -> Refusal | None:
+) -> Denial | None:
     """Return why etcd's authentication refuses a client certificate; None if it does not, or etcd does not answer.
 
     The arguments are those of `read_members`.

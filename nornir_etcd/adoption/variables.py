@@ -28,7 +28,8 @@ def member_variables(name: str, host: HostFacts, origin: Origin) -> dict[str, An
         host: what the host shows; its etcd runs.
         origin: who built the cluster.
     """
-    (tag, image), etcd = version_and_image(host), host.etcd
+    (tag, image) = version_and_image(host)
+    etcd = host.etcd
     chosen: dict[str, Any] = {"etcd_preset": origin.preset, **tls_variables(host)}
     # Others change theirs with their own tools, so it is left out, unless no file shows it while etcd is down.
     if origin.preset == "cfssl" or origin.builder == ROLE or not image_of(etcd.text):

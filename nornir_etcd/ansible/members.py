@@ -86,7 +86,8 @@ def load_members(
         play = playbook.read_playbook(book, Path(folder)) if book else playbook.Play()
         group = play.group or group
         listing, unread = Ansible(inventories, play.options).inventory(f"{group}:{GROUP}")
-        hosts, hosts_of_etcd = _hosts_of(listing, group), _hosts_of(listing, GROUP)
+        hosts = _hosts_of(listing, group)
+        hosts_of_etcd = _hosts_of(listing, GROUP)
         if not hosts:
             fault = f"expected hosts in the group {group}, the members of etcd, found none"
             remedy = "" if play.group else other_groups_remedy(inventories, group)
@@ -109,7 +110,8 @@ def load_members(
         for (host, name), reason in faults.items()
         if not name.startswith(_HIDDEN)  # another host's
     ]
-    inventory, other_groups = ConvertedInventory(), listing.keys() - {"_meta", "all", "ungrouped", group, GROUP}
+    inventory = ConvertedInventory()
+    other_groups = listing.keys() - {"_meta", "all", "ungrouped", group, GROUP}
     for host in hosts:
         connection = _connection(host, values[host], templates[host], play.remote_user)
         problems += [f"{host}: {name}: {fault}" for name, fault in connection.faults]

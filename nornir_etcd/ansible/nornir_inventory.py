@@ -35,7 +35,8 @@ def inventory_files(inventory: ConvertedInventory) -> dict[str, str]:
     members = inventory.members.values()
     logins = {member.name: _login(member) for member in members}
     extras = {member.name: _extras(member) for member in members}
-    shared_login, shared_extras = common_items(logins.values()), common_items(extras.values())
+    shared_login = common_items(logins.values())
+    shared_extras = common_items(extras.values())
     hosts = {}
     for name, member in inventory.members.items():
         netmiko = _filled({"extras": _without(extras[name], shared_extras), "hostname": member.ssh_name})
@@ -105,7 +106,8 @@ def ssh_config(members: Iterable[AnsibleMember]) -> str:
     blocks = []
     for name, connection in connections.items():
         if connection.proxy:
-            hostname, port = connection.hostname, connection.port or 22
+            hostname = connection.hostname
+            port = connection.port or 22
             lines = [f"Host {name}", f"HostName {hostname.replace('%', '%%')}", f"Port {port}"]
             lines += [f"HostKeyAlias {name}"] if endpoints[hostname, port] > 1 else []
             # %n and %k are the host that ssh is called with: the address in Ansible, but the name with this file.
@@ -128,7 +130,8 @@ def yaml_text(content: Mapping[str, Any]) -> str:
 
 def nornir_inventory(inventory: ConvertedInventory) -> Inventory:
     """Return the inventory of Nornir with these members."""
-    defaults, data = Defaults(), inventory.groups
+    defaults = Defaults()
+    data = inventory.groups
     groups = Groups({name: Group(name, data=data.get(name, {}), defaults=defaults) for name in inventory.group_names})
     config = _ssh_config_file(inventory)
     hosts = {name: _host(member, groups, defaults, config) for name, member in inventory.members.items()}

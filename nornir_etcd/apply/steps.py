@@ -77,7 +77,8 @@ class _Running:
 
     def run(self, act: Callable[[], Any]) -> Any:
         """Announce the step, carry it out, and return the result of `act`."""
-        announce, step = self.context.announce, self.step
+        announce = self.context.announce
+        step = self.step
         announce("step-started", host=step.host, step=step.id)
         self.started_at = datetime.now(tz=timezone.utc)
         start = time.monotonic()
@@ -91,7 +92,8 @@ class _Running:
 
     def tell(self, done: int, total: int) -> None:
         """Announce how many bytes were transferred, at most once a second. An interrupted backup ends here."""
-        step, now = self.step, time.monotonic()
+        step = self.step
+        now = time.monotonic()
         if step.action is Action.SAVE_BACKUP and self.context.interrupted():
             raise StepFailed("the backup was interrupted", host=step.host, remedy="run the same command again")
         if now - self.announced >= PROGRESS_PAUSE or done == total:
@@ -111,7 +113,8 @@ def step_report(step: Step, **outcome: object) -> StepReport:
 
 def on_controller(context: Context, step: Step, observation: ClusterObservation, applied: Applied) -> None:
     """Carry out a step on the controller."""
-    running, message = _Running(step, context), ""
+    running = _Running(step, context)
+    message = ""
     try:
         running.run(lambda: FUNCTIONS[step.action](running.work(observation)))
     except NornirEtcdError as error:
@@ -135,7 +138,8 @@ def on_hosts(context: Context, wave: Sequence[Step], observation: ClusterObserva
     if remedy:
         errors[not_started[0]] += f"; {remedy}"
     for name, running in steps.items():
-        action, result = running.step.action, results[name][0].result
+        action = running.step.action
+        result = results[name][0].result
         if name not in errors:
             if action is Action.PULL_IMAGE:
                 applied.images[name] = result
@@ -154,7 +158,8 @@ def on_hosts(context: Context, wave: Sequence[Step], observation: ClusterObserva
 
 def _carry_out(task: Task, steps: Mapping[str, _Running], observation: ClusterObservation) -> Result:
     running = steps[task.host.name]
-    action, work = running.step.action, running.work(observation)
+    action = running.step.action
+    work = running.work(observation)
     result = running.run(lambda: task.run(task=FUNCTIONS[action], name=action.value, work=work))[0]
     changed = result.changed and action.touches in {"image", "files", "manifest", "data", "running"}
     return Result(task.host, changed=changed, diff=result.diff, result=result.result)

@@ -76,7 +76,8 @@ def save_archive(
                 target.write(chunk)
     archive = File(name=PurePosixPath(path).name, size=target.size, sha256=target.sha256)
     manifest = manifest.model_copy(update={"files": tuple(files), "archive": archive})
-    manifest_path, content = manifest.backup.manifest, manifest.to_bytes()
+    manifest_path = manifest.backup.manifest
+    content = manifest.to_bytes()
     try:
         with store.writing(manifest_path) as stream:
             stream.write(content)
@@ -148,7 +149,8 @@ def _stored_chunks(store: Store, manifest: Manifest, tell: Callable[[int], None]
     archive = manifest.archive
     if archive is None:
         raise BackupError(store.place, expected="a stored manifest", found="one without an archive")
-    path, checksum = f"{manifest.cluster}/{archive.name}", Checksum()
+    path = f"{manifest.cluster}/{archive.name}"
+    checksum = Checksum()
     with store.reading(path) as file:
         while chunk := file.read(CHUNK):
             checksum.update(chunk)
@@ -173,7 +175,8 @@ def _tar(manifest: Manifest, sources: Iterable[SourceFile], files: list[File]) -
             actual = "more" if checksum.size > source.size else f"{checksum.size} bytes"
             raise BackupError(source.name, expected=f"{source.size} bytes", found=actual, remedy="run again")
         if source.name == DATABASE and not checksum.is_snapshot:
-            expected, remedy = "a snapshot that matches its SHA-256", "run again"
+            expected = "a snapshot that matches its SHA-256"
+            remedy = "run again"
             raise BackupError(source.name, expected=expected, found="another", remedy=remedy)
         files.append(File(name=source.name, size=source.size, sha256=checksum.sha256, mode=source.mode))
         yield padding(source.size)

@@ -259,7 +259,8 @@ def _lines(history: History) -> Iterator[list[Backup]]:
         siblings = [manifest]
         for origin in [origin for origin in origins if origin[0] & identifiers]:
             origins.remove(origin)
-            identifiers, siblings = identifiers | origin[0], origin[1] + siblings
+            identifiers = identifiers | origin[0]
+            siblings = origin[1] + siblings
         origins.append((identifiers, siblings))
     for _, siblings in origins:
         by_id = {manifest.backup.id: manifest.backup for manifest in siblings}

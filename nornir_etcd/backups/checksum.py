@@ -67,7 +67,8 @@ class Checksum:
         """
         if self.is_snapshot:
             return
-        expected, actual = "a database and its SHA-256 in the last 32 bytes", f"another SHA-256 ({self.hexdigest})"
+        expected = "a database and its SHA-256 in the last 32 bytes"
+        actual = f"another SHA-256 ({self.hexdigest})"
         if not self._has_size_of_snapshot:
             actual = f"{self.size} bytes, which cannot be one"
         remedy = "it is incomplete or damaged: save another backup"

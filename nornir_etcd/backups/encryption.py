@@ -167,7 +167,8 @@ class _Streams:
         except BaseException as error:
             self._error = error
             raise
-        data, self._unread = bytes(self._unread[:size]), self._unread[size:]
+        data = bytes(self._unread[:size])
+        self._unread = self._unread[size:]
         return data
 
     def write(self, data: bytes) -> int:

@@ -205,7 +205,8 @@ class Manifest(_Part):
             manifest = cls.model_validate(json.loads(content))
         except (ValueError, RecursionError) as error:
             is_later = b'"format": 1' not in content and b'"format"' in content
-            expected, remedy = "the manifest of a backup", "update this program" if is_later else _DAMAGED
+            expected = "the manifest of a backup"
+            remedy = "update this program" if is_later else _DAMAGED
             raise BackupDamaged(path, expected=expected, found="another text", remedy=remedy) from error
         if _with_sha256(content.partition(b',\n "~sha256": ')[0]) != content:
             expected = "a manifest that matches its SHA-256"

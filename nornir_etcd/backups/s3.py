@@ -25,7 +25,9 @@ PART = 8 * 1024 * 1024
 """Bytes per request. S3 requires at least 5 MiB."""
 PARTS = 10_000
 """Maximum number of parts: https://docs.aws.amazon.com/AmazonS3/latest/userguide/qfacts.html"""
-CONNECT, READ, TRIES = 10, 30, 4
+CONNECT = 10
+READ = 30
+TRIES = 4
 """Seconds to wait for a connection and for an answer, and how often a request is sent."""
 
 _CREDENTIALS = "pass valid credentials as boto3 reads them, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"

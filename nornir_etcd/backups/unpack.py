@@ -34,7 +34,9 @@ def header(name: str, mode: int, size: int, time: datetime) -> bytes:
     if not name.isprintable() or name != str(path) or path.is_absolute() or not path.parts or ".." in path.parts:
         raise BackupError(f"file name {name!r}", expected="a path below the folder", found="another")
     entry = tarfile.TarInfo(name)
-    entry.mode, entry.size, entry.mtime = mode, size, int(time.timestamp())
+    entry.mode = mode
+    entry.size = size
+    entry.mtime = int(time.timestamp())
     return entry.tobuf(tarfile.GNU_FORMAT)
 
 
@@ -103,7 +105,8 @@ class Unpacking:
     def _unpack(self, data: bytes) -> None:
         unread = memoryview(data)
         while unread and not self._is_complete:
-            part, unread = unread[: self._missing], unread[self._missing :]
+            part = unread[: self._missing]
+            unread = unread[self._missing :]
             self._consume(part)
             self._missing -= len(part)
             while not self._missing and not self._is_complete:

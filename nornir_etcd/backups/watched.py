@@ -66,7 +66,8 @@ class WatchedFolder(FolderStore):
         Raises:
             BackupError: it failed, or did not end in time.
         """
-        expected, remedy = f"an answer within {LIMIT:g} s", "check this disk or network drive, then run again"
+        expected = f"an answer within {LIMIT:g} s"
+        remedy = "check this disk or network drive, then run again"
         late = BackupError(self.place, expected=expected, found="none", remedy=remedy)
         with self._lock:
             if time.monotonic() - _failed.get(self._root, -LIMIT) < LIMIT:

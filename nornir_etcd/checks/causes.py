@@ -46,8 +46,12 @@ FOLLOWS: dict[str, tuple[str, ...]] = {
     "peer.mesh": ("peer.unreachable", "container.down", "host.unreachable", "member.missing", "peer.mesh"),
     "member.unhealthy": (
         "cluster.split",
-        *("client.unreachable", "container.down", "host.unreachable", *BAD_CERTIFICATES),
-        *("peer.mesh", "cluster.quorum"),
+        "client.unreachable",
+        "container.down",
+        "host.unreachable",
+        *BAD_CERTIFICATES,
+        "peer.mesh",
+        "cluster.quorum",
     ),
     "member.db.size": ("cluster.alarm",),
     "member.db.fragmentation": ("cluster.alarm",),
@@ -110,7 +114,8 @@ def explained(
         kinds: the kinds of findings, which show what a check reads.
         check: returns all findings for some facts. It is called several times.
     """
-    reported, repeated = set(map(_key, findings)), list(check(facts))
+    reported = set(map(_key, findings))
+    repeated = list(check(facts))
     hosts = [finding for finding in repeated if finding.code == "host.unreachable" and _key(finding) not in reported]
     problems = {_key(finding): finding for finding in (*findings, *hosts) if finding.severity in RANKS}
     repeatable = set(map(_key, repeated))
@@ -237,7 +242,8 @@ def _most_likely(key: Key, likely: Sequence[Key], cluster: str, vanishes: Callab
 
 def _without(facts: ClusterFacts, names: Collection[str]) -> ClusterFacts:
     """Return the facts as if some members did not exist."""
-    observation, cluster = facts.state.observation, facts.state.cluster
+    observation = facts.state.observation
+    cluster = facts.state.cluster
     entries = [member.entry or facts.state.owner_of_data(member) for member in facts.state.on(names)]
     urls = {url for entry in entries if entry for url in entry.peer_urls}
     hosts = {name: host for name, host in observation.hosts.items() if name not in names}

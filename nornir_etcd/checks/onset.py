@@ -13,7 +13,8 @@ GONE = ("host.unreachable", "container.down", "peer.unreachable")
 
 def with_onset(finding: Finding, state: ClusterState) -> Finding:
     """Return a finding with the time at which it began, if that is known."""
-    logs, hosts = state.observation.milestones, state.observation.hosts
+    logs = state.observation.milestones
+    hosts = state.observation.hosts
     if not logs or finding.severity is not Severity.CRITICAL:
         return finding
     since = None

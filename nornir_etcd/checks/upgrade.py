@@ -16,8 +16,16 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.report.model import Finding, Severity
 
 REQUIRED = {
-    *("member.missing", "member.unlisted", "member.unstarted", "member.learner", "member.unhealthy", "member.data"),
-    *("cluster.quorum", "cluster.leader", "cluster.alarm", "cluster.hash"),
+    "member.missing",
+    "member.unlisted",
+    "member.unstarted",
+    "member.learner",
+    "member.unhealthy",
+    "member.data",
+    "cluster.quorum",
+    "cluster.leader",
+    "cluster.alarm",
+    "cluster.hash",
 }
 """The findings that must be ok."""
 OF_THE_WHOLE = {"cluster.quorum", "cluster.leader", "cluster.hash", "member.data"}

@@ -29,7 +29,8 @@ if TYPE_CHECKING:
     from nornir_etcd.ssh.known_hosts import HostKey
 
 app = typer.Typer(rich_markup_mode=None)
-CONFIG, DIRECTORY = "config.yaml", Path("etcd")
+CONFIG = "config.yaml"
+DIRECTORY = Path("etcd")
 
 
 @app.command()
@@ -191,8 +192,10 @@ def _files(adopted: Adopted) -> Iterator[list[str | Text]]:
     """Yield the files that were written, with where they come from."""
     from rich.text import Text
 
-    folder, credentials = adopted.directory, adopted.credentials
-    certs, host = f"{folder}/certs/{adopted.name}", credentials.source.partition(":")[0]
+    folder = adopted.directory
+    credentials = adopted.credentials
+    certs = f"{folder}/certs/{adopted.name}"
+    host = credentials.source.partition(":")[0]
     yield [f"{folder}/inventory/", "hosts, SSH settings and variables"]
     if credentials.ca:
         yield [f"{certs}/ca.pem", "etcd's CA"]

@@ -164,7 +164,9 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
     is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks")
     only_reads = values.get("dry_run") or (is_shipped and "dry_run" not in signature(runbook).parameters)
     logging.lastResort = logging.NullHandler()  # messages from Nornir and paramiko belong only in the log
-    style, interrupted, last_report = session.exit_style, False, None
+    style = session.exit_style
+    interrupted = False
+    last_report = None
     try:
         last_report = session.only_changes and last_run.checked(session.only_changes)
         check_command_options(session, values)
@@ -180,7 +182,8 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
                     with working_in(session.workspace()):
                         report = runbook(nr, **arguments)
                 except RunInterrupted as error:
-                    report, interrupted = error.report, True
+                    report = error.report
+                    interrupted = True
             on_interrupt("the run was complete, but its report is not")
             report = stream.completed(report)
             if stream.has_begun:

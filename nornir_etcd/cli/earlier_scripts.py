@@ -98,7 +98,8 @@ def script(main: Callable[[Any], Report], kind: type[Options] | None = None) -> 
     known = [parameter for name, parameter in offered.parameters.items() if name not in _LATER]
     everything = Parameter("options", Parameter.KEYWORD_ONLY)
     runbook.__signature__ = offered.replace(parameters=[*known, everything])  # type: ignore[attr-defined]  # as functools.wraps leaves it
-    runbook.__name__, runbook.__doc__ = kind.runbook.__name__, main.__doc__
+    runbook.__name__ = kind.runbook.__name__
+    runbook.__doc__ = main.__doc__
     run_script(runbook)
 
 

@@ -48,7 +48,8 @@ def nornir_for(
     texts: dict[tuple[str, int], str] = {}
     if problems := [*_endpoint_problems(endpoints, texts), *_file_problems(files, endpoints)]:
         raise InventoryError(*problems)
-    group, hosts = Group(GROUP), Hosts()
+    group = Group(GROUP)
+    hosts = Hosts()
     for (address, port), text in texts.items():
         host_name = f"{url_host(address)}:{port}"
         hosts[host_name] = Host(

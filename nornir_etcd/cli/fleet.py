@@ -79,7 +79,8 @@ class Lines:
         """Write a line. The first one replaces the file. If that fails, the run continues."""
         from nornir_etcd.report.document import to_json_lines
 
-        flags, line = os.O_APPEND if self.has_begun else os.O_TRUNC, to_json_lines(report)
+        flags = os.O_APPEND if self.has_begun else os.O_TRUNC
+        line = to_json_lines(report)
         self.has_begun = True
         self._kept |= {cluster.name: cluster for cluster in report.clusters if self._keeps}
         for path, absolute in self.paths.items():

@@ -139,7 +139,8 @@ def _chosen(expected: Iterable[Reference], directories: Sequence[Path]) -> list[
 
 def _each(work: Callable[[T], R], items: Iterable[T]) -> list[R]:
     """Return the result for each item. All errors are raised together."""
-    done, problems = [], []
+    done = []
+    problems = []
     for item in items:
         try:
             done.append(work(item))
@@ -160,7 +161,8 @@ def _login(user: str, variable: str) -> RegistryLogin | None:
 
     if not user:
         return None
-    secret, instead = f"password of {user} for the registry", "name an environment variable with --password-env"
+    secret = f"password of {user} for the registry"
+    instead = "name an environment variable with --password-env"
     return RegistryLogin(user, os.environ.get(variable) or prompts.ask("--user", secret, instead=instead))
 
 
@@ -192,8 +194,10 @@ def _load(nr: Nornir, members: Mapping[str, Member], chosen: Mapping[str, Chosen
     from nornir_etcd.images.provide import load_image, load_programs
 
     def work(member: Member) -> str:
-        image, runtime = chosen[member.settings.etcd_image], member.settings.container_runtime
-        host, begin = nr.inventory.hosts[member.name], partial(transfers.begin, member.name)
+        image = chosen[member.settings.etcd_image]
+        runtime = member.settings.container_runtime
+        host = nr.inventory.hosts[member.name]
+        begin = partial(transfers.begin, member.name)
         if member.form.has_programs:
             loaded = load_programs(host, nr.config, image, begin)
         else:

@@ -45,7 +45,9 @@ def news_since(path: Path, report: Report) -> Iterator[list[str]]:
 
 def is_new_failure(path: Path, runbook: str, lines: Sequence[str]) -> bool:
     """Keep why a run has no report, and return whether the last run did not fail for the same reason."""
-    before, error, now = read(path), "; ".join(lines), datetime.now(tz=timezone.utc)
+    before = read(path)
+    error = "; ".join(lines)
+    now = datetime.now(tz=timezone.utc)
     failed = ClusterReport(name=NO_CLUSTER, outcome=Outcome.FAILED, members=[], error=error)
     report = Report(
         tool="nornir-etcd", runbook=runbook, dry_run=False, started_at=now, finished_at=now, clusters=[failed]

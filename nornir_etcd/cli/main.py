@@ -239,5 +239,6 @@ def main() -> None:
         raise SystemExit(complete_words(app, sys.argv[1:]))
     # Typer would build the options of all commands, which takes 30 ms.
     if called := [info for info in app.registered_commands if [info.name] == sys.argv[1:2]]:
-        app.registered_commands, app.registered_groups = called, []
+        app.registered_commands = called
+        app.registered_groups = []
     run_app(app)

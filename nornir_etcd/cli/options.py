@@ -182,7 +182,8 @@ def _session_problems(session: CommonOptions, values: Mapping[str, Any]) -> Iter
     if (session.processes or 0) > MOST_PROCESSES:
         yield f"--processes: expected at most {MOST_PROCESSES}, found {session.processes}"
     if session.processes or session.dask:
-        option, names = "--dask" if session.dask else "--processes", option_names()
+        option = "--dask" if session.dask else "--processes"
+        names = option_names()
         here = {name: getattr(session, name) for name in ("endpoints", "ask_sudo_password", "ask_ca_passphrase")}
         here |= {"pause": values.get("pause"), "processes": session.dask and session.processes}
         yield from (f"{option}: cannot be used with {names[name]}" for name, value in here.items() if value)
@@ -216,7 +217,9 @@ def arguments_for(
 
     # Functions of users get days too, and they are not wrapped by `runbook`.
     values = {**values, **read_arguments({name: values[name] for name in ("within",) if name in values})}
-    can_ask, get, parameters = prompts.is_there(), values.get, signature(runbook).parameters
+    can_ask = prompts.is_there()
+    get = values.get
+    parameters = signature(runbook).parameters
     arguments = {**values, "options": SimpleNamespace(**session._asdict(), **values)} | {
         "hosts": _selected_hosts(nr, items_in(get("hosts") or ""), session.filters),
         "overrides": dict(split_pairs("--set", get("overrides"))),
@@ -290,7 +293,9 @@ def option_names() -> dict[str, str]:
 
 def offered(runbook: Callable[..., Any]) -> list[Parameter]:
     """Return the options for a runbook, as Typer parameters. Those of earlier releases are not in the help."""
-    arguments, shipped, session = _annotated(runbook), _arguments(), _session()
+    arguments = _annotated(runbook)
+    shipped = _arguments()
+    session = _session()
     options = {name: session[name] for name in ("config", "filters") if NEEDS.get(name) in {None, *arguments}}
     for name, argument in arguments.items():
         if (own := option_of(argument.annotation)) and not own.text:
@@ -308,7 +313,8 @@ def offered(runbook: Callable[..., Any]) -> list[Parameter]:
 
 def _names(parameter: Parameter) -> list[str]:
     """Return the names of an argument's option, the long one last."""
-    name, option = f"--{parameter.name.replace('_', '-')}", option_of(parameter.annotation)
+    name = f"--{parameter.name.replace('_', '-')}"
+    option = option_of(parameter.annotation)
     if option is None or not option.name:
         return [name]  # Typer's default would add a --no-...
     return [option.name] if option.name.startswith("--") else [option.name, name]
@@ -382,7 +388,8 @@ def _selected_hosts(nr: "Nornir", names: list[str], filters: list[str] | None) -
     """Return the selected hosts. Unknown names are kept so that the runbook reports them."""
     if not names and not filters:
         return None
-    rules, hosts = split_pairs("--filter", filters), nr.inventory.hosts
+    rules = split_pairs("--filter", filters)
+    hosts = nr.inventory.hosts
     members = [name for name, host in hosts.items() if host.has_parent_group("etcd")]
     return [name for name in names or members if name not in hosts or _matches(hosts[name], rules)]
 

@@ -113,14 +113,17 @@ class _Transfer:
     """How many bytes a host has transferred, and how fast."""
 
     def __init__(self) -> None:
-        self._done, self._at, self._rate = 0, time.monotonic(), 0.0
+        self._done = 0
+        self._at = time.monotonic()
+        self._rate = 0.0
 
     def shown(self, done: int, total: int) -> str:
         """Return the bytes that have arrived, their total, and the rate since the last call."""
         now = time.monotonic()
         if now > self._at and done > self._done:
             self._rate = (done - self._done) / (now - self._at)
-        self._done, self._at = done, now
+        self._done = done
+        self._at = now
         return f"{size(done)} of {size(total)}, {size(self._rate)}/s"
 
 
@@ -239,7 +242,8 @@ class ProgressProcessor:
                 self._doing[host.name].remove(label)
                 self._picture.draw(host.name, self._doing[host.name])
 
-    subtask_instance_started, subtask_instance_completed = task_instance_started, task_instance_completed
+    subtask_instance_started = task_instance_started
+    subtask_instance_completed = task_instance_completed
 
 
 class _Terminal(_Lines):
@@ -261,7 +265,8 @@ class _Terminal(_Lines):
 
     def begin(self, standing: Standing) -> None:
         """Begin a run."""
-        self.standing, self._are_many = standing.lines(), standing.total > FEW_CLUSTERS
+        self.standing = standing.lines()
+        self._are_many = standing.total > FEW_CLUSTERS
 
     def ended(self, cluster: str, standing: Standing) -> None:
         """Show that a cluster has ended."""

@@ -56,14 +56,38 @@ _GATED: Final = {
 """Flags, without `experimental-`, that became feature gates in 3.6, and the first releases that had them as flags."""
 
 _ALWAYS: Final = (
-    *("auth-token", "bcrypt-cost", "cors", "enable-grpc-gateway", "enable-pprof", "host-whitelist"),
-    *("auto-compaction-mode", "auto-compaction-retention", "backend-batch-interval", "backend-batch-limit"),
-    *("auto-tls", "cipher-suites", "client-cert-allowed-hostname", "client-crl-file"),
-    *("peer-auto-tls", "peer-cert-allowed-cn", "peer-cert-allowed-hostname", "peer-crl-file"),
-    *("grpc-keepalive-interval", "grpc-keepalive-min-time", "grpc-keepalive-timeout"),
-    *("initial-election-tick-advance", "pre-vote", "strict-reconfig-check"),
-    *("log-level", "log-outputs", "logger", "metrics"),
-    *("max-request-bytes", "max-snapshots", "max-txn-ops", "max-wals"),
+    "auth-token",
+    "bcrypt-cost",
+    "cors",
+    "enable-grpc-gateway",
+    "enable-pprof",
+    "host-whitelist",
+    "auto-compaction-mode",
+    "auto-compaction-retention",
+    "backend-batch-interval",
+    "backend-batch-limit",
+    "auto-tls",
+    "cipher-suites",
+    "client-cert-allowed-hostname",
+    "client-crl-file",
+    "peer-auto-tls",
+    "peer-cert-allowed-cn",
+    "peer-cert-allowed-hostname",
+    "peer-crl-file",
+    "grpc-keepalive-interval",
+    "grpc-keepalive-min-time",
+    "grpc-keepalive-timeout",
+    "initial-election-tick-advance",
+    "pre-vote",
+    "strict-reconfig-check",
+    "log-level",
+    "log-outputs",
+    "logger",
+    "metrics",
+    "max-request-bytes",
+    "max-snapshots",
+    "max-txn-ops",
+    "max-wals",
 )
 
 
@@ -87,22 +111,58 @@ UNKNOWN: Final = ValueForm("text, a number, true or false", r".*")
 """Of flags that are not in `FLAG_LIVES`."""
 
 _BOOLEANS: Final = (
-    *("auto-tls", "debug", "enable-distributed-tracing", "enable-grpc-gateway", "enable-log-rotation", "enable-pprof"),
-    *("enable-v2", "initial-election-tick-advance", "memory-mlock", "next-cluster-version-compatible"),
-    *("peer-auto-tls", "peer-skip-client-san-verification", "pre-vote", "socket-reuse-address", "socket-reuse-port"),
-    *("strict-reconfig-check", *_GATED),
+    "auto-tls",
+    "debug",
+    "enable-distributed-tracing",
+    "enable-grpc-gateway",
+    "enable-log-rotation",
+    "enable-pprof",
+    "enable-v2",
+    "initial-election-tick-advance",
+    "memory-mlock",
+    "next-cluster-version-compatible",
+    "peer-auto-tls",
+    "peer-skip-client-san-verification",
+    "pre-vote",
+    "socket-reuse-address",
+    "socket-reuse-port",
+    "strict-reconfig-check",
+    *_GATED,
 )
 _WHOLE_NUMBERS: Final = (
-    *("auth-token-ttl", "backend-batch-limit", "bcrypt-cost", "bootstrap-defrag-threshold-megabytes"),
-    *("compaction-batch-limit", "distributed-tracing-sampling-rate", "max-concurrent-streams", "max-learners"),
-    *("max-request-bytes", "max-snapshots", "max-txn-ops", "max-wals", "proxy-dial-timeout", "proxy-failure-wait"),
-    *("proxy-read-timeout", "proxy-refresh-interval", "proxy-write-timeout", "self-signed-cert-validity"),
+    "auth-token-ttl",
+    "backend-batch-limit",
+    "bcrypt-cost",
+    "bootstrap-defrag-threshold-megabytes",
+    "compaction-batch-limit",
+    "distributed-tracing-sampling-rate",
+    "max-concurrent-streams",
+    "max-learners",
+    "max-request-bytes",
+    "max-snapshots",
+    "max-txn-ops",
+    "max-wals",
+    "proxy-dial-timeout",
+    "proxy-failure-wait",
+    "proxy-read-timeout",
+    "proxy-refresh-interval",
+    "proxy-write-timeout",
+    "self-signed-cert-validity",
     "snapshot-catchup-entries",
 )
 _DURATIONS: Final = (
-    *("backend-batch-interval", "compact-hash-check-time", "compaction-sleep-interval", "corrupt-check-time"),
-    *("downgrade-check-time", "grpc-keepalive-interval", "grpc-keepalive-min-time", "grpc-keepalive-timeout"),
-    *("raft-read-timeout", "raft-write-timeout", "warning-apply-duration", "warning-unary-request-duration"),
+    "backend-batch-interval",
+    "compact-hash-check-time",
+    "compaction-sleep-interval",
+    "corrupt-check-time",
+    "downgrade-check-time",
+    "grpc-keepalive-interval",
+    "grpc-keepalive-min-time",
+    "grpc-keepalive-timeout",
+    "raft-read-timeout",
+    "raft-write-timeout",
+    "warning-apply-duration",
+    "warning-unary-request-duration",
 )
 _FORMS: Final = {
     **dict.fromkeys(_BOOLEANS, BOOLEAN),
@@ -116,14 +176,34 @@ WATCH_PROGRESS_NOTIFY_INTERVAL: Final = "5s"
 
 OWN_FLAGS: Final = frozenset(
     (
-        *("name", "data-dir", "quota-backend-bytes", "snapshot-count", "election-timeout", "heartbeat-interval"),
-        *("listen-client-urls", "listen-metrics-urls", "listen-peer-urls"),
-        *("advertise-client-urls", "initial-advertise-peer-urls"),
-        *("initial-cluster", "initial-cluster-state", "initial-cluster-token"),
-        *("cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "tls-min-version"),
-        *("peer-cert-file", "peer-key-file", "peer-trusted-ca-file", "peer-client-cert-auth"),
-        *("experimental-compact-hash-check-enabled", "experimental-initial-corrupt-check", "feature-gates"),
-        *("experimental-watch-progress-notify-interval", "watch-progress-notify-interval"),
+        "name",
+        "data-dir",
+        "quota-backend-bytes",
+        "snapshot-count",
+        "election-timeout",
+        "heartbeat-interval",
+        "listen-client-urls",
+        "listen-metrics-urls",
+        "listen-peer-urls",
+        "advertise-client-urls",
+        "initial-advertise-peer-urls",
+        "initial-cluster",
+        "initial-cluster-state",
+        "initial-cluster-token",
+        "cert-file",
+        "key-file",
+        "trusted-ca-file",
+        "client-cert-auth",
+        "tls-min-version",
+        "peer-cert-file",
+        "peer-key-file",
+        "peer-trusted-ca-file",
+        "peer-client-cert-auth",
+        "experimental-compact-hash-check-enabled",
+        "experimental-initial-corrupt-check",
+        "feature-gates",
+        "experimental-watch-progress-notify-interval",
+        "watch-progress-notify-interval",
     )
 )
 """Every flag that the manifest itself sets, for any release. etcd_extra_args must not contain them."""
@@ -140,14 +220,29 @@ REFUSED_FLAGS: Final = {
 """Flags that etcd_extra_args must not contain, each with the reason."""
 
 _NEW_IN_3_5: Final = (
-    *("backend-bbolt-freelist-type", "self-signed-cert-validity", "v2-deprecation"),
-    *("client-cert-file", "client-key-file", "peer-client-cert-file", "peer-client-key-file"),
-    *("enable-log-rotation", "log-rotation-config-json", "raft-read-timeout", "raft-write-timeout"),
-    *("socket-reuse-address", "socket-reuse-port"),
+    "backend-bbolt-freelist-type",
+    "self-signed-cert-validity",
+    "v2-deprecation",
+    "client-cert-file",
+    "client-key-file",
+    "peer-client-cert-file",
+    "peer-client-key-file",
+    "enable-log-rotation",
+    "log-rotation-config-json",
+    "raft-read-timeout",
+    "raft-write-timeout",
+    "socket-reuse-address",
+    "socket-reuse-port",
 )
 _GONE_IN_3_6: Final = (
-    *("enable-v2", "experimental-enable-v2v3", "proxy", "proxy-dial-timeout", "proxy-failure-wait"),
-    *("proxy-read-timeout", "proxy-refresh-interval", "proxy-write-timeout"),
+    "enable-v2",
+    "experimental-enable-v2v3",
+    "proxy",
+    "proxy-dial-timeout",
+    "proxy-failure-wait",
+    "proxy-read-timeout",
+    "proxy-refresh-interval",
+    "proxy-write-timeout",
 )
 
 FLAG_LIVES: Final = {
@@ -234,7 +329,8 @@ def refused_with_tls_min(flags: Mapping[str, str]) -> list[str]:
 
     See Config.Validate in server/embed/config.go: "cipher suites cannot be configured when only TLS1.3 is enabled".
     """
-    lowest, highest = flags.get("tls-min-version", ""), flags.get("tls-max-version", "")
+    lowest = flags.get("tls-min-version", "")
+    highest = flags.get("tls-max-version", "")
     refused = {"cipher-suites": lowest == "TLS1.3", "tls-max-version": "" < highest < lowest}
     return [name for name, is_refused in refused.items() if is_refused and name in flags]
 

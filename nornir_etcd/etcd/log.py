@@ -128,7 +128,8 @@ def initial_check(lines: Sequence[str]) -> dict[int, frozenset[str]] | None:
         return None
     peers = defaultdict[int, set[str]](set)
     for entry in map(zap_fields, lines):
-        number, urls = entry.get("remote-peer-hash"), entry.get("remote-peer-endpoints")
+        number = entry.get("remote-peer-hash")
+        urls = entry.get("remote-peer-endpoints")
         if entry.get("msg") == _DIFFERS and isinstance(number, int) and isinstance(urls, list):
             peers[number] |= set(map(_text_or_empty, urls))
     return {number: frozenset(urls) for number, urls in peers.items()} or None
@@ -144,11 +145,14 @@ def unnamed_addresses(lines: Iterable[str]) -> dict[str, set[str]]:
     for line in lines:
         entry = zap_fields(line)
         if _text_or_empty(entry.get("msg")).startswith(_REJECTED):
-            names, address = entry.get("dns-names"), _text_or_empty(entry.get("remote-addr"))
+            names = entry.get("dns-names")
+            address = _text_or_empty(entry.get("remote-addr"))
             name = _text_or_empty(names[0]) if isinstance(names, list) and names else ""
             matches = _MISMATCH in _text_or_empty(entry.get("error"))
         elif _MISMATCH in line and (rejected := re.search(_REJECTED_3_4, line)):
-            address, name, matches = rejected[1], rejected[2], True
+            address = rejected[1]
+            name = rejected[2]
+            matches = True
         else:
             continue
         if name and matches:

@@ -9,7 +9,8 @@ from typing import Any, NamedTuple
 
 from nornir_etcd.etcd.log import begins_dump, zap_fields
 
-LOST, REACHED = "peer became inactive", "peer became active"
+LOST = "peer became inactive"
+REACHED = "peer became active"
 """Logged once when a member loses a peer, and when it reaches it (server/etcdserver/api/rafthttp/peer_status.go)."""
 PROBED = "prober detected unhealthy status"
 """Logged within 30 s after a peer has failed, and then every 5 s (probing_status.go there). If a host loses its power,
@@ -116,7 +117,8 @@ def _entry(line: str) -> LogEntry | None:
         fields = zap_fields(parts.pop("fields", None) or "") | parts
     if not isinstance(message := fields.get("msg"), str):
         return None
-    level, details = str(fields.get("level", "")), {name: fields[name] for name in fields if name not in _NOISE}
+    level = str(fields.get("level", ""))
+    details = {name: fields[name] for name in fields if name not in _NOISE}
     return LogEntry(message, _time(str(fields.get("ts"))), _LEVELS.get(level, level), details)
 
 

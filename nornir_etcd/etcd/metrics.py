@@ -99,7 +99,8 @@ def _build_scrape(body: bytes) -> Scrape:
                 raise ValueError(f"{name} more than once")
             singles[name] = value
             continue
-        buckets, bound = histograms[name.removesuffix("_bucket"), labels.get("To", "")], float(labels.get("le", "nan"))
+        buckets = histograms[name.removesuffix("_bucket"), labels.get("To", "")]
+        bound = float(labels.get("le", "nan"))
         if math.isnan(bound) or bound in buckets:
             raise ValueError(f"a bucket of {name} without a bound of its own")
         buckets[bound] = value
@@ -214,7 +215,8 @@ def _percentile(name: str, last: Scrape, first: Scrape | None, window: float) ->
         between = {bound: count - before.get(bound, 0) for bound, count in buckets.items()}
         spent = last.singles.get(f"{name}_sum", 0.0) - first.singles.get(f"{name}_sum", 0.0)
         if between.get(math.inf, 0) >= ENOUGH or spent > BUSY * window:
-            buckets, covered = between, window
+            buckets = between
+            covered = window
     samples = int(buckets.get(math.inf, 0))
     seconds = histogram_quantile(max(0.5, min(QUANTILE, 1 - SLOWEST / max(samples, 1))), buckets)
     return seconds if isinstance(seconds, Unknown) else Quantile(seconds, samples, covered)
@@ -222,7 +224,8 @@ def _percentile(name: str, last: Scrape, first: Scrape | None, window: float) ->
 
 def _median(buckets: Buckets) -> Maybe[Median]:
     """Return the median since the start: one cut of the network stays in a high percentile for hours."""
-    seconds, total = histogram_quantile(0.5, buckets), int(buckets.get(math.inf, 0))
+    seconds = histogram_quantile(0.5, buckets)
+    total = int(buckets.get(math.inf, 0))
     if isinstance(seconds, Unknown):
         return seconds
     return Median(seconds, total) if total >= PROBES else _NO_SAMPLE
@@ -242,7 +245,8 @@ def _read_samples(body: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]
     for line in lines:
         if not (sample := re.fullmatch(_SAMPLE, line)):
             raise ValueError("a line that cannot be read")
-        name, value = sample["name"], float(sample["value"])
+        name = sample["name"]
+        value = float(sample["value"])
         if not (-1 if name == QUOTA else 0) <= value <= _LIMIT:
             raise ValueError(f"{name} is {value:g}")
         labels = re.findall(_LABEL, sample["labels"] or "")

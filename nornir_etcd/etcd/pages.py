@@ -54,7 +54,8 @@ class Page(NamedTuple):
         known = (*self.crowds, (self.key[: self.depth], count))
         crowds = tuple((prefix, left - len(keys)) for prefix, left in known if left - len(keys) > CROWD)
         if count > len(keys):
-            key, depth = keys[-1] + b"\0", self.depth
+            key = keys[-1] + b"\0"
+            depth = self.depth
             if count > CROWD:
                 depth = max(depth + 1, len(commonprefix([keys[0], keys[-1]])))  # noqa: RUF071 - bytes, not paths
         elif (key := self.range_end) == NO_END:

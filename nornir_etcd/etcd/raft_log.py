@@ -118,7 +118,11 @@ def read_raft_log(files: Sequence[bytes], applied: tuple[int, int] = (0, 0)) -> 
     """
     node_id, cluster_id = identify(files[0])
     entries: list[tuple[Any, Write | None]] = []  # those that the database lacks
-    commit, first, last, received, damage = applied[1], 0, (0, 0), 0, ""
+    commit = applied[1]
+    first = 0
+    last = (0, 0)
+    received = 0
+    damage = ""
     for kind, content in _read_records(files):
         if kind == _DAMAGE:
             damage = damage or content
@@ -134,11 +138,15 @@ def read_raft_log(files: Sequence[bytes], applied: tuple[int, int] = (0, 0)) -> 
             commit = max(commit, content.commit)
         elif kind == SNAPSHOT and content.index > last[1]:
             # One that the leader has sent replaces the log. One of the member itself is older than its last entry.
-            entries, last, received, first = [], (content.term, content.index), content.index, content.index + 1
+            entries = []
+            last = (content.term, content.index)
+            received = content.index
+            first = content.index + 1
     if last[1] < applied[1]:  # etcd starts, and applies no write until it is there
         damage = damage or f"it ends at index {last[1]}, the database at {applied[1]}"
     if damage:
-        commit, last = applied[1], (applied[0] or last[0], applied[1])  # etcd 3.4 does not save the term
+        commit = applied[1]
+        last = (applied[0] or last[0], applied[1])  # etcd 3.4 does not save the term
     written = max([received, *(entry.index for entry, write in entries if write and entry.index <= commit)])
     uncommitted = tuple(LogEntry(entry.index, entry.term, write) for entry, write in entries if entry.index > commit)
     complete = 0 < first <= max(applied[1], received) + 1
@@ -152,7 +160,8 @@ def _read_records(files: Sequence[bytes]) -> Iterator[tuple[int, Any]]:
     """
     checksum = 0
     for number, wal in enumerate(files, start=1):
-        is_last, position = number == len(files), 0
+        is_last = number == len(files)
+        position = 0
         while position + LENGTH_FIELD <= len(wal) and (frame := frame_at(wal, position)):
             if frame.stop > len(wal):
                 if not is_last:
@@ -166,7 +175,8 @@ def _read_records(files: Sequence[bytes]) -> Iterator[tuple[int, Any]]:
                 if is_last and _is_torn(wal, frame):
                     return
                 yield _DAMAGE, f"the record at byte {position}: {error}"
-            position, checksum = frame.following, record.crc
+            position = frame.following
+            checksum = record.crc
 
 
 def _parse_content(record: Any, previous_checksum: int) -> Any:

@@ -106,11 +106,15 @@ def _leaves(read: Read, meta: Meta, root: bytes, length: int) -> Iterator[tuple[
         yield bytearray(root), head.size, count
         return
     is_leaf = _leaf_numbers(read, meta, root, length // page_size)
-    pages, begin, number = bytearray(), 0, 0
+    pages = bytearray()
+    begin = 0
+    number = 0
     while (number := is_leaf.find(_IS_LEAF, number + 1)) > 0:
         start = number * page_size - begin
         if start >= len(pages):
-            pages, begin, start = bytearray(read(begin + start, _WINDOW)), begin + start, 0
+            pages = bytearray(read(begin + start, _WINDOW))
+            begin = begin + start
+            start = 0
         own_number, flags, count, further_pages = head.unpack_from(pages, start)
         if own_number != number or flags != _IS_LEAF or number + further_pages >= len(is_leaf):
             raise ValueError(f"{_DAMAGED}: page {number} is no leaf")
@@ -126,7 +130,9 @@ def _leaf_numbers(read: Read, meta: Meta, root: bytes, pages: int) -> bytearray:
     marks = bytearray(pages)
     level = [head.unpack_from(root)[0]]
     while level:
-        branches, level, kind = sorted(level), [], 0
+        branches = sorted(level)
+        level = []
+        kind = 0
         for number in branches:
             page = read_page(read, meta, number)
             own_number, flags, count, _ = head.unpack_from(page)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.etcd_client.errors import refusal_cause
 from nornir_etcd.exceptions import EtcdError, EtcdTlsError, PkiError
-from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.denial import Denial
 from nornir_etcd.pki.certificate import describe
 
 if TYPE_CHECKING:
@@ -18,7 +18,7 @@ _NEVER = 2**62
 """A revision that no cluster reaches."""
 
 
-def refusal_in(error: Exception, certificate: str | None) -> Refusal | None:
+def refusal_in(error: Exception, certificate: str | None) -> Denial | None:
     """Return the refusal that an error is; None if it is none.
 
     Args:
@@ -26,12 +26,12 @@ def refusal_in(error: Exception, certificate: str | None) -> Refusal | None:
         certificate: path of the client certificate that was used; None if there was none.
     """
     if isinstance(error, EtcdTlsError):
-        return None if error.is_other_server else Refusal("tls", error=str(error))
+        return None if error.is_other_server else Denial("tls", error=str(error))
     cause = refusal_cause(error)
-    return Refusal(cause, _common_name(certificate)) if cause else None
+    return Denial(cause, _common_name(certificate)) if cause else None
 
 
-def root_refusal(client: MultiEndpointEtcd3Client, certificate: str | None, *, timeout: float) -> Refusal | None:
+def root_refusal(client: MultiEndpointEtcd3Client, certificate: str | None, *, timeout: float) -> Denial | None:
     """Return why etcd refuses a client the calls that need the role root; None if it does not, or does not answer.
 
     Releases differ in what they refuse: 3.4.23 and 3.5.16 give their status to anyone, 3.5.30 only to root. All check

@@ -177,7 +177,8 @@ def channel_credentials(host: str, files: Mapping[str, str]) -> grpc.ChannelCred
     cert, public = load_pem_file(host, files["cert"], _read_certificates)
     key, private = load_pem_file(host, files["key"], lambda text: (usable_private_key(text), keys.load_key(text)))
     if private.public_key() != public:
-        expected, actual = f"the key of {files['cert']}", "the key of another certificate"
+        expected = f"the key of {files['cert']}"
+        actual = "the key of another certificate"
         raise PkiError(f"file {files['key']}", host=host, expected=expected, found=actual, remedy=FILES)
     return grpc.ssl_channel_credentials(cacert, key, cert)
 
@@ -214,6 +215,8 @@ def load_pem_file(host: str, path: str, load: Callable[[bytes], T]) -> T:
         reason = error.strerror or str(error)
         raise PkiError(f"file {path}", host=host, expected="a readable PEM file", found=reason, remedy=FILES) from error
     except PkiError as error:
-        error.host, error.thing, error.remedy = host, f"file {path}", error.remedy or FILES
+        error.host = host
+        error.thing = f"file {path}"
+        error.remedy = error.remedy or FILES
         error.found = pem.fault(content) or error.found
         raise

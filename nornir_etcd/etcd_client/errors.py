@@ -7,7 +7,7 @@ import re
 from typing import NamedTuple
 
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdTlsError, EtcdUnreachable
-from nornir_etcd.model.refusal import Cause
+from nornir_etcd.model.denial import Cause
 
 LEARNER_NOT_READY = "etcdserver: can only promote a learner member which is in sync with leader"
 NOT_A_LEARNER = "etcdserver: can only promote a learner member"
@@ -67,7 +67,7 @@ REMEDIES = {
 """The remedy, by etcd's error text. The callers explain other errors."""
 
 # Codes without a message from etcd: the call was interrupted, and may have taken effect.
-_UNSAID = ("UNKNOWN", "CANCELLED", "INTERNAL")
+_UNSPECIFIC_CODES = ("UNKNOWN", "CANCELLED", "INTERNAL")
 
 
 def is_refusal(error: Exception, *texts: str) -> bool:
@@ -107,7 +107,7 @@ def is_doubtful(error: Exception) -> bool:
     if not isinstance(error, EtcdRefused):
         return True
     code, _, text = error.found.partition(" ")
-    return text == STOPPED or (code in _UNSAID and not text.startswith("etcdserver: "))
+    return text == STOPPED or (code in _UNSPECIFIC_CODES and not text.startswith("etcdserver: "))
 
 
 class _Cause(NamedTuple):

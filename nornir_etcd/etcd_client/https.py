@@ -71,7 +71,8 @@ class Session(NamedTuple):
         except (OSError, HTTPException, ValueError, OverflowError, MemoryError) as error:
             # The last three: the size is not a number, in some versions of Python, or is larger than the memory.
             reason = "more than is read of it" if bounded.spent else _one_line(error)
-            expected, remedy = f"an HTTP answer of at most {LIMIT} bytes", errors.ADDRESS
+            expected = f"an HTTP answer of at most {LIMIT} bytes"
+            remedy = errors.ADDRESS
             raise EtcdRefused(url, expected=expected, found=reason, remedy=remedy) from error
         finally:
             response.close()
@@ -117,7 +118,8 @@ def session(  # noqa: PLR0913 - address, files, time and connection are separate
         except TimeoutError as error:
             raise _timeout_error(label, timeout) from error
         except (OSError, ValueError) as error:  # ValueError: an invalid server name
-            reason, remedy = _one_line(error), "check the served certificate, and that cacert is the CA of it"
+            reason = _one_line(error)
+            remedy = "check the served certificate, and that cacert is the CA of it"
             raise EtcdTlsError(label, expected="a TLS handshake", found=reason, remedy=remedy) from error
         with connection:
             yield Session(connection, label, timeout, deadline)
@@ -142,14 +144,17 @@ def _connect(label: str, address: str, port: int, timeout: float, dial: tls.Dial
 
 
 def _tls_context(files: Mapping[str, str]) -> ssl.SSLContext:
-    cacert, certificate, key = load_pem_file("", files["cacert"], certificates.only_certificates), b"", b""
+    cacert = load_pem_file("", files["cacert"], certificates.only_certificates)
+    certificate = b""
+    key = b""
     if files.get("cert"):
         certificate = load_pem_file("", files["cert"], certificates.only_certificates)
         key = load_pem_file("", files["key"], usable_private_key)
     try:
         return _context_of(cacert, certificate, key)
     except OSError as error:  # includes ssl.SSLError
-        names, expected = ", ".join(filter(None, files.values())), "CAs, a certificate and its key"
+        names = ", ".join(filter(None, files.values()))
+        expected = "CAs, a certificate and its key"
         raise PkiError(f"files {names}", expected=expected, found=_one_line(error), remedy=FILES) from error
 
 

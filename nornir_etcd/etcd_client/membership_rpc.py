@@ -122,7 +122,8 @@ def disarm_alarm(client: MultiEndpointEtcd3Client, *, member_id: int, kind: str,
         EtcdError: one of its subclasses.
     """
     (number,) = (number for number, name in ALARM_KINDS.items() if name == kind)
-    request, action = f"alarm disarm {kind} of {member_id:x}", _ALARM_DEACTIVATE
+    request = f"alarm disarm {kind} of {member_id:x}"
+    action = _ALARM_DEACTIVATE
     _request_change(client, request, "Maintenance/Alarm", timeout, action=action, memberID=member_id, alarm=number)
 
 

@@ -80,7 +80,8 @@ def member_list(client: MultiEndpointEtcd3Client, *, linearizable: bool, timeout
     """
     answer = call_etcd(client, "Cluster/MemberList", timeout, linearizable=linearizable)
     if (count := len(answer.members)) > MOST_MEMBERS:
-        source, expected = f"member list of {client.endpoint_in_use.netloc}", f"at most {MOST_MEMBERS} members"
+        source = f"member list of {client.endpoint_in_use.netloc}"
+        expected = f"at most {MOST_MEMBERS} members"
         raise EtcdRefused(source, expected=expected, found=str(count), remedy="check what answers there")
     members = tuple(
         MemberInfo(member.ID, member.name, tuple(member.peerURLs), tuple(member.clientURLs), member.isLearner)
@@ -316,7 +317,8 @@ def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float) -> Generator[A
     """
     import grpc  # noqa: PLC0415 - see call
 
-    stream, remaining = _start_call(client.channel.unary_stream, "Maintenance/Snapshot", timeout), None
+    stream = _start_call(client.channel.unary_stream, "Maintenance/Snapshot", timeout)
+    remaining = None
     try:
         for answer in stream:
             remaining = answer.remaining_bytes
@@ -365,7 +367,8 @@ def call_etcd(client: MultiEndpointEtcd3Client, path: str, timeout: float, **fie
 def _start_call(kind: Any, path: str, timeout: float, **fields: Any) -> Any:
     """Start a call of the given channel type. A method's request and response are named after it."""
     name = "Compaction" if path == "KV/Compact" else path.rpartition("/")[2]
-    request, response = getattr(messages, f"{name}Request"), getattr(messages, f"{name}Response")
+    request = getattr(messages, f"{name}Request")
+    response = getattr(messages, f"{name}Response")
     method = kind(
         f"/etcdserverpb.{path}", request_serializer=request.SerializeToString, response_deserializer=response.FromString
     )

@@ -46,8 +46,11 @@ class Scan:
     """
 
     def __init__(self, client: MultiEndpointEtcd3Client, *, timeout: float, tell: Callable[[int], None]) -> None:
-        self._client, self._timeout, self._tell = client, timeout, tell
-        self._round_trip, self.last_revision = timeout, 0
+        self._client = client
+        self._timeout = timeout
+        self._tell = tell
+        self._round_trip = timeout
+        self.last_revision = 0
         self.prefixes = Prefixes()
         self._folder = b""
         self._find_revisions()
@@ -93,11 +96,13 @@ class Scan:
                 return self._read(page._replace(limit=1))
             answer = self._range(**request, keys_only=True)  # --max-request-bytes allows larger values
             value_size = int(too_large[1]) - answer.ByteSize()
-        pairs, oldest = list(answer.kvs), self.compact_revision
+        pairs = list(answer.kvs)
+        oldest = self.compact_revision
         versions = self._versions([pair.key for pair in pairs if pair.create_revision <= oldest < pair.mod_revision])
         keys = []
         for pair in pairs:
-            key, size = pair.key, pair.ByteSize() + value_size
+            key = pair.key
+            size = pair.ByteSize() + value_size
             if (folder := key.rpartition(b"/")[0]) != self._folder:
                 self._folder = folder
                 self.prefixes.learn(key, pair.value[:SAMPLE_BYTES])

@@ -90,7 +90,8 @@ def served_certificate(address: str, port: int, *, timeout: float, dial: Dial = 
 
 def certificate_on(plain: socket.socket, address: str, port: int, *, timeout: float) -> bytes:
     """Do the work of `served_certificate` on a new connection to its address and port, and close that."""
-    tls, failure = SSL.Connection(_anonymous(), plain), ""
+    tls = SSL.Connection(_anonymous(), plain)
+    failure = ""
     with plain:
         try:
             _shake_hands(tls, plain, time.monotonic() + timeout)
@@ -101,7 +102,8 @@ def certificate_on(plain: socket.socket, address: str, port: int, *, timeout: fl
         except SSL.Error as error:  # with OpenSSL's errors, each as library, function and reason
             failure = error.args[0][0][-1] if error.args and error.args[0] else "the connection was closed"
     if not (chain := tls.get_peer_cert_chain()):
-        name, remedy = f"port {url_host(address)}:{port}", "check that etcd serves TLS there"
+        name = f"port {url_host(address)}:{port}"
+        remedy = "check that etcd serves TLS there"
         raise EtcdTlsError(name, expected="a TLS server", found=failure, remedy=remedy)
     return crypto.dump_certificate(crypto.FILETYPE_PEM, chain[0])
 

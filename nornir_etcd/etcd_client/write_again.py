@@ -14,7 +14,9 @@ if TYPE_CHECKING:
 
     from nornir_etcd.etcd.raft_log import KeyRange, Write
 
-_EQUAL, _LESS, _MOD = 0, 2, 2  # Compare.CompareResult and CompareTarget in etcd's api/etcdserverpb/rpc.proto
+_EQUAL = 0
+_LESS = 2
+_MOD = 2  # Compare.CompareResult and CompareTarget in etcd's api/etcdserverpb/rpc.proto
 
 
 class WriteOutcome(NamedTuple):

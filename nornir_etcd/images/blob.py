@@ -57,7 +57,8 @@ class Blob:
                 while missing > 0:
                     piece = stream.read(min(PIECE, missing))
                     if not piece:
-                        expected, actual = f"{self.size} bytes of {self.name}", f"{missing} bytes fewer"
+                        expected = f"{self.size} bytes of {self.name}"
+                        actual = f"{missing} bytes fewer"
                         remedy = "copy the archive again"
                         raise ImageError(str(self.archive), expected=expected, found=actual, remedy=remedy)
                     missing -= len(piece)
@@ -137,7 +138,8 @@ def blobs(path: Path) -> dict[str, Blob]:
         raise unreadable_file(path, error) from error
     except _BROKEN as error:
         actual = "a truncated one" if "unexpected end" in str(error) else f"no tar: {error}"
-        expected, remedy = "a complete tar of images", "copy the archive again"
+        expected = "a complete tar of images"
+        remedy = "copy the archive again"
         raise ImageError(str(path), expected=expected, found=actual, remedy=remedy) from error
     for _ in range(_LINKS):  # a link may lead to another one
         files |= {name: files[target] for name, target in links.items() if target in files}
@@ -149,11 +151,14 @@ def _refuse_other_types(path: Path) -> None:
     with path.open("rb") as stream:
         beginning = stream.read(512)
     if not beginning:
-        actual, remedy = "an empty file", "copy the archive again"
+        actual = "an empty file"
+        remedy = "copy the archive again"
     elif beginning.lstrip()[:1] == b"<":
-        actual, remedy = "HTML", "a web page was saved instead: download the archive again"
+        actual = "HTML"
+        remedy = "a web page was saved instead: download the archive again"
     elif names := [name for magic, name in _COMPRESSED.items() if beginning.startswith(magic)]:
-        actual, remedy = f"one compressed by {names[0]}", "unpack it first"
+        actual = f"one compressed by {names[0]}"
+        remedy = "unpack it first"
     else:
         return
     raise ImageError(str(path), expected="a tar of images", found=actual, remedy=remedy)

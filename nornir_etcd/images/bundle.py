@@ -30,7 +30,8 @@ class Bundle:
         self._parts: list[bytes | Blob] = []
         for name, content in files.items():
             entry = tarfile.TarInfo(name)
-            entry.size, entry.mode = _size(content), 0o644
+            entry.size = _size(content)
+            entry.mode = 0o644
             # GNU's format stores sizes above 8 GiB in the header itself.
             self._parts += [entry.tobuf(tarfile.GNU_FORMAT), content, bytes(-entry.size % _BLOCK)]
         self._parts.append(bytes(2 * _BLOCK))
@@ -57,7 +58,8 @@ class Bundle:
         """
         offset = 0
         for part in self._parts:
-            first, last = max(start - offset, 0), min(stop - offset, _size(part))
+            first = max(start - offset, 0)
+            last = min(stop - offset, _size(part))
             if first < last:
                 yield from part.pieces(first, last) if isinstance(part, Blob) else [part[first:last]]
             offset += _size(part)

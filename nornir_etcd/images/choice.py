@@ -44,7 +44,8 @@ class Chosen:
         for build in self.builds:
             if build.platform == platform:
                 return build
-        expected, remedy = f"an image for {platform}, the host's platform", f"save the image with --platform {platform}"
+        expected = f"an image for {platform}, the host's platform"
+        remedy = f"save the image with --platform {platform}"
         actual = f"one for {self.platforms}"
         raise ImageError(str(self.reference), host=host, expected=expected, found=actual, remedy=remedy)
 
@@ -74,7 +75,8 @@ def choose(reference: Reference, images: Sequence[Image]) -> Chosen:
     Raises:
         ImageError: no archive has it, or two archives have different builds for the same platform.
     """
-    tag, short_tag = reference.tagged, short(reference.tagged)
+    tag = reference.tagged
+    short_tag = short(reference.tagged)
     matching = [image for image in images if tag in image.names] or [
         image for image in images if short_tag in map(short, image.names)
     ]

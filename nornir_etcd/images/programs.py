@@ -97,7 +97,8 @@ def _manifest(registry: Registry, reference: Reference, platform: str) -> tuple[
             for manifest in document.manifests
         }
         if platform not in manifests:
-            expected, actual = f"an image for {platform}, the host's platform", f"one for {', '.join(manifests)}"
+            expected = f"an image for {platform}, the host's platform"
+            actual = f"one for {', '.join(manifests)}"
             raise ImageError(str(reference), expected=expected, found=actual)
         raw, document = _document(registry, reference, manifests[platform].digest)
     if isinstance(document, documents.Index):
@@ -120,7 +121,8 @@ def _document(
 
 def _layer(registry: Registry, reference: Reference, layer: documents.Descriptor, folder: Path) -> Blob:
     """Download a layer of an image to a folder."""
-    path, done = folder / layer.digest.partition(":")[2], 0
+    path = folder / layer.digest.partition(":")[2]
+    done = 0
     with path.open("wb") as file:
         while done < layer.size:
             last = min(done + ANSWER_LIMIT, layer.size) - 1
@@ -216,7 +218,8 @@ def _pack(programs: Mapping[str, Path], source: str, platform: str, archive: Pat
     ):
         for name in filter(programs.__contains__, NAMES):
             entry = tarfile.TarInfo(name)
-            entry.size, entry.mode = programs[name].stat().st_size, 0o755
+            entry.size = programs[name].stat().st_size
+            entry.mode = 0o755
             with programs[name].open("rb") as program:
                 tar.addfile(entry, program)
     new.rename(archive)

@@ -62,12 +62,14 @@ def load_image(
         ImageError: there is no build for the host's architecture, or the runtime does not list it after the import.
         RemoteError: see `run_script`.
     """
-    reference, error = chosen.reference, partial(ImageError, str(chosen.reference), host=host.name)
+    reference = chosen.reference
+    error = partial(ImageError, str(chosen.reference), host=host.name)
     if reference.digest:
         expected = "a reference without a digest: a runtime only knows digests of images that it has pulled"
         remedy = "remove the digest from etcd_image, or push the image to a registry"
         raise error(expected=expected, found=reference.digest, remedy=remedy)
-    host_runtime, purpose = runtime(container_runtime), f"load of {reference}"
+    host_runtime = runtime(container_runtime)
+    purpose = f"load of {reference}"
     build = chosen.build_for(host.name, platform_of(host, config))
     is_listed = partial(_is_listed, host, config, host_runtime, reference.tagged, {build.config, build.digest})
     if is_listed():
@@ -91,7 +93,8 @@ def _is_listed(host: Host, config: Config, host_runtime: Runtime, name: str, dig
     try:
         listed = host_runtime.parse_digests(answer.stdout.decode(errors="replace"))
     except ValueError as error:
-        problem, remedy = "the images of the runtime", "check that it answers"
+        problem = "the images of the runtime"
+        remedy = "check that it answers"
         raise ImageError(problem, host=host.name, expected="a list", found=str(error), remedy=remedy) from error
     return not digests.isdisjoint(listed.get(name, ()))
 
@@ -123,7 +126,8 @@ def provide(
         ImageError: the programs cannot be found, or are for another platform.
         RemoteError: they cannot be uploaded, or are of another release.
     """
-    platform, digest = platform_of(host, config), ""
+    platform = platform_of(host, config)
+    digest = ""
     try:
         if source:
             archive = programs.from_path(Path(source), platform)
@@ -154,7 +158,9 @@ def _install(  # noqa: PLR0913, PLR0917 - host, image and its programs
     host: Host, config: Config, image: str, digest: str, archive: Path, tell: Callable[[int], None]
 ) -> None:
     """Upload an archive with programs (`nornir_etcd.images.programs`), and unpack it into its release's folder."""
-    content, purpose, tag = local_file(archive), f"upload of {image}", parse_reference(image).tag
+    content = local_file(archive)
+    purpose = f"upload of {image}"
+    tag = parse_reference(image).tag
     upload(host, config, content, room=ROOM * content.size, purpose=purpose, tell=tell)
     release = parse_version(tag)
     values = {"target": f"{PROGRAMS}/{tag}", "image": f"{image} {digest}".strip(), "release": release}

@@ -40,7 +40,8 @@ def push_image(registry: Registry, chosen: Chosen, tell: Callable[[int], None]) 
     Raises:
         ImageError: the registry rejects it.
     """
-    repository, tag = chosen.reference.path, chosen.reference.tag
+    repository = chosen.reference.path
+    tag = chosen.reference.tag
     if _digest(registry, repository, tag) == chosen.digest:
         return False
     arrived = 0
@@ -175,4 +176,5 @@ class _Upload:
         """Report progress. Bytes that are sent again do not count twice."""
         if done > self.reported:
             self.tell(self.before + done)
-            self.reported, self.failures = done, 0
+            self.reported = done
+            self.failures = 0

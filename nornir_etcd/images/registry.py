@@ -96,7 +96,8 @@ class RegistryAnswer(NamedTuple):
         """
         if self.status in statuses:
             return self
-        expected, actual = f"status {' or '.join(map(str, statuses))}", f"{self.status}: {self.errors}"
+        expected = f"status {' or '.join(map(str, statuses))}"
+        actual = f"{self.status}: {self.errors}"
         raise ImageError(self.url, expected=expected, found=actual, remedy="check the registry's log")
 
 
@@ -206,7 +207,8 @@ class Registry:
             return self._exchange(method, target, body, headers)
 
     def _exchange(self, method: str, target: str, body: Body, headers: Mapping[str, str]) -> RegistryAnswer:
-        connection, is_sent = self._connection, True
+        connection = self._connection
+        is_sent = True
         try:
             if connection.sock:
                 connection.sock.settimeout(TIMEOUT)
@@ -233,7 +235,8 @@ class Registry:
     def _error_of_connection(self, error: Exception) -> ImageError:
         """Return the error for a connection that failed or broke."""
         if isinstance(error, ssl.SSLCertVerificationError):
-            expected, actual = "a certificate that is trusted", error.verify_message
+            expected = "a certificate that is trusted"
+            actual = error.verify_message
             remedy = "pass its CA with --ca, and use a name of the registry that is in its certificate"
             return ImageError(self.base, expected=expected, found=actual, remedy=remedy)
         if isinstance(error, ssl.SSLError) and not isinstance(error, (ssl.SSLEOFError, ssl.SSLZeroReturnError)):
@@ -296,10 +299,12 @@ class Registry:
             raise ImageError(realm.geturl(), expected="a token", found=actual, remedy="check its log") from None
 
     def _unauthorized(self, url: str, answer: RegistryAnswer) -> ImageError:
-        expected, actual = "a login", "none"
+        expected = "a login"
+        actual = "none"
         remedy = "pass --user, and the password with --password-env or at the prompt"
         if self._login:
-            expected, actual = f"push access for {self._login.user}", f"refused: {answer.errors}"
+            expected = f"push access for {self._login.user}"
+            actual = f"refused: {answer.errors}"
             remedy = "check user and password, and the rights of the user in the project"
         return ImageError(url, expected=expected, found=actual, remedy=remedy)
 

@@ -162,7 +162,8 @@ def _show_lab(lab: Lab) -> None:
 def _build_cluster(lab: Lab, tool: str, version: str) -> None:
     """Build a cluster, and print what was built and how to continue."""
     site = clusters.build(lab, tool, version=version)
-    first, kind = lab.nodes[0], clusters.KINDS[tool]
+    first = lab.nodes[0]
+    kind = clusters.KINDS[tool]
     typer.echo(f"etcd {version} runs as {kind.form}")
     typer.echo(f"  nornir-etcd adopt root@{first.address} --key {lab.key_file}")
     typer.echo(f"  nornir-etcd lab ssh --name {lab.name} {first.name} {kind.client(first.name).etcdctl} member list")

@@ -107,7 +107,8 @@ def version_key(tag: str) -> tuple[int, ...]:
 
 def _build_from_packages(directory: Path) -> None:
     """Fetch the current packages of Debian's suites, and create the images and tools from them in `build`."""
-    build, uri = directory / "build", debian_mirror()
+    build = directory / "build"
+    uri = debian_mirror()
     storage = RegistryStorage(build / "registry")
     roots: dict[str, Path] = {}
     for suite in ("bookworm", "trixie", "sid"):
@@ -157,7 +158,9 @@ def _unpack_packages(suite: str, uri: str, directory: Path, packages: list[str])
     """
     for folder in ("lists/partial", "cache/archives/partial", "debs"):
         (directory / folder).mkdir(parents=True)
-    sources, debs, root = directory / "sources.list", directory / "debs", directory / "root"
+    sources = directory / "sources.list"
+    debs = directory / "debs"
+    root = directory / "root"
     sources.write_text(f"deb [signed-by={KEYRING}] {uri} {suite} main\n", encoding="utf-8")
     settings = {
         "Dir::Etc::SourceList": sources,

@@ -22,8 +22,15 @@ EMPTY = ("/home", "/srv", "/tmp", "/var/tmp")  # noqa: S108 - directories to hid
 SYSTEM = "bin dev etc home lib lib64 opt proc root run sbin srv sys tmp usr var"
 # Empty at first, although the machine's directory around it is not: the tested program and the runtimes write there.
 HIDDEN = (
-    *("/etc/kubernetes", "/etc/containerd", "/etc/docker", "/etc/cni", "/etc/systemd", "/root/.ssh"),
-    *("/var/lib/kubelet", "/var/log/pods", "/var/log/journal"),
+    "/etc/kubernetes",
+    "/etc/containerd",
+    "/etc/docker",
+    "/etc/cni",
+    "/etc/systemd",
+    "/root/.ssh",
+    "/var/lib/kubelet",
+    "/var/log/pods",
+    "/var/log/journal",
 )
 # Directories of the hosts' Python.
 _PYTHON = (sys.prefix, sys.base_prefix, os.path.realpath(sys.executable))

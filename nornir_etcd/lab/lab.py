@@ -73,7 +73,8 @@ class Lab:
             raise LabError(f"lab {self.name}: a real kubelet needs containerd; omit --docker")
         self.systemd = self.systemd or self.kubernetes is not None
         _check_delay(self.delay)
-        self._state, self._disks = records.STATE / self.name, records.DISKS / self.name
+        self._state = records.STATE / self.name
+        self._disks = records.DISKS / self.name
 
     @property
     def key_file(self) -> Path:

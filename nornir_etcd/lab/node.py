@@ -18,7 +18,8 @@ from nornir_etcd.lab.records import DISKS, STATE
 REGISTRY = "registry"
 READY_TIMEOUT = 60
 WIPE_TIMEOUT = 60
-SSH, HTTPS = 22, 443
+SSH = 22
+HTTPS = 443
 
 
 @dataclass(frozen=True)

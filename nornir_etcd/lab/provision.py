@@ -99,7 +99,8 @@ def create_node(node: Node, hosts: str, delay: str, tools: list[Path]) -> None:
         delay: its kubelet's delay; see `Lab`.
         tools: additional programs to install on it.
     """
-    disk, lab_keys = node.disk, STATE / node.lab
+    disk = node.disk
+    lab_keys = STATE / node.lab
     disk.create()
     _write_configuration(disk, "node")
     _write_configuration(disk, node.runtime)
@@ -217,7 +218,8 @@ def _write_units(node: Node, services: dict[str, list[str]]) -> None:
     disk.write("/etc/machine-id", uuid.uuid4().hex + "\n")
     disk.write("/etc/fstab", "")
     disk.write("/etc/systemd/system.conf", f"[Manager]\nDefaultEnvironment={environment}\n")
-    units, generators = disk.inside("/etc/systemd/system"), disk.inside("/etc/systemd/system-generators")
+    units = disk.inside("/etc/systemd/system")
+    generators = disk.inside("/etc/systemd/system-generators")
     enabled = units / "multi-user.target.wants"
     enabled.mkdir(parents=True)
     generators.mkdir()

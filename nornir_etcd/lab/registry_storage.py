@@ -59,12 +59,14 @@ def pack_layer(files: dict[str, Path]) -> bytes:
     with tarfile.open(fileobj=packed, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for folder in sorted({parent.as_posix() for path in files for parent in Path(path).parents} - {"."}):
             entry = tarfile.TarInfo(folder)
-            entry.type, entry.mode = tarfile.DIRTYPE, 0o755
+            entry.type = tarfile.DIRTYPE
+            entry.mode = 0o755
             tar.addfile(entry)
         for path, source in sorted(files.items()):
             content = source.read_bytes()
             entry = tarfile.TarInfo(path)
-            entry.size, entry.mode = len(content), 0o755
+            entry.size = len(content)
+            entry.mode = 0o755
             tar.addfile(entry, io.BytesIO(content))
     return packed.getvalue()
 

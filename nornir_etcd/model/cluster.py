@@ -19,14 +19,37 @@ MAX_MEMBERS = 7
 """More members make writes slower without benefit (https://etcd.io/docs/v3.5/faq/, "What is maximum cluster size")."""
 
 EQUAL = (
-    *("etcd_preset", "etcd_version", "etcd_initial_cluster", "etcd_initial_cluster_token", "etcd_quota_backend_bytes"),
-    *("etcd_heartbeat_interval", "etcd_election_timeout", "etcd_health_timeout"),
-    *("etcd_key_type", "etcd_ca", "etcd_ca_days", "etcd_cert_days", "etcd_renew_days"),
-    *("generate_certs_dir", "cert_signer", "cfssl_version", "cfssl_dir"),
-    *("etcd_ca_passphrase_env", "etcd_ca_passphrase_file", "etcd_snapshot_timeout", "etcd_compaction_revisions"),
-    *("etcd_backup_store", "etcd_backup_endpoint", "etcd_backup_recipients", "etcd_backup_identity"),
-    *("etcd_backup_content", "etcd_backup_keep_last", "etcd_backup_keep_hourly", "etcd_backup_keep_daily"),
-    *("etcd_backup_keep_weekly", "etcd_backup_warning_hours"),
+    "etcd_preset",
+    "etcd_version",
+    "etcd_initial_cluster",
+    "etcd_initial_cluster_token",
+    "etcd_quota_backend_bytes",
+    "etcd_heartbeat_interval",
+    "etcd_election_timeout",
+    "etcd_health_timeout",
+    "etcd_key_type",
+    "etcd_ca",
+    "etcd_ca_days",
+    "etcd_cert_days",
+    "etcd_renew_days",
+    "generate_certs_dir",
+    "cert_signer",
+    "cfssl_version",
+    "cfssl_dir",
+    "etcd_ca_passphrase_env",
+    "etcd_ca_passphrase_file",
+    "etcd_snapshot_timeout",
+    "etcd_compaction_revisions",
+    "etcd_backup_store",
+    "etcd_backup_endpoint",
+    "etcd_backup_recipients",
+    "etcd_backup_identity",
+    "etcd_backup_content",
+    "etcd_backup_keep_last",
+    "etcd_backup_keep_hourly",
+    "etcd_backup_keep_daily",
+    "etcd_backup_keep_weekly",
+    "etcd_backup_warning_hours",
 )
 """Variables of the whole cluster: equal on all its members (heartbeat and election:
 https://etcd.io/docs/v3.5/tuning/)."""
@@ -257,11 +280,13 @@ def _check_cluster(
     cluster: Cluster, checked: Mapping[str, HostSettings]
 ) -> tuple[list[VariableProblem], list[VariableProblem]]:
     """Return the problems and warnings of one cluster."""
-    subject, count = f"cluster {cluster.name}", len(cluster.members)
+    subject = f"cluster {cluster.name}"
+    count = len(cluster.members)
     if not count:
         text = "expected at least one member that stays, found absent on all; whole clusters are not removed"
         return [VariableProblem(subject, "etcd_member", text)], []
-    problems, warnings = [*_unequal(cluster, checked)], []
+    problems = [*_unequal(cluster, checked)]
+    warnings = []
     if cluster.managed:
         # --initial-cluster would have one member with two URLs. A cluster that others built runs, whatever its members
         # are called.

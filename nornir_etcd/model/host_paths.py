@@ -8,7 +8,12 @@ from nornir_etcd.model.manifest import command_flags
 from nornir_etcd.texts.pod import Mount, on_host
 
 FILES = (
-    *("cert-file", "key-file", "trusted-ca-file", "peer-cert-file", "peer-key-file", "peer-trusted-ca-file"),
+    "cert-file",
+    "key-file",
+    "trusted-ca-file",
+    "peer-cert-file",
+    "peer-key-file",
+    "peer-trusted-ca-file",
     "config-file",
 )
 """Flags with the path of a file."""
@@ -42,7 +47,8 @@ def with_host_paths(flags: Mapping[str, str], mounts: Sequence[Mount]) -> dict[s
     """
     on_its_host = {**flags, **{name: on_host(mounts, flags[name]) or flags[name] for name in FILES if name in flags}}
     if data := flags.get("data-dir"):
-        member, log = on_host(mounts, f"{data}/member"), flags.get("wal-dir") or f"{data}/member/wal"
+        member = on_host(mounts, f"{data}/member")
+        log = flags.get("wal-dir") or f"{data}/member/wal"
         folder, name = posixpath.split(member)
         on_its_host |= {"data-dir": folder if name == "member" else "", "wal-dir": on_host(mounts, log) or log}
         if on_its_host["wal-dir"] == f"{member}/wal":

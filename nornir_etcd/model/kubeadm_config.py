@@ -134,7 +134,8 @@ def _unknown_flag(kubernetes: str, tag: str) -> str:
 
     kubeadm 1.34 and 1.35 choose flags by the tag (kubernetes#132838, kubernetes#135701).
     """
-    version, etcd = version_or_none(kubernetes), version_or_none(tag)
+    version = version_or_none(kubernetes)
+    etcd = version_or_none(tag)
     if version is None or etcd is None or version.minor in (34, 35):
         return ""
     flag = "watch-progress-notify-interval" if version.minor > 35 else "experimental-initial-corrupt-check"  # noqa: PLR2004

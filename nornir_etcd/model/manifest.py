@@ -151,7 +151,7 @@ def trusted_ca(manifest: str) -> str:
     return reader_of(manifest).trusted_ca(manifest)
 
 
-def but_for_trust(manifest: str) -> str:
+def without_ca_fingerprint(manifest: str) -> str:
     """Return a manifest without the fingerprint of its CAs, for comparison with another manifest."""
     return "\n".join(line for line in manifest.splitlines() if not _is_trusted_ca(line))
 
@@ -198,7 +198,8 @@ def first_start_of(manifest: str, member: Member) -> FirstStart | None:
         flags = command_flags(manifest)
     except ValueError:
         return None
-    initial_cluster, state = flags.get("initial-cluster", ""), flags.get("initial-cluster-state", "new")
+    initial_cluster = flags.get("initial-cluster", "")
+    state = flags.get("initial-cluster-state", "new")
     urls = [url for name, url in initial_cluster_entries(initial_cluster) if name == member.etcd_name]
     expected = [url for _, url in initial_cluster_entries(f"{member.etcd_name}={member.peer_url}")]
     if not urls or urls != expected or state not in {"new", "existing"}:

@@ -63,7 +63,8 @@ class MemberState(Member):
 
         While it is moved, neither form may have a file in its place. Then the text that was replaced counts.
         """
-        paths, host = self.paths, self.host
+        paths = self.paths
+        host = self.host
         begun = next((form.former for form in (paths.other, paths) if host.has(form.moving)), "")
         return next((host.texts[path] for path in (paths.manifest, paths.elsewhere, begun) if path in host.texts), None)
 
@@ -80,7 +81,8 @@ class MemberState(Member):
     @property
     def is_moving(self) -> bool:
         """Whether etcd is yet to be moved from the other form of deployment, or a move was interrupted."""
-        paths, host = self.paths, self.host
+        paths = self.paths
+        host = self.host
         begun = host.has(paths.moving) or host.has(paths.other.moving)
         return begun or (self.has_data and self.lacks_manifest and self.present is not None)
 
@@ -267,7 +269,8 @@ class MemberState(Member):
 
         A file that was only touched since then, or that has only another text, starts no other container.
         """
-        container, former = self.host.container, self.host.files.get(self.paths.former)
+        container = self.host.container
+        former = self.host.files.get(self.paths.former)
         if container is None or not container.running or former is None or not self.has_manifest:
             return False
         replaced = self.written if self.was_replaced else former.mtime

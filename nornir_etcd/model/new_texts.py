@@ -18,8 +18,8 @@ from nornir_etcd.model.in_place import as_found, with_urls
 from nornir_etcd.model.manifest import (
     METRICS_URL,
     FirstStart,
-    but_for_trust,
     image_of,
+    without_ca_fingerprint,
 )
 from nornir_etcd.model.own_urls import PEER_URLS, url_flags
 from nornir_etcd.model.sibling import joining_urls, sibling_text
@@ -99,7 +99,7 @@ def in_expected_form(member: MemberState, text: str) -> MemberState:
     present = member.present or ""
     if isinstance(member.written_flags, Unknown):
         raise Uneditable(member.name, Fault(member.written_flags.reason, _STAYS))
-    text = f"{but_for_trust(text)}\n"  # its note about the CAs is only for clusters that this program builds
+    text = f"{without_ca_fingerprint(text)}\n"  # its note about the CAs is only for clusters that this program builds
     if former is not None and isinstance(member.form, reader_of(former)) and not docker_options(former):
         text = text if member.has_other_data(former) else former
     if former != present:

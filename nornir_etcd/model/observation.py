@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo, MemberList, MemberStatus, Metrics, Probes
 from nornir_etcd.exceptions import RemoteError
-from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.denial import Denial
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ class EndpointObservation(NamedTuple):
     is_other_server: bool = False  # the server on the client port is certainly not etcd
     replaced_cluster: int = 0  # its ID, if it runs there again; its answers are left out
     via: Literal["direct", "ssh"] = "direct"  # ssh: through the host's own SSH session
-    refusal: Refusal | None = None  # why it refuses the controller; unless that is blind, only some calls
+    refusal: Denial | None = None  # why it refuses the controller; unless that is blind, only some calls
 
 
 class FileState(NamedTuple):
@@ -128,7 +128,8 @@ class ClockOffset(NamedTuple):
 
     def narrowed(self, later: ClockOffset) -> ClockOffset:
         """Return the range that both readings allow; only the later one if the clock was changed in between."""
-        low, high = max(self.low, later.low), min(self.high, later.high)
+        low = max(self.low, later.low)
+        high = min(self.high, later.high)
         return ClockOffset(low, high) if low <= high else later
 
 

@@ -27,7 +27,8 @@ DIRECTORY_MODE = 0o700
 MANIFEST_MODE = 0o600
 UNIT_MODE = 0o644
 
-REMOVED, PURGED = ".removed-", ".purged-"
+REMOVED = ".removed-"
+PURGED = ".purged-"
 """The text between the directory's name and a time (20260102T030405Z), for the data of a member that has left: kept, or
 about to be deleted."""
 

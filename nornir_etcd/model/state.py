@@ -8,13 +8,13 @@ from typing import Literal
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.etcd.urls import has_url
 from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.ids import cluster_id, hexadecimal, member_id
 from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import UNASKED, MemberState, known_status
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.own_urls import peer_urls
-from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.unknown import Unknown
 
 Life = Literal["new", "starting", "live", "down"]
@@ -89,7 +89,7 @@ class ClusterState:
         return names[0] if len(names) == 1 else ""
 
     @property
-    def user_refusal(self) -> Refusal | None:
+    def user_refusal(self) -> Denial | None:
         """Why etcd's authentication refuses the controller some calls, or all; None if no member has done that."""
         refusals = filter(None, (member.endpoint.refusal for member in self.members))
         return next((refusal for refusal in refusals if refusal.is_about_user), None)
@@ -107,10 +107,12 @@ class ClusterState:
 
 def cluster_state(cluster: Cluster, observation: ClusterObservation) -> ClusterState:
     """Return the cluster's state."""
-    live, replaced = live_list(observation), replaced_clusters(observation.hosts)
+    live = live_list(observation)
+    replaced = replaced_clusters(observation.hosts)
 
     def member_state(member: Member) -> MemberState:
-        endpoint, host = observation.endpoints.get(member.name, UNASKED), observation.hosts[member.name]
+        endpoint = observation.endpoints.get(member.name, UNASKED)
+        host = observation.hosts[member.name]
         entry = _entry(cluster, member, endpoint, live) if live else None
         former = endpoint.replaced_cluster or (_on_disk(host, replaced) if host.is_idle else 0)
         return MemberState(**vars(member), host=host, endpoint=endpoint, entry=entry, replaced_cluster=former)
@@ -152,7 +154,8 @@ def without_replaced(
     A host may also have left a cluster that still runs. So a replaced cluster must list a member whose data is kept, or
     serve nobody: until there is a leader, a started etcd accepts connections, but not their TLS handshake.
     """
-    replaced, current = replaced_clusters(hosts), dict(endpoints)
+    replaced = replaced_clusters(hosts)
+    current = dict(endpoints)
     for name, endpoint in endpoints.items():
         status = known_status(endpoint)
         listed = () if isinstance(endpoint.members, Unknown) else endpoint.members.members
@@ -261,7 +264,7 @@ def live_list(observation: ClusterObservation) -> MemberList | None:
     return None
 
 
-def hiding_refusal(state: ClusterState) -> Refusal | None:
+def hiding_refusal(state: ClusterState) -> Denial | None:
     """Return the refusal because of which no quorum is seen, if there may be one; otherwise None.
 
     There is one if a read was answered, even with a denial. There may be one if enough members listen, and they
@@ -285,7 +288,8 @@ def no_quorum(state: ClusterState, remedy: str) -> str:
         state: the state of a cluster in which no member answers a linearizable read.
         remedy: what to do if a member could be reached.
     """
-    endpoints, refusal = state.observation.endpoints.values(), hiding_refusal(state)
+    endpoints = state.observation.endpoints.values()
+    refusal = hiding_refusal(state)
     if refusal is not None and refusal.cause != "tls":
         return f"{state.name}: {refusal.fault}"
     blind = [endpoint.blind for endpoint in endpoints if endpoint.blind is not None]

@@ -161,8 +161,10 @@ def _query_through_ssh(nr: Nornir, cluster: Cluster, hosts: Hosts, endpoints: En
     corrected: Endpoints = {}
     names = set()
     for member in cluster.members:
-        name, via = member.name, member.settings.etcd_via
-        host, endpoint = hosts[name], endpoints[name]
+        name = member.name
+        via = member.settings.etcd_via
+        host = hosts[name]
+        endpoint = endpoints[name]
         if not _is_misjudged(member, host, endpoint):
             continue
         if via == "ssh" and (error := host.error):

@@ -80,7 +80,8 @@ class Route(NamedTuple):
         """Connect to the client port for HTTP requests."""
         extras = connection_extras(self.host, self.member)
         files = {name: str(extras[name]) for name in FILE_EXTRAS if extras.get(name)}
-        port, server_name = int(extras.get("port", self.member.client_port)), str(extras.get("server_name") or "")
+        port = int(extras.get("port", self.member.client_port))
+        server_name = str(extras.get("server_name") or "")
         if extras.get("tls") == "none":
             return https.plain_session(self.address, port, timeout=self.timeout, dial=self.dial)
         verify = extras.get("tls") != "auto"
@@ -130,7 +131,8 @@ def etcd_client(host: Host, config: Config, member: Member) -> MultiEndpointEtcd
 
 def route_to(host: Host, config: Config, member: Member) -> Route:
     """Return how to connect to a member: as in the last observation. Without an observation, this is decided now."""
-    tunnel, via = opened_tunnel(host), member.settings.etcd_via
+    tunnel = opened_tunnel(host)
+    via = member.settings.etcd_via
     if tunnel is None and CONNECTION_NAME not in host.connections:
         timeout = member.settings.etcd_timeout * LOOK_SHARE
         is_open = partial(tls.port_open, member.address, member.client_port, timeout=timeout)
@@ -224,7 +226,8 @@ class EtcdOfHost(Etcd):
         # their own programs, with any inventory, and nothing of ours runs first. So this reads the host from the
         # caller, which is `Host.open_connection`.
         caller = inspect.stack(context=0)[1].frame.f_locals.get("self")
-        host, config = caller if isinstance(caller, Host) else None, options.get("configuration")
+        host = caller if isinstance(caller, Host) else None
+        config = options.get("configuration")
         if host is None or config is None or extras != host.get_connection_parameters(CONNECTION_NAME).extras:
             super().open(hostname, extras=extras)
         else:

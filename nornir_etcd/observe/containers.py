@@ -59,7 +59,8 @@ def read_crash_log(task: Task, cluster: Cluster, observation: ClusterObservation
     Returns:
         The log's lines; unknown if it could not be read, is incomplete, or is older than the manifest.
     """
-    host, member = observation.hosts[task.host.name], cluster.member(task.host.name)
+    host = observation.hosts[task.host.name]
+    member = cluster.member(task.host.name)
     done = maybe(lambda: read_container_log(task.host, task.nornir.config, member, host, LINES))
     if done is None:
         return OLDER
@@ -93,7 +94,8 @@ def read_container_log(
     Raises:
         RemoteError: the command could not run on the host.
     """
-    container, manifest = observation.container, observation.files.get(layout(member.settings).manifest)
+    container = observation.container
+    manifest = observation.files.get(layout(member.settings).manifest)
     if container is None or (manifest is not None and container.created_ns / 1e9 < manifest.mtime):
         return None
     script = member.form.runtime.last_lines(container.id, lines)

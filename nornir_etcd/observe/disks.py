@@ -54,7 +54,8 @@ def _read_disk(task: Task, cluster: Cluster, observation: ClusterObservation) ->
         cluster: the host's cluster.
         observation: shows whether a recovery has replaced the data. Then the former data is read.
     """
-    folder, data = layout(cluster.member(task.host.name).settings).guard, observation.hosts[task.host.name].data
+    folder = layout(cluster.member(task.host.name).settings).guard
+    data = observation.hosts[task.host.name].data
     if not isinstance(data, Unknown) and data.replaced:
         folder += f"{REPLACED}{data.replaced[0]}"
     try:

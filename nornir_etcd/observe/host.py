@@ -73,7 +73,8 @@ def with_program(host: HostObservation, member: Member) -> HostObservation:
 
     If the service was moved to a static Pod, its program was kept.
     """
-    paths, container = layout(member.settings), host.container
+    paths = layout(member.settings)
+    container = host.container
     if not (paths.foreign and paths.form.has_programs) or isinstance(host.images, Unknown):
         return host
     state = MemberState.of(member, host)

@@ -31,8 +31,8 @@ from nornir_etcd.exceptions import (
     RemoteError,
 )
 from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.observation import EndpointObservation
-from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.observe.connect import LOOK_SHARE, Route, connection_extras, disconnect, maybe, reroute
 from nornir_etcd.observe.metrics import METRICS_PATH, measured, scrape
 from nornir_etcd.ssh.tunnel import opened_tunnel
@@ -167,7 +167,7 @@ def _check_port(route: Route, name: Port, seconds: float) -> tuple[Maybe[bool], 
         return True, (_NoHandshake if isinstance(error, EtcdTlsError) else Unknown)(str(error))
 
 
-def _scheme_refusal(route: Route) -> Refusal | None:
+def _scheme_refusal(route: Route) -> Denial | None:
     """Return that a client port which did not answer has the other scheme than expected; None if it has not."""
     member = route.member
     expects_plain = member.tls("client") == "none"
@@ -182,7 +182,7 @@ def _scheme_refusal(route: Route) -> Refusal | None:
     if member.peer_port is not None:  # it is in an inventory
         found = "https://" if expects_plain else "http://"
         remedy = f"if {found} is intended, run `nornir-etcd adopt` with a new --directory: it sets etcd_client_tls"
-    return Refusal("scheme", error=fault, remedy=remedy)
+    return Denial("scheme", error=fault, remedy=remedy)
 
 
 def served_certificates(host: Host, config: Config, member: Member) -> dict[int, Maybe[bytes]]:
@@ -205,7 +205,8 @@ def _query(route: Route) -> EndpointObservation:
     """Return a member's gRPC answers: the latency of a read, status, member list and alarms."""
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
-    client, timeout = maybe(route.client), route.timeout
+    client = maybe(route.client)
+    timeout = route.timeout
     if isinstance(client, Unknown):
         return silent(client)._replace(blind=client)
     # Start with the status, because it needs no quorum: so the read's latency does not include the time to connect.
@@ -243,14 +244,15 @@ def _query(route: Route) -> EndpointObservation:
 
 def _without_read(endpoint: EndpointObservation, route: Route, error: NornirEtcdError) -> EndpointObservation:
     """Return the observation of a member whose read has failed."""
-    reason, refusal = Unknown(str(error)), refusal_in(error, _certificate(route))
+    reason = Unknown(str(error))
+    refusal = refusal_in(error, _certificate(route))
     endpoint = endpoint._replace(read_seconds=reason, alarms=reason)
     if isinstance(error, (EtcdTlsError, RemoteError)):
         return endpoint._replace(blind=reason, refusal=refusal)
     return endpoint if refusal is None else _refused(endpoint, refusal)
 
 
-def _refused(endpoint: EndpointObservation, refusal: Refusal) -> EndpointObservation:
+def _refused(endpoint: EndpointObservation, refusal: Denial) -> EndpointObservation:
     """Return the observation of a member that refuses to show whether it is healthy."""
     return endpoint._replace(refusal=refusal, blind=Unknown(str(refusal.fault)))
 
@@ -291,7 +293,8 @@ def examine(
         return unexamined(endpoint, next(cause for cause in causes if isinstance(cause, Unknown)))
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
-    status, read_seconds = endpoint.status, endpoint.read_seconds
+    status = endpoint.status
+    read_seconds = endpoint.read_seconds
     version, size = ("", 0) if isinstance(status, Unknown) else (status.version, status.db_size)
     paths = probe_paths(version)
     answers = maybe(lambda: _get(route, [VERSION_PATH, *paths]))

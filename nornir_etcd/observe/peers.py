@@ -137,7 +137,8 @@ def observe_unlisted(nr: Nornir, cluster: Cluster, observation: ClusterObservati
     Returns:
         The members' answers, by member ID.
     """
-    live, expected = live_list(observation), {host.peer_url for host in cluster.hosts}
+    live = live_list(observation)
+    expected = {host.peer_url for host in cluster.hosts}
     unlisted = [info for info in live.members if not expected & set(info.peer_urls)] if live else []
     with ThreadPoolExecutor(max_workers=AT_ONCE) as pool:
         return dict(pool.map(lambda info: (info.id, _query_unlisted(nr, cluster, info)), unlisted))

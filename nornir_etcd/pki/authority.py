@@ -82,7 +82,8 @@ def load_authority(
     if not chain.may_sign(certificate):
         raise PkiError(name, expected="the key usage keyCertSign", found="a key usage that lacks it")
     if certificate.public_key() != key.public_key():
-        expected, remedy = "the private key that belongs to it", "put the certificate and the key of the same CA there"
+        expected = "the private key that belongs to it"
+        remedy = "put the certificate and the key of the same CA there"
         raise PkiError(name, expected=expected, found="a key of another certificate", remedy=remedy)
     _check_dates(certificate, now)
     usages = tuple(certificates.USAGES)
@@ -159,7 +160,8 @@ def signature_hash(key: keys.PrivateKey) -> hashes.SHA256 | None:
 
 def _check_dates(certificate: x509.Certificate, now: datetime) -> None:
     name = f"CA certificate '{certificates.common_name(certificate.subject)}'"
-    start, end = certificate.not_valid_before_utc, certificate.not_valid_after_utc
+    start = certificate.not_valid_before_utc
+    end = certificate.not_valid_after_utc
     if now >= end:
         raise PkiError(name, expected="a valid CA", found=f"one that expired on {end:%Y-%m-%d %H:%M} UTC")
     if now < start:

@@ -140,8 +140,11 @@ def _certificate_info(certificate: x509.Certificate) -> CertificateInfo:
             key_type=keys.type_of(certificate.public_key()),
         )
     except (
-        *(ValueError, TypeError),  # TypeError: a name with damaged bytes
-        *(x509.DuplicateExtension, x509.UnsupportedGeneralNameType, UnsupportedAlgorithm),
+        ValueError,
+        TypeError,  # TypeError: a name with damaged bytes
+        x509.DuplicateExtension,
+        x509.UnsupportedGeneralNameType,
+        UnsupportedAlgorithm,
     ) as error:
         raise PkiError("certificate", expected="a well-formed X.509 certificate", found=str(error)) from error
 
@@ -171,7 +174,8 @@ def trust_anchors(leaf_pem: bytes, ca_pem: bytes, between: Sequence[bytes] = ())
     trusted = load_all(ca_pem)
     chains = (served, *map(load_all, between))
     intermediates = [ca for chain in chains for ca in chain[:_MAX_CERTIFICATES] if ca not in trusted]
-    pending, visited = [leaf], [leaf]
+    pending = [leaf]
+    visited = [leaf]
     anchors: list[x509.Certificate] = []
     while pending:
         issued = pending.pop()

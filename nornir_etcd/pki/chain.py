@@ -26,8 +26,15 @@ _MAX_LENGTH = 8
 chains."""
 
 _SUPPORTED = (
-    *(x509.BasicConstraints, x509.KeyUsage, x509.ExtendedKeyUsage, x509.SubjectAlternativeName, x509.NameConstraints),
-    *(x509.CertificatePolicies, x509.CRLDistributionPoints, x509.AuthorityKeyIdentifier, x509.SubjectKeyIdentifier),
+    x509.BasicConstraints,
+    x509.KeyUsage,
+    x509.ExtendedKeyUsage,
+    x509.SubjectAlternativeName,
+    x509.NameConstraints,
+    x509.CertificatePolicies,
+    x509.CRLDistributionPoints,
+    x509.AuthorityKeyIdentifier,
+    x509.SubjectKeyIdentifier,
 )
 """The extensions that Go's crypto/x509 supports (processExtensions in parser.go). It rejects any other critical one. It
 supports policy constraints, policy mappings and inhibitAnyPolicy since 1.24, which newer etcd releases use."""
@@ -120,7 +127,8 @@ def _unsupported_name(certificate: x509.Certificate) -> str:
         if isinstance(value, x509.SubjectAlternativeName):
             names = value
         elif isinstance(value, x509.NameConstraints):
-            names, is_valid = _subtrees(value), _is_constraint
+            names = _subtrees(value)
+            is_valid = _is_constraint
         for name in names:
             if isinstance(name, _Text) and not is_valid(name):
                 return f"the name {name.value!r}"

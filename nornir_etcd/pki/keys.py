@@ -19,7 +19,8 @@ _LEAST_RSA = 2048
 _PUBLIC_EXPONENT = 65537  # the documentation of cryptography recommends it for all new keys
 
 # cfssl writes PKCS#8 with its own label (csr/csr.go, ParseRequest) and reads it again (helpers/derhelpers).
-CFSSL_ED25519, _PKCS8 = b" Ed25519 PRIVATE KEY-----", b" PRIVATE KEY-----"
+CFSSL_ED25519 = b" Ed25519 PRIVATE KEY-----"
+_PKCS8 = b" PRIVATE KEY-----"
 
 _KEY_BLOCK = rb"-----BEGIN ([A-Za-z0-9 ]*PRIVATE KEY)-----[ \t]*[\r\n][^-]*(?:-[^-]+)*-----END \1-----(?:\r?\n)?"
 

@@ -74,7 +74,8 @@ def load_trust(text: bytes, where: str) -> Trust:
     """
     try:
         document = json.loads(text)
-        signer, trusted = document["signer"], document["trusted"]
+        signer = document["signer"]
+        trusted = document["trusted"]
         is_valid = all(isinstance(name, str) and re.fullmatch(_NAME, name) for name in (signer, *trusted))
         if is_valid and 1 <= len(set(trusted)) == len(trusted) <= _MAX_TRUSTED and signer in trusted:
             return Trust(signer, tuple(trusted))

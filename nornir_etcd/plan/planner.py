@@ -51,7 +51,8 @@ BY_RPC = frozenset({"space", "leader"})
 
 def plan(desired: Desired, observation: ClusterObservation, store: StoreContent) -> Plan:
     """Return the plan. If there are refusals, it has all reasons and no steps."""
-    allowed, state = desired.allowed, cluster_state(desired.cluster, observation)
+    allowed = desired.allowed
+    state = cluster_state(desired.cluster, observation)
     if not allowed or "backup" in allowed:
         return plan_backup(state, desired.scope) if allowed else Plan()
     if not state.cluster.declared:
@@ -200,7 +201,8 @@ def _plan_present(desired: Desired, state: ClusterState, store: StoreContent, ne
     """Plan the differences on hosts that are members or bootstrap their cluster. `new` hosts join later."""
     if moved := data_directory.moved_members(state):
         return Plan(refusals=tuple(moved), final=True)
-    scope, first_start = desired.scope - new, _first_starts(state) - new
+    scope = desired.scope - new
+    first_start = _first_starts(state) - new
     refusals = [
         *data_directory.member_refusals(state, new),
         *releases.version_refusals(state),

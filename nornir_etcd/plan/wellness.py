@@ -9,15 +9,15 @@ from nornir_etcd.plan.unlisted import is_joining
 from nornir_etcd.unknown import Unknown
 
 
-def ailment(state: ClusterState) -> str:
+def health_problem(state: ClusterState) -> str:
     """Return what is wrong with the members or their data, by a deep observation; empty if nothing is.
 
     This is stricter than a quorum: every member must be healthy. The alarm NOSPACE does not count.
     """
-    return next(_ailments(state), "")
+    return next(_health_problems(state), "")
 
 
-def _ailments(state: ClusterState) -> Iterator[str]:
+def _health_problems(state: ClusterState) -> Iterator[str]:
     if state.live is None:
         yield "no quorum answers"
     if unclear := list_disagreement(state):

@@ -108,7 +108,8 @@ def _cached(version: Version) -> Programs | None:
 
 def _is_unchanged(folder: Path) -> bool:
     with suppress(OSError, ValueError):
-        state, listing = folder.stat(), (folder / LIST).read_bytes()
+        state = folder.stat()
+        listing = (folder / LIST).read_bytes()
         rows = [line.split("  ") for line in listing.decode().splitlines()]
         return (
             state.st_uid == os.geteuid()
@@ -133,7 +134,8 @@ def _programs_in(folder: Path) -> Programs:
 
 def _files_on(host: Host, config: Config, version: Version) -> dict[str, RemoteFile]:
     """Return the files of a release on a host, by name; none if it does not run there."""
-    script, purpose = load_scripts("rehearsal/etcd_programs.sh", line=_minor(version)), "search for etcd's programs"
+    script = load_scripts("rehearsal/etcd_programs.sh", line=_minor(version))
+    purpose = "search for etcd's programs"
     output = run_script(host, config, script, deadline=_FIND_DEADLINE, purpose=purpose).stdout
     rows = re.findall(_FILE, output.decode(errors="replace"))
     files = {name: RemoteFile(path, int(size), sha256) for sha256, size, name, path in rows}

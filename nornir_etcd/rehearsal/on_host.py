@@ -64,7 +64,8 @@ def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
         BackupError: the image is unknown.
         RemoteError: the host has too little space, or cannot restore the snapshot.
     """
-    runtime, timeout = _runtime_on(host, settings.container_runtime), settings.etcd_snapshot_timeout
+    runtime = _runtime_on(host, settings.container_runtime)
+    timeout = settings.etcd_snapshot_timeout
     _provide_image(host, config, runtime, manifest, settings.etcd_programs)
     source = local_file(snapshot)
     room = 2 * source.size + temporary_etcd.WAL_SIZE + RESERVE
@@ -107,7 +108,8 @@ def _provide_image(host: Host, config: Config, runtime: Runtime, manifest: Manif
 
 def _serve_script(runtime: Runtime, manifest: Manifest, snapshot: str, files: dict[str, str], timeout: int) -> str:
     token = secrets.token_hex(4)
-    folder, etcd = f"{FOLDER}/rehearsal-{token}", f"etcd-{token}"
+    folder = f"{FOLDER}/rehearsal-{token}"
+    etcd = f"etcd-{token}"
     run = partial(runtime.run, manifest.image)
     member = [*temporary_etcd.MEMBER_FLAGS, f"--data-dir={folder}/data"]
     tool = "etcdutl" if has_feature(parse_version(manifest.etcd_version), ETCDUTL) else "etcdctl"

@@ -55,7 +55,9 @@ def rehearse(nr: Nornir, cluster: Cluster, manifest: Manifest, tell: Callable[[i
         InventoryError: etcd_rehearsal_host is not in the inventory.
     """
     settings = cluster.members[0].settings
-    store, timeout, name = backup_store(settings), settings.etcd_snapshot_timeout, settings.etcd_rehearsal_host
+    store = backup_store(settings)
+    timeout = settings.etcd_snapshot_timeout
+    name = settings.etcd_rehearsal_host
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
     try:
         if not name:
@@ -137,11 +139,9 @@ def _compare(client: MultiEndpointEtcd3Client, manifest: Manifest, timeout: floa
     """
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
-    revision, first, last = (
-        rpc.member_status(client, timeout=timeout).revision,
-        manifest.revision,
-        manifest.last_revision,
-    )
+    revision = rpc.member_status(client, timeout=timeout).revision
+    first = manifest.revision
+    last = manifest.last_revision
     # A restored etcd deletes the keys of leases that expire, so its revision may already have grown.
     if revision < first or (revision > last and rpc.has_changed(client, since=last, timeout=timeout)):
         expected = f"revision {first}" if first == last else f"a revision from {first} to {last}"

@@ -26,7 +26,8 @@ if TYPE_CHECKING:
 WAL_SIZE = 256 * 1024 * 1024
 """Bytes that a new etcd writes besides its database: two WAL files of 64 MB, and some reserve."""
 # All releases from 3.4 on use HOST:PORT of a unix:// URL as the name of a socket in the working directory.
-_CLIENTS, _PEERS = "localhost:1", "localhost:2"
+_CLIENTS = "localhost:1"
+_PEERS = "localhost:2"
 _NAME = "rehearsal"
 MEMBER_FLAGS = (
     f"--name={_NAME}",
@@ -128,7 +129,8 @@ def connected(
     from nornir_etcd.etcd_client.connection import Etcd  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
     from nornir_etcd.etcd_client.rpc import linearizable_read  # noqa: PLC0415 - as above
 
-    plugin, end = Etcd(), time.monotonic() + timeout
+    plugin = Etcd()
+    end = time.monotonic() + timeout
     plugin.open(None, extras={**files, "target": target, "server_name": "localhost"})
     with closing(plugin):
         while True:

@@ -41,7 +41,10 @@ SLOWEST = 2 * 1024 * 1024
 """Bytes a second that a copy takes at least."""
 ATTEMPTS = 2
 """A copy may miss a file that etcd has just created or removed. A release that fails on the data fails on each copy."""
-EXITED, STUCK, BAD_COPY, NO_SPACE = 3, 4, 5, 6
+EXITED = 3
+STUCK = 4
+BAD_COPY = 5
+NO_SPACE = 6
 """Exit codes of upgrade.sh."""
 PROMPT = "the log is copied"
 """With this line, upgrade.sh asks for the snapshot."""
@@ -135,7 +138,8 @@ def _require_open(chunks: Iterator[Any]) -> None:
 
 def _beginning(chunks: Iterator[Any]) -> tuple[bytes, int]:
     """Return the first pages of a snapshot, or all of a small one, and the size of its database."""
-    blobs, length = [], 0
+    blobs = []
+    length = 0
     for chunk in chunks:
         blobs.append(chunk.blob)
         length += len(chunk.blob)
@@ -146,7 +150,9 @@ def _beginning(chunks: Iterator[Any]) -> tuple[bytes, int]:
 
 
 def _script(member: MemberState, image: str, manifest: str, size: int) -> str:
-    settings, paths, token = member.settings, member.paths, secrets.token_hex(4)
+    settings = member.settings
+    paths = member.paths
+    token = secrets.token_hex(4)
     runtime = form_of(settings).runtime
     name = f"rehearsal-{token}"
     copy = f"{paths.data}/{REHEARSAL}{token}"

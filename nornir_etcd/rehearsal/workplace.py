@@ -63,7 +63,8 @@ class Workplace:
             raise BackupError(f"{self.folder.parent}", expected=expected, found=size(free), remedy=MAKE_ROOM)
         if len(os.fsencode(self.folder)) > _PATH_LENGTH:
             expected = f"a path of at most {_PATH_LENGTH} characters, for sockets"
-            problem, path = "folder for temporary files", str(self.folder)
+            problem = "folder for temporary files"
+            path = str(self.folder)
             raise BackupError(problem, expected=expected, found=path, remedy="set TMPDIR")
 
     def start(self, command: Sequence[str], log: str) -> subprocess.Popen[bytes]:

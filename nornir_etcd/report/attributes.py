@@ -9,16 +9,26 @@ from nornir_etcd.report.summary import unreached
 
 Tone = Literal["", "ok", "warning", "critical", "unknown", "info", "dim"]
 
-RENEW_DAYS, CRITICAL_DAYS = 30, 7
+RENEW_DAYS = 30
+CRITICAL_DAYS = 7
 """The defaults of etcd_renew_days and etcd_cert_critical_days. A report does not contain the actual settings."""
-QUOTA_PERCENT, FULL_PERCENT = 80, 95
+QUOTA_PERCENT = 80
+FULL_PERCENT = 95
 """The default of etcd_quota_warning_percent, and the percentage from which the size is critical."""
 
 EQUAL = ("version", "image", "raft term", "hash of the data")
 """Attributes that should be equal on all members."""
 BRIEF = (
-    *("address", "health", "role", "version", "database", "database in use", "linearizable read", "container"),
-    *("restarts", "certificate"),
+    "address",
+    "health",
+    "role",
+    "version",
+    "database",
+    "database in use",
+    "linearizable read",
+    "container",
+    "restarts",
+    "certificate",
 )
 """Attributes in the table with a row for each member."""
 CODE = ("address", "member ID", "image", "container", "hash of the data")

@@ -37,7 +37,8 @@ def authority_report(
     """
     if content.ca.certificate is None or content.trusted is None or not cluster.managed:
         return None
-    trust, authorities = content.trust, content.authorities
+    trust = content.trust
+    authorities = content.authorities
     # Without an old CA in the folder, there was no rotation, even if something is wrong on a host.
     may_drop = trust.phase == "settled" and len(content.known) > 1
     return AuthorityReport(
@@ -58,7 +59,8 @@ def authority_line(authority: AuthorityReport) -> str:
 def _trusts_old_ca(cluster: Cluster, trusted: bytes, observation: ClusterObservation) -> bool:
     """Whether a member's file also contains an old CA, or its manifest shows that it was started with other CAs."""
     for member in cluster.members:
-        paths, texts = layout(member.settings), observation.hosts[member.name].texts
+        paths = layout(member.settings)
+        texts = observation.hosts[member.name].texts
         if trusted_ca(texts.get(paths.manifest, "")) not in {"", fingerprint(trusted)}:
             return True
         with suppress(PkiError):  # missing or unreadable; a finding reports this

@@ -45,8 +45,14 @@ STYLES = {
 """Styles for words that fill a whole cell: severities, and the results of clusters, steps and connections."""
 DIFF_STYLE = {"+": "green", "-": "red", "@": "cyan"}
 SPARE = (
-    *("linearizable read", "database in use", "container", "database"),
-    *("restarts", "address", "certificate", "version"),
+    "linearizable read",
+    "database in use",
+    "container",
+    "database",
+    "restarts",
+    "address",
+    "certificate",
+    "version",
 )
 """Columns of the member table that are omitted on a narrow terminal, in this order."""
 SPARE_FACTS = ("until", "serial", "issuer", "names", "usages", "subject")
@@ -129,7 +135,8 @@ def _harmless(value: object, *, keep_lines: bool = False) -> object:
 
 def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> RenderableType:
     with_certificates = verbose or report.runbook == "certs status"
-    (word, cause), now = headline(cluster), report.finished_at
+    (word, cause) = headline(cluster)
+    now = report.finished_at
     remaining = problems(cluster, include_ok=verbose)
     blocks: list[list[RenderableType]] = []
     in_heading = bool(remaining) and remaining[0].text == cause

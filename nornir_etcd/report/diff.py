@@ -115,7 +115,8 @@ def _outcome(name: str, before: ClusterReport | None, after: ClusterReport | Non
 
 
 def _finding(cluster: str, before: Finding | None, after: Finding | None) -> Iterator[Difference]:
-    old, new = _state(before), _state(after)
+    old = _state(before)
+    new = _state(after)
     latest = after or before
     if latest and old != new and (direction := _direction(old, new)):
         yield Difference(direction, cluster, latest.subject, latest.code, old, new, latest.message)
@@ -151,7 +152,8 @@ def _member(cluster: str, name: str, before: MemberReport | None, after: MemberR
         yield Difference("changed", cluster, name, "member", old, new)
         return
     for field in FIELDS:
-        old, new = str(getattr(before, field)), str(getattr(after, field))
+        old = str(getattr(before, field))
+        new = str(getattr(after, field))
         comparable = field != "hash" or before.hash_revision == after.hash_revision
         if old != new and old and new and comparable:
             yield Difference("changed", cluster, name, field, old, new)

@@ -4,7 +4,9 @@ from datetime import datetime, timezone
 
 from nornir_etcd.etcd.answers import SLOWEST, Quantile
 
-MINUTE, HOUR, DAY = 60, 3600, 86400
+MINUTE = 60
+HOUR = 3600
+DAY = 86400
 
 
 def size(count: float) -> str:

@@ -55,7 +55,8 @@ def to_html(report: Report) -> str:
     hashes. All text from the report is escaped. Control characters and characters that change the text direction are
     made visible.
     """
-    style, script = _page_part("page.css") + _page_part("usage.css"), _page_part("tables.js") + _page_part("page.js")
+    style = _page_part("page.css") + _page_part("usage.css")
+    script = _page_part("tables.js") + _page_part("page.js")
     policy = (
         f"default-src 'none'; style-src '{_hash(style)}'; script-src '{_hash(script)}'; img-src data:; "
         "base-uri 'none'; form-action 'none'"
@@ -151,10 +152,8 @@ def to_cell(part: Report | ClusterReport | StepReport | Finding | Table) -> str:
 
     Its script only sorts and filters. Notebooks that are not trusted do not run it, and show the same tables.
     """
-    cell, kind = (
-        page_environment().get_template("cell.html.j2"),
-        "Table" if isinstance(part, Table) else type(part).__name__,
-    )
+    cell = page_environment().get_template("cell.html.j2")
+    kind = "Table" if isinstance(part, Table) else type(part).__name__
     style = _page_part("cell.css") + _page_part("usage.css").replace("\n.", "\n.nornir-etcd .")
     return cell.render(kind=kind, part=part, style=style, script=_page_part("tables.js"))
 

@@ -63,7 +63,8 @@ def _run_case(report: Report, cluster: ClusterReport) -> ET.Element:
 
 
 def _finding_case(cluster: ClusterReport, finding: Finding) -> ET.Element:
-    subject, severity = _valid(f"{cluster.name}.{finding.subject}"), finding.severity.value
+    subject = _valid(f"{cluster.name}.{finding.subject}")
+    severity = finding.severity.value
     case = ET.Element("testcase", classname=subject, name=_valid(finding.code), time="0")
     details = ET.Element("system-out")
     if finding.waiver is not None:

@@ -109,7 +109,8 @@ def _fenced(content: str, language: str = "") -> str:
 
 
 def _problem(problem: Problem) -> list[str]:
-    severity, text = problem.severity.value, escape(problem.text)
+    severity = problem.severity.value
+    text = escape(problem.text)
     if problem.waiver is not None:
         severity = f"~~{severity}~~ waived"
         text = f"{text} — {escape(problem.waiver.words)}"

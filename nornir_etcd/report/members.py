@@ -50,9 +50,14 @@ def connection_notes(observation: ClusterObservation) -> list[str]:
 
 
 def _row(member: MemberState, state: ClusterState, *, changed: bool, now: datetime) -> MemberReport:
-    host, endpoint, status, container = member.host, member.endpoint, member.status, member.host.container
-    metrics, hash_kv = _if_known(endpoint.metrics) or Metrics(), _if_known(endpoint.hash)
-    fsync, commit = _if_known(metrics.wal_fsync), _if_known(metrics.backend_commit)
+    host = member.host
+    endpoint = member.endpoint
+    status = member.status
+    container = member.host.container
+    metrics = _if_known(endpoint.metrics) or Metrics()
+    hash_kv = _if_known(endpoint.hash)
+    fsync = _if_known(metrics.wal_fsync)
+    commit = _if_known(metrics.backend_commit)
     offset = _if_known(member.host_details.offset)
     served = next(iter(_certificate_infos(_if_known(endpoint.served_client) or b"")), None)
     # If two clusters run, and it is unclear which one counts, no member does.
@@ -115,7 +120,8 @@ def _certificates(member: MemberState) -> Iterator[CertificateReport]:
     """Yield the served certificates, then those on the host."""
     client = _if_known(member.endpoint.served_client) or b""
     peer = _if_known(member.endpoint.served_peer) or b""
-    client_port, peer_port = member.client_port, member.peer_port or 0
+    client_port = member.client_port
+    peer_port = member.peer_port or 0
     yield from _certificate_reports("client", client, {client_port: client})
     yield from _certificate_reports("peer", peer, {peer_port: peer})
     for path in member.paths.certificates:
@@ -153,7 +159,8 @@ def _alarms(member: MemberState, state: ClusterState) -> list[str]:
 
 def _image(member: MemberState) -> str:
     """Return the tag of the container's image (the expected one if there are several), otherwise its digest."""
-    container, expected = member.host.container, member.settings.etcd_image
+    container = member.host.container
+    expected = member.settings.etcd_image
     if container is None:
         return ""
     images = _if_known(member.host.images) or {}

@@ -43,7 +43,8 @@ def _from_controller(member: Member, endpoint: EndpointObservation) -> Link:
     state: Literal["open", "refused", "silent", "unknown"] = "open" if endpoint.peer_port else "refused"
     reason = ""
     if endpoint.via == "ssh":
-        state, reason = "unknown", "checked through the host's SSH session (etcd_via)"
+        state = "unknown"
+        reason = "checked through the host's SSH session (etcd_via)"
     elif isinstance(endpoint.peer_port, Unknown):
         # If the client port does not answer, the peer port is not tried. Then only the reason is known.
         state = "unknown" if isinstance(endpoint.client_port, Unknown) else "silent"

@@ -63,7 +63,8 @@ def combined(parts: Sequence[ClusterReport], state: ClusterReport, notes: Sequen
 
 def _outcome(reports: Sequence[ClusterReport]) -> Outcome:
     """Return the outcome of all parts. A backup is no change."""
-    outcomes, changed = {report.outcome for report in reports}, any(report.changed for report in reports)
+    outcomes = {report.outcome for report in reports}
+    changed = any(report.changed for report in reports)
     if Outcome.FAILED in outcomes or (Outcome.REFUSED in outcomes and changed):
         return Outcome.FAILED
     if changed:

@@ -96,7 +96,8 @@ def problems(cluster: ClusterReport, *, include_ok: bool = False) -> list[Proble
         if root is not finding:
             follows[_key(root)].append(finding)
         elif include_ok or finding.severity is not Severity.OK:
-            text, is_of_cluster = re.sub(FIGURE, "", _message(finding)), finding.subject == cluster.name
+            text = re.sub(FIGURE, "", _message(finding))
+            is_of_cluster = finding.subject == cluster.name
             groups[finding.severity, text, finding.waiver, is_of_cluster].append(finding)
     found = [
         _problem(group, [finding for root in group for finding in follows.pop(_key(root), ())], cluster)
@@ -173,7 +174,8 @@ def is_only_usage(cluster: ClusterReport) -> bool:
 def _calm(clusters: Sequence[ClusterReport]) -> str:
     """Return what there is to report about clusters without problems."""
     if all(map(is_only_usage, clusters)) and (usages := [cluster.usage for cluster in clusters if cluster.usage]):
-        count, total = sum(usage.total.key_count for usage in usages), sum(usage.total.size for usage in usages)
+        count = sum(usage.total.key_count for usage in usages)
+        total = sum(usage.total.size for usage in usages)
         return usage_sentence(usages[0]) if len(usages) == 1 else f"{count:,} keys take {size(total)}"
     steps = [step for cluster in clusters for step in cluster.plan]
     planned = sum(step.status is StepStatus.PLANNED for step in steps)
@@ -240,7 +242,8 @@ def _problem(findings: Sequence[Finding], follows: Sequence[Finding], cluster: C
 
 def _sentence(findings: Sequence[Finding], cluster: ClusterReport) -> str:
     """Return the message of these findings, with the members that it is about."""
-    message, subjects = _message(findings[0]), list(dict.fromkeys(finding.subject for finding in findings))
+    message = _message(findings[0])
+    subjects = list(dict.fromkeys(finding.subject for finding in findings))
     members = member_names(subjects, cluster)
     if subjects == [cluster.name]:  # a full database raises the same alarm on several members
         return ", ".join(sorted(finding.raised_on for finding in findings if finding.raised_on)) + message

@@ -174,7 +174,8 @@ def _usage(usage: UsageReport) -> Iterator[Sample]:
     estimated = {"estimated": str(usage.live).lower()}
     for kind, shares in (("resource", usage.resources), ("namespace", usage.namespaces)):
         for share in shares:
-            name, label = f"{prefix}_{kind}", {kind: share.name}
+            name = f"{prefix}_{kind}"
+            label = {kind: share.name}
             yield f"{name}_keys", f"Keys of the {kind}.", share.key_count, label
             yield f"{name}_bytes", "Size of their newest revisions.", share.size, label
             yield f"{name}_former_revisions", "Their other revisions.", share.former_revisions, label | estimated

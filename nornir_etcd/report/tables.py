@@ -91,7 +91,8 @@ def table_of(report: Report, name: str) -> Table:
     if name not in TABLES:
         raise InventoryError(f"table: expected one of {', '.join(TABLES)}, found {name!r}")
     rows, columns, shown = TABLES[name]
-    columns, several = ["cluster", *columns], ["cluster"] if len(report.clusters) > 1 else []
+    columns = ["cluster", *columns]
+    several = ["cluster"] if len(report.clusters) > 1 else []
     plain = ([_plain(row[column]) for column in columns] for row in rows(report))
     return Table(f"{name} at {figures.moment(report.finished_at)}", columns, plain, [*several, *shown])
 

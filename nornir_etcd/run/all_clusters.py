@@ -88,7 +88,8 @@ def _run_clusters(
     if "leader" in runbook.changes and not options.leaders:
         run = run._replace(options=options._replace(leaders=spread_leaders(nr, inventory, clusters, run.scope)))
     names = waivers.subject_names(clusters)
-    kinds, announce = (*KINDS, *users_kinds), Announcer(options.events, runbook.name)
+    kinds = (*KINDS, *users_kinds)
+    announce = Announcer(options.events, runbook.name)
     warnings += tuple(line for cluster in selected for line in waivers.unmatched_waivers(cluster, kinds, names))
     report = Report(
         tool=tool(), runbook=runbook.name, dry_run=dry_run, started_at=started, finished_at=started, clusters=[]
@@ -131,7 +132,8 @@ def _results(
     nr: Nornir, inventory: Inventory, clusters: list[Cluster], run: Run, fleet: Fleet
 ) -> Iterator[ClusterReport]:
     """Run the clusters, and yield their reports as they finish."""
-    rollout, executor = fleet.rollout(run), fleet.executor
+    rollout = fleet.rollout(run)
+    executor = fleet.executor
     # An executor runs what it has got. So none may wait there, if a bad cluster must keep the others from starting.
     at_once = getattr(executor, "_max_workers", threads_for(clusters))
     if executor is not None and not run.changes_hosts:

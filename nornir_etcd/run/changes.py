@@ -112,7 +112,8 @@ def _stops_something(run: Run) -> bool:
 
 def _offered(look: Look, notice: str) -> Look:
     """Report that API servers would stop, and offer to give them all members first. Return the look for the run."""
-    run, offer = look.run, look.run.options.confirmations.offer
+    run = look.run
+    offer = look.run.options.confirmations.offer
     if run.runbook.name not in {"deploy", "upgrade"}:
         return look
     if not run.dry_run:
@@ -148,7 +149,8 @@ def look_for_changes(  # noqa: PLR0913 - the run, and how much to read
     Raises:
         BackupError: the store of the backups cannot be read.
     """
-    look, changes = look_at(nr, cluster, run, deep=deep, host_details=host_details), run.runbook.changes
+    look = look_at(nr, cluster, run, deep=deep, host_details=host_details)
+    changes = run.runbook.changes
     if "data" in changes:
         return with_backup(look, restoration)
     if "quorum" in changes:
@@ -255,7 +257,8 @@ def _apply(progress: Progress, confirmed: set[tuple[str, str]]) -> Progress:
     can_lock &= not any(member.endpoint.replaced_cluster for member in look.state.members)
     can_lock &= not ("space" in look.run.runbook.changes and nospace_alarms(look.state))  # it rejects the write
     hosts = [name for name, host in look.observation.hosts.items() if host.error is None]
-    runbook, beside_hold = look.run.runbook.name, not _stops_something(look.run)
+    runbook = look.run.runbook.name
+    beside_hold = not _stops_something(look.run)
     try:
         with cluster_locks(
             look.nr, look.cluster, runbook=runbook, etcd=can_lock, hosts=hosts, beside_hold=beside_hold
@@ -272,10 +275,13 @@ def _apply(progress: Progress, confirmed: set[tuple[str, str]]) -> Progress:
 
 def _rounds(before: Look, locks: ClusterLocks, confirmed: set[tuple[str, str]]) -> Progress:
     """Plan and apply until there are no differences, a step fails or the operator stops the run."""
-    run, deep = before.run, before.run.runbook.deep
+    run = before.run
+    deep = before.run.runbook.deep
     look = look_again(before, deep=_needs_all(run))  # others need less
     found = look.state
-    applied, planned, preflight = Applied(), Plan(), list[Finding]()
+    applied = Applied()
+    planned = Plan()
+    preflight = list[Finding]()
     last_steps: tuple[Step, ...] = ()
     situations: list[tuple[Plan, StoreContent]] = []
     for _ in range(run.runbook.rounds):

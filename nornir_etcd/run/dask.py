@@ -88,7 +88,8 @@ class Sites(Executor):
         (job,) = arguments
         resource = f"{SITE}{job.site}" if job.site and self._has_sites else ""
         executor = self._client.get_executor(pure=False, resources={resource: 1} if resource else None)
-        sent, result = executor.submit(function, job), Future[Any]()
+        sent = executor.submit(function, job)
+        result = Future[Any]()
         self._pending[result] = sent, resource
         if job.run.changes_hosts:  # Dask does not stop a job that is cancelled. It would only lose its report.
             result.set_running_or_notify_cancel()

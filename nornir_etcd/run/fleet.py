@@ -91,7 +91,8 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
 
     Clusters with one of the same `machines`, by their names, do not run together: each would lock the other out.
     """
-    waiting, tally = deque(clusters), Tally()
+    waiting = deque(clusters)
+    tally = Tally()
     running: dict[Future[Any], Cluster] = {}
     try:
         while True:

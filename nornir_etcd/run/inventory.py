@@ -169,7 +169,8 @@ def check_selection(inventory: Inventory, hosts: Collection[str], option: str = 
     check_groups(inventory)
     members = [name for name, host in inventory.hosts.items() if host.has_parent_group(GROUP)]
     some = f"{', '.join(members[:_MOST_NAMES])}{', ...' if len(members) > _MOST_NAMES else ''}"
-    known, names = f"in the group {GROUP}; it contains {some}", set(members)
+    known = f"in the group {GROUP}; it contains {some}"
+    names = set(members)
     if unknown := [name for name in hosts if name not in names]:
         raise InventoryError(*(f"{argument(option)}: {name} is not {known}" for name in unknown))
     if not hosts:

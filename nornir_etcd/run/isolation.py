@@ -19,7 +19,8 @@ def isolated(nr: Nornir, hosts: Iterable[Host], *, dry_run: bool = False) -> Ite
     An earlier task may have left failed hosts, a tunnel or a dead session, each of which would change what a run
     sees. So it only borrows SSH sessions that work. It closes its own connections at the end; the caller's stay open.
     """
-    copies, borrowed = Hosts(), {}
+    copies = Hosts()
+    borrowed = {}
     for host in hosts:
         copies[host.name] = copy(host)
         session = borrowed[host.name] = usable_session(host)

@@ -71,12 +71,14 @@ def readable(record: logging.LogRecord) -> bool:
     """
     match record.args:
         case (str(task), dict(arguments), int(hosts)) if record.name == "nornir.core":
-            record.msg, record.args = "task %s: %d hosts", (task, hosts)
+            record.msg = "task %s: %d hosts"
+            record.args = (task, hosts)
             return not task.startswith("_") and arguments.get("severity_level") != logging.DEBUG
         case (str(host), str(), str()) if record.name == "nornir.core.task":
             error = sys.exc_info()[1]
             if isinstance(error, NornirEtcdError):
                 line = harmless(str(error))
-                record.msg, record.args = "%s", (line if line.startswith(host) else f"{host}: {line}",)
+                record.msg = "%s"
+                record.args = (line if line.startswith(host) else f"{host}: {line}",)
             return not isinstance(error, NornirSubTaskError)
     return True

@@ -83,7 +83,9 @@ class Look:
     def evidence(self) -> ClusterFacts:
         """The input of the checks."""
         cluster = with_present_releases(self.state, upgrades="version" in self.run.runbook.changes)
-        content, observation, inventory = self.content, self.observation, self.nr.inventory
+        content = self.content
+        observation = self.observation
+        inventory = self.nr.inventory
         issued = {name: pair.certificate for name, pair in content.leaves.items() if pair.certificate is not None}
         manifests, uneditable = manifests_of(cluster, self.run, content, observation, trusting_hosts=True)
         authority = authority_report(cluster, content, observation)
@@ -95,7 +97,8 @@ class Look:
             )
         if cluster.declared and content.trusted is not None and not named_ca(inventory, cluster):
             cluster = replace(cluster, ca=content.trusted)  # the CAs with which the controller now verifies its members
-        state, now = cluster_state(cluster, observation), datetime.now(tz=timezone.utc)
+        state = cluster_state(cluster, observation)
+        now = datetime.now(tz=timezone.utc)
         left_out = frozenset(self.run.selection.left_out)
         return ClusterFacts(
             state,
@@ -143,7 +146,8 @@ def look_at(nr: Nornir, cluster: Cluster, run: Run, *, deep: bool, host_details:
         deep: read everything that the checks need.
         host_details: also read what preflight needs.
     """
-    store, runbook = store_of(cluster), run.runbook
+    store = store_of(cluster)
+    runbook = run.runbook
     content = store.read()
     ssh = run.options.ssh and cluster.declared
     # After a change, a member's start would be measured, not its disk.
@@ -183,7 +187,8 @@ def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Clus
     new host gets those of another one.
     """
     states = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
-    newest, members = newest_tag(states), []
+    newest = newest_tag(states)
+    members = []
     any_text = next((state.present for state in states if state.present), "")
     for member, state in zip(cluster.members, states, strict=True):
         known = () if isinstance(state.host.sources, Unknown) else state.host.sources

@@ -51,7 +51,8 @@ def common_refusal(refused: Mapping[str, RemoteError], hosts: Collection[object]
     errors = list(refused.values())
     if len(errors) < len(hosts) or len({_reason(error) for error in errors}) != 1:
         return ""
-    names, error = _listed(refused, hosts), errors[0]
+    names = _listed(refused, hosts)
+    error = errors[0]
     if isinstance(error, HostKeyUnknown):
         return f"{names}: unknown host keys; compare them and add them to known_hosts with `nornir-etcd hosts trust`"
     return str(

@@ -96,7 +96,10 @@ def run_night(nr: Nornir, inventory: Inventory, cluster: Cluster, run: Run) -> C
 
 def _changes(night: _Night, state: ClusterReport, saved: list[ClusterReport]) -> tuple[list[ClusterReport], list[str]]:
     """Maintain and renew; if something is wrong, only as far as it heals. Return the reports, and what was left."""
-    options, settings, reports, notes = night.run.options, night.cluster.members[0].settings, [], []
+    options = night.run.options
+    settings = night.cluster.members[0].settings
+    reports = []
+    notes = []
     problem = trouble(state, saved)
     if night.has("maintain") and not problem:
         reports.append(night.do("maintain"))
@@ -106,7 +109,8 @@ def _changes(night: _Night, state: ClusterReport, saved: list[ClusterReport]) ->
         notes.append(f"not maintained, because {problem}")
     if not night.cluster.has_mutual_tls:  # its certificates are not renewed; `verify` reports those that expire
         return reports, notes
-    problem, now = problem or trouble(state, reports), datetime.now(tz=timezone.utc)
+    problem = problem or trouble(state, reports)
+    now = datetime.now(tz=timezone.utc)
     days = min(settings.etcd_renew_days, settings.etcd_cert_critical_days) if problem else settings.etcd_renew_days
     if night.has("renew") and expires_within(state, days, now):
         readable = {
@@ -125,11 +129,15 @@ def _has_stopped_member(state: ClusterReport) -> bool:
 
 def _proven(night: _Night) -> ClusterReport:
     """Restore the newest backup into a temporary etcd. The report has only this step, or why it is left out."""
-    cluster, announce = night.cluster, night.run.announcer(night.cluster)
+    cluster = night.cluster
+    announce = night.run.announcer(night.cluster)
     report = ClusterReport(name=cluster.name, outcome=Outcome.PLANNED, members=[], plan=[PROOF])
     if night.run.dry_run:
         return report
-    started_at, start, error, notes = datetime.now(tz=timezone.utc), time.monotonic(), "", []
+    started_at = datetime.now(tz=timezone.utc)
+    start = time.monotonic()
+    error = ""
+    notes = []
     try:
         manifest = _newest(cluster)
         if reason := _unprovable(manifest, cluster.members[0].settings):
@@ -141,7 +149,8 @@ def _proven(night: _Night) -> ClusterReport:
             notes = [f"{cluster.name}: {manifest.backup.id} is {proof_line(manifest, rehearse(nr, cluster, manifest))}"]
     except NornirEtcdError as failure:
         error = str(failure)
-    status, seconds = StepStatus.FAILED if error else StepStatus.DONE, time.monotonic() - start
+    status = StepStatus.FAILED if error else StepStatus.DONE
+    seconds = time.monotonic() - start
     announce("step-finished", step=PROOF.id, status=status.value)
     step = PROOF.model_copy(update={"status": status, "started_at": started_at, "seconds": seconds, "error": error})
     outcome = Outcome.FAILED if error else Outcome.UNCHANGED

@@ -128,9 +128,12 @@ def cluster_report(progress: Progress, findings: list[Finding]) -> ClusterReport
         progress: the run's progress.
         findings: the findings of the final checks.
     """
-    look, now = progress.look, datetime.now(tz=timezone.utc)
-    cluster, observation = look.cluster, look.observation
-    selected, shows = _selected_findings(look, [*progress.preflight, *findings], now), look.run.selection.shows
+    look = progress.look
+    now = datetime.now(tz=timezone.utc)
+    cluster = look.cluster
+    observation = look.observation
+    selected = _selected_findings(look, [*progress.preflight, *findings], now)
+    shows = look.run.selection.shows
     return ClusterReport(
         name=cluster.name,
         outcome=_outcome(progress),
@@ -151,7 +154,8 @@ def cluster_report(progress: Progress, findings: list[Finding]) -> ClusterReport
 
 def _selected_findings(look: Look, findings: list[Finding], now: datetime) -> list[Finding]:
     """Return the findings to report, with their causes and waivers. A split cluster is always reported."""
-    selection, cluster = look.run.selection, look.cluster
+    selection = look.run.selection
+    cluster = look.cluster
 
     def shipped_checks(
         evidence: ClusterFacts,
@@ -189,7 +193,8 @@ def _without_reasons(note: str, observation: ClusterObservation) -> str:
 
 def _notes(progress: Progress) -> Iterator[str]:
     """Yield other information for the operator about the cluster and this run."""
-    look, run = progress.look, progress.look.run
+    look = progress.look
+    run = progress.look.run
     yield from look.notes
     yield from progress.notes
     version = look.cluster.members[0].settings.etcd_version if look.desired.names_version else None
@@ -208,7 +213,9 @@ def _notes(progress: Progress) -> Iterator[str]:
 
 
 def _outcome(progress: Progress) -> Outcome:
-    run, plan, applied = progress.look.run, progress.plan, progress.applied
+    run = progress.look.run
+    plan = progress.plan
+    applied = progress.applied
     if applied.failed or (plan.refusals and applied.steps):
         return Outcome.FAILED
     if plan.refusals:

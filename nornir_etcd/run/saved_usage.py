@@ -68,9 +68,11 @@ def file_usage(nr: Nornir | None, options: Options) -> Report:
     Raises:
         BackupError: the file is damaged or of another kind, or cannot be read.
     """
-    path, started = Path(str(options.source.file)), datetime.now(tz=timezone.utc)
+    path = Path(str(options.source.file))
+    started = datetime.now(tz=timezone.utc)
     listeners = (getattr(processor, "show_event", None) for processor in (nr.processors if nr else ()))
-    announce, name = Announcer(to_all(options.events, *listeners), "usage"), harmless(f"file {path}")
+    announce = Announcer(to_all(options.events, *listeners), "usage")
+    name = harmless(f"file {path}")
     cluster = harmless(path.name)
     begin = partial(teller, announce._replace(cluster=cluster), cluster, interrupted=bool)
     announce("run-started", total=1)

@@ -64,7 +64,8 @@ def _choice(look: Look) -> Iterator[str]:
     name = look.cluster.name
     if source.file or source.backup:
         return
-    store, cluster = backup_store(look.cluster.members[0].settings), source.cluster or name
+    store = backup_store(look.cluster.members[0].settings)
+    cluster = source.cluster or name
     saved = {backup.id: backup for backup in backups(store, cluster)}
     history = history_of(store, cluster)
     if source_in_progress(look.state) in saved or len(last := _last_of_lines(store, saved, history)) < 2:  # noqa: PLR2004 - one line
@@ -137,14 +138,16 @@ def _check_hosts(look: Look, snapshot: Snapshot) -> None:
 
 def _backup(look: Look) -> Restoration:
     """Return the selected backup: a restore in progress continues with its own, others use the newest."""
-    source, store = look.run.options.source, backup_store(look.cluster.members[0].settings)
+    source = look.run.options.source
+    store = backup_store(look.cluster.members[0].settings)
     cluster = source.cluster or look.cluster.name
     saved = {backup.id: backup for backup in backups(store, cluster)}
     if not saved:
         names = ", ".join(store.folders())
         remedy = f"pass {argument('from_cluster')} to restore one of {names}" if names else "set etcd_backup_store"
         raise BackupError(store.place, expected=f"a backup of {cluster}", found="none", remedy=remedy)
-    newest, in_progress = max(saved), source_in_progress(look.state)
+    newest = max(saved)
+    in_progress = source_in_progress(look.state)
     backup_name = source.backup or (in_progress if in_progress in saved else newest)
     backup = named_backup(tuple(saved.values()), backup_name)
     if backup is None:

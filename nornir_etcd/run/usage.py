@@ -39,7 +39,8 @@ def live_usage(look: Look) -> UsageReport:
         PkiError: the controller has no client certificate.
         RemoteError: the tunnel to the member cannot be opened.
     """
-    member, now = _reader(look.state, look.run.scope), datetime.now(tz=timezone.utc)
+    member = _reader(look.state, look.run.scope)
+    now = datetime.now(tz=timezone.utc)
     client = etcd_client(look.nr.inventory.hosts[member.name], look.nr.config, member)
     timeout = member.settings.etcd_timeout * PATIENCE
     status = member_status(client, timeout=timeout)
@@ -103,5 +104,6 @@ def _reader(state: ClusterState, scope: frozenset[str]) -> MemberState:
     if name := sender(state, scope) or next((member.name for member in selected if member.status), ""):
         return state.member(name)
     reasons = (member.endpoint.status.reason for member in selected if isinstance(member.endpoint.status, Unknown))
-    found, remedy = f"none ({next(reasons, 'none is selected')})", "start one, or count a backup"
+    found = f"none ({next(reasons, 'none is selected')})"
+    remedy = "start one, or count a backup"
     raise EtcdUnreachable(state.name, expected="a member that answers", found=found, remedy=remedy)

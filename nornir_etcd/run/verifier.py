@@ -78,7 +78,8 @@ def write_verifier_workspace(directory: Path, files: Mapping[Path, bytes]) -> No
 
 def _inside(path: Path) -> Path | None:
     """Return a path relative to the working directory; None if it is elsewhere."""
-    here, there = Path.cwd(), Path(os.path.normpath(path.expanduser().absolute()))
+    here = Path.cwd()
+    there = Path(os.path.normpath(path.expanduser().absolute()))
     return there.relative_to(here) if there.is_relative_to(here) else None
 
 

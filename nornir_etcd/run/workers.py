@@ -82,8 +82,11 @@ class OtherProcesses:
         config = getattr(inventory, "config_file", None) or workspace_folder(inventory.defaults.data) / "config.yaml"
         if problem := _problem(executor, inventory, config, run):
             raise InventoryError(f"{argument('executor')}: {problem}")
-        self._executor, self._inventory, self._run = executor, inventory, run
-        self._config, self._token = str(config), secrets.token_hex(8)
+        self._executor = executor
+        self._inventory = inventory
+        self._run = run
+        self._config = str(config)
+        self._token = secrets.token_hex(8)
 
     def start(self, cluster: Cluster) -> Future[Answer]:
         """Start a cluster."""
@@ -110,8 +113,10 @@ class OtherProcesses:
         return ClusterReport.model_validate_json(text)
 
     def _job(self, cluster: Cluster) -> Job:
-        run, names = self._run, tuple(member.name for member in cluster.hosts)
-        confirmed, scrapes = run.options.confirmations, run.options.scrapes or {}
+        run = self._run
+        names = tuple(member.name for member in cluster.hosts)
+        confirmed = run.options.confirmations
+        scrapes = run.options.scrapes or {}
         options = run.options._replace(
             hosts=None,
             overrides=dict(run.options.overrides or {}),
@@ -172,7 +177,8 @@ def _loaded(job: Job) -> tuple[Nornir, Cluster, dict[str, str]]:
     Raises:
         InventoryError: they cannot be read, or differ from the controller's.
     """
-    path, remedy = os.environ.get(WORKSPACE_VARIABLE) or job.config, "give it the same files"
+    path = os.environ.get(WORKSPACE_VARIABLE) or job.config
+    remedy = "give it the same files"
     with _LOADING:  # loading changes the working directory
         nr = _workspace(path, job.token)
     inventory = nr.inventory

@@ -132,9 +132,12 @@ def option_of(annotation: Any) -> Option | None:
 
 def runbook(function: _Runbook) -> _Runbook:
     """Return a function that reads its arguments first, describes them in its docstring and shows only their types."""
-    lines, shown, parameters = ["Args:", "    nr: Nornir with the inventory."], signature(function), []
+    lines = ["Args:", "    nr: Nornir with the inventory."]
+    shown = signature(function)
+    parameters = []
     for name, parameter in shown.parameters.items():
-        option, annotation = option_of(parameter.annotation), parameter.annotation
+        option = option_of(parameter.annotation)
+        annotation = parameter.annotation
         if option:
             lines.append(f"    {name}: {option.python or option.text}")
             annotation = get_args(annotation)[0]

@@ -43,9 +43,7 @@ def recover(
     from nornir_etcd.run.runbook import ROUNDS, Confirmations, Options, Runbook
 
     rebuild = Runbook("recover", frozenset({"quorum"}), SUBJECTS, ROUNDS, unlisted=True)
-    recovery, confirmations = (
-        Recovery(frozenset(host_names(lost, "lost")), write_again),
-        Confirmations(True, confirm=confirm),
-    )
+    recovery = Recovery(frozenset(host_names(lost, "lost")), write_again)
+    confirmations = Confirmations(True, confirm=confirm)
     options = Options(hosts, overrides, dry_run, events, confirmations=confirmations, recovery=recovery)
     return run_clusters(rebuild, nr, options)

@@ -48,6 +48,7 @@ def verify(
     from nornir_etcd.run.fleet import Fleet
     from nornir_etcd.run.runbook import FindingFilter, Options, Runbook
 
-    findings, scrapes = FindingFilter(check, skip, min_severity), scrapes_in(last.members if last else ())
+    findings = FindingFilter(check, skip, min_severity)
+    scrapes = scrapes_in(last.members if last else ())
     options = Options(hosts, overrides, events=events, ssh=ssh, findings=findings, scrapes=scrapes)
     return run_clusters(Runbook("verify", frozenset(), SUBJECTS), nr, options, Fleet(executor, results))

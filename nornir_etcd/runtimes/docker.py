@@ -111,7 +111,8 @@ def _objects(text: str) -> list[dict[str, Any]]:
 
 def _container(entry: dict[str, Any]) -> Container:
     name, created, image = (str(entry[key]) for key in ("name", "created", "image"))
-    attempt, time = re.fullmatch(_ATTEMPT, name), re.fullmatch(_TIME, created)
+    attempt = re.fullmatch(_ATTEMPT, name)
+    time = re.fullmatch(_TIME, created)
     if attempt is None:
         raise ValueError(f"expected a container's name as a kubelet gives it, found {name[:60]!r}")
     if time is None:

@@ -23,8 +23,12 @@ _INVENTORY_ALONE = ("etcd_sudo_password_env",)
 WORKSPACE = "nornir_etcd_workspace"
 """The key in the inventory's defaults with the folder of the workspace. Without it, that is the working directory."""
 CONTROLLER_PATHS = (
-    *("generate_certs_dir", "cfssl_dir", "etcd_programs", "etcd_ca_passphrase_file"),
-    *("etcd_backup_store", "etcd_backup_identity"),
+    "generate_certs_dir",
+    "cfssl_dir",
+    "etcd_programs",
+    "etcd_ca_passphrase_file",
+    "etcd_backup_store",
+    "etcd_backup_identity",
 )
 ROLE_DEFAULTS = {
     name: field.default

@@ -25,17 +25,29 @@ ADVISED_QUOTA = 8589934592
 (https://etcd.io/docs/v3.5/dev-guide/limit/, "Storage size limit")."""
 
 _NOT_THE_API_SERVERS = (
-    *("etcd.pem", "etcd-key.pem"),
+    "etcd.pem",
+    "etcd-key.pem",
     *(f"{name}{ending}" for name in ("ca", "front-proxy-ca") for ending in (".pem", "-key.pem", ".crt", ".key")),
-    *("apiserver.pem", "apiserver-key.pem", "apiserver.crt", "apiserver.key", "sa.key", "sa.pub"),
+    "apiserver.pem",
+    "apiserver-key.pem",
+    "apiserver.crt",
+    "apiserver.key",
+    "sa.key",
+    "sa.pub",
 )
 """Names in ca_dir that cannot be used for the client certificate: etcd's links, the CAs, and the API server's own
 serving and signing files (https://kubernetes.io/docs/setup/best-practices/certificates/, "Certificate paths")."""
 
 _KEYS = ("etcd_server_key", "etcd_peer_key", "etcd_apiserver_key")
 _CONTENT_IS_READ = (
-    *("etcd_server_certificate", "etcd_peer_certificate", "etcd_trusted_ca", "etcd_peer_trusted_ca"),
-    *("etcd_general_ca", "etcd_manifest_path", "etcd_apiserver_certificate", "etcd_apiserver_manifest"),
+    "etcd_server_certificate",
+    "etcd_peer_certificate",
+    "etcd_trusted_ca",
+    "etcd_peer_trusted_ca",
+    "etcd_general_ca",
+    "etcd_manifest_path",
+    "etcd_apiserver_certificate",
+    "etcd_apiserver_manifest",
 )
 
 Problems = Iterator[tuple[tuple[str, ...], str]]
@@ -96,7 +108,8 @@ def _inside(path: str, folder: str) -> bool:
 
 
 def _folders(s: Settings) -> Problems:
-    data, manifests = s.etcd_data_dir, f"{s.kube_base_dir}/manifests"
+    data = s.etcd_data_dir
+    manifests = f"{s.kube_base_dir}/manifests"
     near = [folder for folder in (manifests, f"{s.ca_dir}/etcd") if _inside(data, folder) or _inside(folder, data)]
     near += [f"ca_dir {s.ca_dir}"] if _inside(s.ca_dir, data) else []
     if near:
@@ -145,7 +158,8 @@ def _files_of_the_api_server(s: Settings) -> Problems:
     # If a folder contains ca_dir, another rule reports it.
     folders = [folder for folder in (manifests, f"{s.ca_dir}/etcd") if not _inside(s.ca_dir, folder)]
     for name in ("etcd_apiserver_certificate", "etcd_apiserver_key"):
-        variables, path = (name, "etcd_preset", "ca_dir", "kube_base_dir"), getattr(s, name)
+        variables = (name, "etcd_preset", "ca_dir", "kube_base_dir")
+        path = getattr(s, name)
         if folder := next((folder for folder in folders if _inside(path, folder)), None):
             yield variables, f"expected a file outside {folder}, found {path!r}"
         elif path in {f"{s.ca_dir}/{file}" for file in _NOT_THE_API_SERVERS}:

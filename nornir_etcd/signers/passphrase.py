@@ -50,7 +50,8 @@ def _without_line_end(content: bytes, store: Path) -> bytes:
         text = textfile.decoded(content, "").encode()
     except InventoryError:  # in another encoding, its bytes are the passphrase
         text = content.replace(b"\r\n", b"\n")
-    passphrase, earlier = text.removesuffix(b"\n"), content.removesuffix(b"\n")
+    passphrase = text.removesuffix(b"\n")
+    earlier = content.removesuffix(b"\n")
     if passphrase != earlier:
         for path in store.rglob("ca-key.pem"):
             if not _opens(path, passphrase) and _opens(path, earlier):

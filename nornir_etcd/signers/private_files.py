@@ -117,7 +117,8 @@ def _lock(descriptor: int, folder: Path) -> None:
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        expected, remedy = "no other run that writes there", "wait until it ends, then run again"
+        expected = "no other run that writes there"
+        remedy = "wait until it ends, then run again"
         raise PkiError(f"{folder}", expected=expected, found="one", remedy=remedy) from None
     except OSError as error:
         raise _cannot("locked", folder, error) from error
@@ -153,12 +154,15 @@ def read_private_file(path: Path, *, secret: bool = False) -> bytes | None:
 
 
 def _check_private(path: Path, state: os.stat_result, *, expected_mode: int) -> None:
-    user, owner, mode = os.geteuid(), state.st_uid, stat.S_IMODE(state.st_mode)
+    user = os.geteuid()
+    owner = state.st_uid
+    mode = stat.S_IMODE(state.st_mode)
     if owner != user:
         remedy = f"chown {user} {path}, or run as its owner"
         raise PkiError(f"{path}", expected=f"owner {user}", found=f"owner {owner}", remedy=remedy)
     if mode & _OTHER_USERS:
-        expected, remedy = f"mode {expected_mode:04o}", f"chmod {expected_mode:o} {path}"
+        expected = f"mode {expected_mode:04o}"
+        remedy = f"chmod {expected_mode:o} {path}"
         raise PkiError(f"{path} is open to other users", expected=expected, found=f"mode {mode:04o}", remedy=remedy)
 
 

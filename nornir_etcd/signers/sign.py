@@ -69,7 +69,8 @@ def find_cfssl(settings: Settings) -> str:
     path = Path(settings.cfssl_dir).absolute() / "cfssl"
     program = str(path) if path.exists() else shutil.which("cfssl")
     if program is None:
-        expected, remedy = f"it at {path} (cfssl_dir) or in PATH", "put it there, or set cert_signer to local"
+        expected = f"it at {path} (cfssl_dir) or in PATH"
+        remedy = "put it there, or set cert_signer to local"
         raise PkiError("cfssl (cert_signer)", expected=expected, found="neither", remedy=remedy)
     output = _run_program([program, "version"], b"").decode(errors="replace")
     fields = dict(line.partition(":")[::2] for line in output.splitlines())
@@ -137,7 +138,8 @@ def _certificate(output: bytes, program: str) -> bytes:
 
 def _run_program(argv: list[str], stdin: bytes) -> bytes:
     """Return a program's output. It gets only PATH, because other environment variables may contain a passphrase."""
-    command, environment = " ".join(argv[:2]), {"PATH": os.environ.get("PATH", os.defpath)}
+    command = " ".join(argv[:2])
+    environment = {"PATH": os.environ.get("PATH", os.defpath)}
     try:  # the program that the settings name, with arguments of our own
         process = subprocess.Popen(argv, stdin=PIPE, stdout=PIPE, stderr=PIPE, env=environment, start_new_session=True)  # noqa: S603
     except OSError as error:

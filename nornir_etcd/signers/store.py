@@ -69,7 +69,8 @@ class CertificateStore:
         """
         for folder in (self.directory, self._members, self._apiservers):
             private_files.check_folder(folder)
-        trust, authorities = self._read_trust(), {CLUSTER: self._read_ca()}
+        trust = self._read_trust()
+        authorities = {CLUSTER: self._read_ca()}
         for folder in sorted(self._authorities.glob("*/")):
             private_files.check_folder(folder)
             authorities[folder.name] = _read_pair(folder, "ca")
@@ -315,7 +316,8 @@ class CertificateStore:
         """Return the content of the only file that exists, or of two files that must be equal."""
         first, second = (read(self.directory / name) for name in names)
         if first is not None and second is not None and first.split() != second.split():
-            files, remedy = f"{names[0]} and {names[1]}, which differ", "move away what is not this cluster's"
+            files = f"{names[0]} and {names[1]}, which differ"
+            remedy = "move away what is not this cluster's"
             raise PkiError(f"{self.directory}: CA", expected="one", found=files, remedy=remedy)
         return second if first is None else first
 

@@ -26,7 +26,8 @@ OWN = Path("~/.ssh/known_hosts")
 MODE = 0o644
 MAX_BYTES = 128 * textfile.MIB
 """A host with keys of three types takes about 1 kB, and the file may be that of a whole company."""
-REVOKED, AUTHORITY = "@revoked", "@cert-authority"
+REVOKED = "@revoked"
+AUTHORITY = "@cert-authority"
 _ADD_LOCK = threading.Lock()
 
 
@@ -209,7 +210,8 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
         if self.path is None:
             return
         text = read_known_hosts(self.path)
-        offered, entries = HostKey(hostname, key.get_name(), key.get_base64()), parse_known_hosts(text)
+        offered = HostKey(hostname, key.get_name(), key.get_base64())
+        entries = parse_known_hosts(text)
         if compare_host_keys("", [offered], entries, self.path)[offered] == "known":
             return
         host, *_ = hostname.removeprefix("[").split("]:")  # like ssh, also accept the host's key on port 22

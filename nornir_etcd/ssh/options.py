@@ -290,9 +290,13 @@ def _read_destination(host: str, ssh: subprocess.CompletedProcess[str], options:
         raise ValueError(f"ssh refuses it: {' '.join(ssh.stderr.split())}")
     lines = [line.partition(" ")[::2] for line in ssh.stdout.splitlines()]
     config = dict(lines)
-    name, port, user, alias = config["hostname"], config["port"], config["user"], config.get("hostkeyalias", "")
+    name = config["hostname"]
+    port = config["port"]
+    user = config["user"]
+    alias = config.get("hostkeyalias", "")
     tokens = {"%": "%", "h": name, "k": alias or host, "n": host, "p": port, "r": user}
-    jumps, proxy = config.get("proxyjump"), config.get("proxycommand", "")
+    jumps = config.get("proxyjump")
+    proxy = config.get("proxycommand", "")
     proxy = _expand_tokens(jump_command(jumps, options) if jumps else proxy, tokens)
     files = [path for keyword, path in lines if keyword == "identityfile" and path != "none"]
     return Destination(name, int(port), user, alias, _identity_files(files, tokens) if files else (), proxy)

@@ -212,7 +212,8 @@ class SwitchDirectory:
     def add_to(self, script: _Script) -> None:
         """Add this item's lines to the script."""
         check_path(self.path)
-        name, data = f"..{script.token}", f"{self.path}/..data"
+        name = f"..{script.token}"
+        data = f"{self.path}/..data"
         folder = f"{self.path}/{name}"
         script.stage.append(shell_call("link_can_stand", data))
         # 0755 as in the kubelet: the parent directory and each file's mode decide who can read them.

@@ -74,7 +74,8 @@ def script_error(completed: Completed, host: str, purpose: str) -> CommandFailed
 
 def missing_command(command: str, host: str, purpose: str, stderr: str) -> CommandMissing:
     """Return the error for a command that the host's shell cannot find."""
-    problem, expected = f"{purpose}: {command} is not on the host", f"{command} in the PATH of a non-interactive shell"
+    problem = f"{purpose}: {command} is not on the host"
+    expected = f"{command} in the PATH of a non-interactive shell"
     remedy = f"install {command}" + (" (Debian, RHEL: util-linux)" if command == "flock" else "")
     return CommandMissing(problem, host=host, expected=expected, found=stderr, remedy=remedy)
 

@@ -157,7 +157,8 @@ class LeanLinux(LinuxSSH):
 
     def _new_transport(self, sock: socket.socket, **options: Any) -> Transport:
         transport = Transport(sock, **options)
-        known_kinds, algorithms = self.host_key_check.kinds(self.destination.key_name), transport.get_security_options()
+        known_kinds = self.host_key_check.kinds(self.destination.key_name)
+        algorithms = transport.get_security_options()
         names = {"rsa-sha2-512": "ssh-rsa", "rsa-sha2-256": "ssh-rsa"}
         algorithms.key_types = sorted(algorithms.key_types, key=lambda name: names.get(name, name) not in known_kinds)
         # With other ciphers, paramiko compares the checksum of each packet byte by byte, in Python.
@@ -318,7 +319,8 @@ def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
 
 def explain_session_error(cause: Exception, session: LeanLinux, proxy: Proxy | None) -> RemoteError:
     """Return the error that explains `cause`."""
-    transport, output = session.transport, proxy.errors() if proxy else ""
+    transport = session.transport
+    output = proxy.errors() if proxy else ""
     if isinstance(cause, paramiko.AuthenticationException) or (transport and transport.initial_kex_done):
         error: RemoteError = _explain_authentication(cause, session)
     elif (
@@ -345,9 +347,11 @@ def _explain_connection(cause: Exception, session: LeanLinux, output: str) -> Re
     if isinstance(cause, ConnectionRefusedError) or "connect failed: Connection refused" in output:
         remedy = "check that sshd runs there and that the port is right"
         return HostRefused(problem, expected="an SSH server on that port", found="connection refused", remedy=remedy)
-    expected, remedy = f"an answer within {session.conn_timeout:g} s", "check address, port, routes and firewalls"
+    expected = f"an answer within {session.conn_timeout:g} s"
+    remedy = "check address, port, routes and firewalls"
     if isinstance(cause, socket.gaierror):
-        expected, remedy = "a name that resolves", "correct hostname in the inventory, or the resolver"
+        expected = "a name that resolves"
+        remedy = "correct hostname in the inventory, or the resolver"
         reason = f"{session.host}: {cause.strerror}"
     elif isinstance(cause, TimeoutError):
         reason = "none"

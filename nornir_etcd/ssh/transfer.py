@@ -69,7 +69,8 @@ def download(host: Host, config: Config, file: RemoteFile, *, purpose: str) -> I
     """
     read = partial(read_part, host, config, file.path, purpose=purpose)
     changed = partial(CommandFailed, f"{purpose}: {file.path}", host=host.name, remedy="run again")
-    digest, done = hashlib.sha256(), 0
+    digest = hashlib.sha256()
+    done = 0
     while done < file.size:
         size = min(DOWNLOAD_CHUNK, file.size - done)
         chunk = read(done, size)
@@ -154,13 +155,15 @@ def upload(  # noqa: PLR0913 - host, content, free space and progress
         RemoteError: see `run_script`.
     """
     run = partial(run_script, host, config, purpose=purpose)
-    failures, best = 0, -1
+    failures = 0
+    best = -1
     while True:
         try:
             done = _prepare_upload(host.name, run, source, room, purpose)
             while True:
                 if done > best:
-                    failures, best = 0, done
+                    failures = 0
+                    best = done
                 tell(done)
                 if done == source.size:
                     return upload_path(source.sha256)
@@ -196,7 +199,8 @@ def _prepare_upload(host: str, run: Callable[..., Completed], source: UploadSour
     answer = run(_build_script(source.sha256, "prepare", STALE_DAYS), deadline=CHECKSUM_DEADLINE).stdout
     if (state := re.fullmatch(_PART_STATE, answer)) is None:
         raise CommandFailed(f"{purpose}: state of {FOLDER}", host=host, expected="sizes", found=repr(answer[:80]))
-    size, free = int(state[1]), int(state[2]) * 1024
+    size = int(state[1])
+    free = int(state[2]) * 1024
     if free + size < room:
         raise CommandFailed(
             f"{purpose}: space in {FOLDER}",

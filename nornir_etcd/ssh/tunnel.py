@@ -321,7 +321,8 @@ class TunnelSocket:
                 self._forward(accepted)
                 self.trouble = None
             except (ConnectionRefusedError, NornirEtcdError) as error:
-                refused, remedy = "connection refused on the host", "check that etcd runs and listens there"
+                refused = "connection refused on the host"
+                remedy = "check that etcd runs and listens there"
                 other = EtcdUnreachable(f"etcd at {self._name}", found=refused, remedy=remedy)
                 self.trouble = error if isinstance(error, NornirEtcdError) else other
                 accepted.close()

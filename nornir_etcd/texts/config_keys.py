@@ -15,8 +15,13 @@ Stored = str | int | bool | list[str]
 _CLIENTS = "client-transport-security"
 _PEERS = "peer-transport-security"
 _TLS = (
-    *("cert-file", "key-file", "trusted-ca-file"),
-    *("client-cert-auth", "client-cert-file", "client-key-file", "auto-tls"),
+    "cert-file",
+    "key-file",
+    "trusted-ca-file",
+    "client-cert-auth",
+    "client-cert-file",
+    "client-key-file",
+    "auto-tls",
 )
 _OF_LATER_RELEASES = {
     "client-cert-allowed-hostname": (_CLIENTS, "allowed-hostname"),

@@ -203,9 +203,11 @@ def flags_of(words: Sequence[str], names: Iterable[str], program: str) -> dict[s
             raise ValueError("expected only flags, found the word --")
         if flag in flags:
             if program == "etcd" and not equals and "".join(words[index + 1 : index + 2])[:1] in {"", "-"}:
-                head, value = f"{name}=", "true"  # a boolean
+                head = f"{name}="
+                value = "true"  # a boolean
             elif not equals:
-                index, head = index + 1, ""
+                index = index + 1
+                head = ""
                 if index == len(words):
                     raise ValueError(f"expected a value after {name}, found none")
                 value = words[index]

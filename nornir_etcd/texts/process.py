@@ -10,8 +10,15 @@ from nornir_etcd.texts.arguments import given_flags
 from nornir_etcd.texts.pod import Mount
 
 PATHS = (
-    *("cert-file", "key-file", "trusted-ca-file", "peer-cert-file", "peer-key-file", "peer-trusted-ca-file"),
-    *("config-file", "data-dir", "wal-dir"),
+    "cert-file",
+    "key-file",
+    "trusted-ca-file",
+    "peer-cert-file",
+    "peer-key-file",
+    "peer-trusted-ca-file",
+    "config-file",
+    "data-dir",
+    "wal-dir",
 )
 ON_THE_HOST = (Mount("/", "/"),)
 """What a process sees outside a container."""

@@ -264,7 +264,8 @@ class EtcdCluster:
 
     def joining(self) -> Node:
         """Return a node that is no member yet: on an address of its own, of the first one's release."""
-        first, name = self.nodes[0], f"m{len(self.nodes) + 1}"
+        first = self.nodes[0]
+        name = f"m{len(self.nodes) + 1}"
         return Node(name, loopback_addresses(1)[0], self.directory, first.scheme, binary=first.binary)
 
     def join(self, node: Node) -> None:

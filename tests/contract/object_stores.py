@@ -23,7 +23,8 @@ RCLONE = Path(sys.executable).with_name("rclone")
 LIFETIME = 300
 """Seconds after which timeout(1) ends a server that a killed test left behind."""
 BUCKET = "backups"
-KEY_ID, KEY = "KEY-ID", "KEY-NOT-SHOWN"
+KEY_ID = "KEY-ID"
+KEY = "KEY-NOT-SHOWN"
 
 
 @dataclass

@@ -36,7 +36,8 @@ if TYPE_CHECKING:
 PROGRAM = shutil.which("docker-registry")
 LIFETIME = 120
 """Seconds after which timeout(1) ends a registry that a killed test left behind."""
-USER, PASSWORD = "pusher", "PASSWORD-NOT-SHOWN"
+USER = "pusher"
+PASSWORD = "PASSWORD-NOT-SHOWN"  # noqa: S105 - test data
 
 
 @dataclass

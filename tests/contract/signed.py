@@ -74,13 +74,17 @@ class SignedCa(TestCa):
         self, directory: Path, authority: Authority, by: Settings, key_type: KeyType = "ecdsa-p256"
     ) -> None:
         directory.mkdir(parents=True, exist_ok=True)
-        self.directory, self.authority, self.by, self.key_type = directory, authority, by, key_type
+        self.directory = directory
+        self.authority = authority
+        self.by = by
+        self.key_type = key_type
         self.path = directory / "ca.pem"
         self.path.write_bytes(authority.pem)
 
     def leaf(self, name: str, sans: Sequence[str] = (), *, end_days: float = 30) -> Files:
         """Have a certificate signed: of a member where there are names, else of a client."""
-        key_type, days = self.key_type, int(end_days)
+        key_type = self.key_type
+        days = int(end_days)
         request = client_request(name, days, key_type)
         if sans:
             request = member_request(name, sans[2], days=days, key_type=key_type)  # name, localhost, address, ...

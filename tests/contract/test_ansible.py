@@ -74,7 +74,8 @@ def test_kubesprays_members_are_reached_at_one_address_and_listen_at_another() -
     ]
     assert "bin_dir" not in str(inventory_files(carried))
     assert [line for line in left_out(carried) if line.startswith("variables that are not used here (")]
-    one, other = "m1 ansible_host=198.51.100.1 ip=10.3.0.1", "m2 ansible_host=198.51.100.2 ip='{{ ansible_host }}'"
+    one = "m1 ansible_host=198.51.100.1 ip=10.3.0.1"
+    other = "m2 ansible_host=198.51.100.2 ip='{{ ansible_host }}'"
     plain = load_members(written({"hosts": f"[etcd]\n{one}\n{other}\n"}))
     assert [resolved(plain, name) for name in ("m1", "m2")] == [{"etcd_address": "10.3.0.1"}, {}]
     assert plain.notes == ()

@@ -75,7 +75,8 @@ def test_a_workspace_from_ansibles_inventory_comes_to_the_same_as_the_inventory_
     assert settings_of(laid_out) == settings_of(direct)
     assert clusters_in(laid_out.inventory)[0] == clusters_in(direct.inventory)[0]
     for name, host in laid_out.inventory.hosts.items():
-        one, other = merged_options(host), merged_options(direct.inventory.hosts[name])
+        one = merged_options(host)
+        other = merged_options(direct.inventory.hosts[name])
         assert (one.hostname, one.port, one.username) == (other.hostname, other.port, other.username)
         check_options(name, one)
 

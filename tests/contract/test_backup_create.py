@@ -167,7 +167,8 @@ def test_a_backup_under_writes_restores_every_acknowledged_write_with_the_hash_i
 
 def _compacting(client: MultiEndpointEtcd3Client, times: int) -> Callable[..., Any]:
     """Compact after each of the first hashes, as an API server may do at that moment."""
-    real, left = rpc.hash_kv, [times]
+    real = rpc.hash_kv
+    left = [times]
 
     def hash_kv(*args: Any, **keywords: Any) -> Any:
         found = real(*args, **keywords)
@@ -290,7 +291,8 @@ def test_a_client_that_may_not_read_all_gets_no_backup(tmp_path: Path) -> None:
     with EtcdCluster(tmp_path / "one") as cluster:
         cluster.wait_healthy()
         tool = programs(OWN, tmp_path) / "etcdctl"
-        files, node = cluster.client_files, cluster.nodes[0]
+        files = cluster.client_files
+        node = cluster.nodes[0]
         for words in ("user add root --new-user-password=secret", "user grant-role root root", "auth enable"):
             tls = (f"--cacert={cluster.ca.path}", f"--cert={files.cert}", f"--key={files.key}")
             command = [str(tool), f"--endpoints={node.client_url}", *tls, *words.split()]

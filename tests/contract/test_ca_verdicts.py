@@ -64,7 +64,8 @@ def made(folder: Path, name: str, options: list[str]) -> Authority:
     new = [] if "-newkey" in options else ["-newkey", "rsa:2048"]
     subject = ("-subj", f"/CN={name}", "-days", "3650", "-nodes", "-keyout", "key.pem", "-out", "ca.pem")
     run("openssl", "req", "-x509", *new, *subject, *options, cwd=folder)
-    pem, key = (folder / "ca.pem").read_bytes(), keys.load_key((folder / "key.pem").read_bytes())
+    pem = (folder / "ca.pem").read_bytes()
+    key = keys.load_key((folder / "key.pem").read_bytes())
     return Authority(certificates.load_certificate(pem), key, pem)
 
 
@@ -85,7 +86,8 @@ def made_of_old(folder: Path) -> Authority:
         *["x509", "-req", "-signkey", "key.pem", "-in", "csr.pem", "-out", "ca.pem"],
         cwd=folder,
     )
-    pem, key = (folder / "ca.pem").read_bytes(), keys.load_key((folder / "key.pem").read_bytes())
+    pem = (folder / "ca.pem").read_bytes()
+    key = keys.load_key((folder / "key.pem").read_bytes())
     return load_authority(pem, keys.dump_key(key), now=now())
 
 

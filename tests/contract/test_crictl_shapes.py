@@ -162,10 +162,8 @@ def test_a_crashed_container_is_shown_as_recorded(crashed: Lab) -> None:
     logs = crictl(crashed, "logs --tail 5 $(crictl ps -a -q --latest)")
     assert (logs.returncode, logs.stdout) == (0, "")
     assert "Run the stateless etcd v3 gRPC L7 reverse proxy." in logs.stderr
-    table, recorded = (
-        crictl(crashed, "ps -a --latest").stdout,
-        (DATA / "ps-all-crashed.txt").read_text(encoding="utf-8"),
-    )
+    table = crictl(crashed, "ps -a --latest").stdout
+    recorded = (DATA / "ps-all-crashed.txt").read_text(encoding="utf-8")
     assert table.splitlines()[0] == recorded.splitlines()[0]
     assert re.split(r"\s{2,}", table.splitlines()[1])[3:5] == ["Exited", "etcd"]
 

@@ -149,7 +149,8 @@ class Stopped:
 
     def says(self, damage: Damage, *flags: str, seconds: float = ENDS) -> tuple[bool, list[str]]:
         """Start it with damaged data; return whether it has ended by itself, and its log."""
-        data, arguments = self.cluster.directory / self.node.name, self.node.arguments
+        data = self.cluster.directory / self.node.name
+        arguments = self.node.arguments
         shutil.rmtree(data)
         shutil.copytree(self.kept, data)
         damage(data)
@@ -226,7 +227,8 @@ def test_what_may_be_something_else_is_no_damage(stopped: Stopped) -> None:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
 def test_data_that_may_not_be_read_are_no_damage(stopped: Stopped, tmp_path: Path) -> None:
-    binary, wrapper = stopped.node.binary, tmp_path / "etcd"
+    binary = stopped.node.binary
+    wrapper = tmp_path / "etcd"
     # Nobody may read the directory; the binary is handed over open, since its folder is root's as well.
     wrapper.write_text(f'#!/bin/sh\nexec 9<{binary}\nexec setpriv --reuid=65534 --clear-groups /proc/self/fd/9 "$@"\n')
     wrapper.chmod(0o755)

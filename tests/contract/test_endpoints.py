@@ -33,7 +33,10 @@ OURS = (
     *("cert.chain", "cert.usages", "cert.sans"),
 )
 """What is judged here; the releases of the test's etcd and its certificates of one day are rightly found elsewhere."""
-OK, WARNING, CRITICAL, UNKNOWN = Severity.OK, Severity.WARNING, Severity.CRITICAL, Severity.UNKNOWN
+OK = Severity.OK
+WARNING = Severity.WARNING
+CRITICAL = Severity.CRITICAL
+UNKNOWN = Severity.UNKNOWN
 
 
 @pytest.fixture(scope="module")
@@ -98,7 +101,8 @@ def test_a_member_of_another_cluster_is_named(cluster: EtcdCluster, tmp_path: Pa
     node = Node("other", address, tmp_path, client_port=12479, peer_port=12480)
     with EtcdCluster(tmp_path, nodes=[node]) as other:
         files = cluster.ca.leaf("other", ["other", "localhost", address, "127.0.0.1"])
-        other.ca, other.client_files = cluster.ca, cluster.client_files
+        other.ca = cluster.ca
+        other.client_files = cluster.client_files
         node.stop()
         for name, path in (("cert-file", files.cert), ("key-file", files.key), ("trusted-ca-file", cluster.ca.path)):
             node.arguments = [one for one in node.arguments if not one.startswith(f"--{name}=")] + [f"--{name}={path}"]

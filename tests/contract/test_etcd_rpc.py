@@ -102,7 +102,8 @@ def test_one_member_down_and_then_no_quorum(tmp_path: Path) -> None:
     with EtcdCluster(tmp_path, 3) as cluster:
         cluster.wait_healthy()
         survivor, second, third = cluster.nodes
-        down, up = cluster.open(third), cluster.open(survivor)
+        down = cluster.open(third)
+        up = cluster.open(survivor)
         third.stop(signal.SIGKILL)
         start = time.monotonic()
         with pytest.raises(EtcdUnreachable, match="connection refused; check that etcd runs"):

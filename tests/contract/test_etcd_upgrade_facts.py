@@ -35,7 +35,8 @@ pytestmark = pytest.mark.contract
 
 TIMEOUT = 5.0
 SETTLE = 30.0  # seconds: the leader looks every 4 s whether the cluster's version can be raised; an election takes 1 s
-OLD, NEW = (3, 4), (3, 5)
+OLD = (3, 4)
+NEW = (3, 5)
 NEWEST = {version_of(tag).line: tag for tag in TAGS}
 """The newest release of each minor version."""
 ARCHIVE_MINORS = [

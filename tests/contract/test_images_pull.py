@@ -33,10 +33,8 @@ def test_the_programs_of_the_hosts_platform_come_out_of_an_image_in_parts(
     builds = {"amd64": make(contents=[b"of a lower layer", etcd]), "arm64": make("arm64", [program(183)])}
     images = [image for name, one in builds.items() for image in images_in(pack(tmp_path / name, saved_files(one)))]
     with registry(tmp_path / "registry") as server:
-        to, one = (
-            Registry(server.address, ca=server.ca),
-            choose(parse_reference(f"{server.address}/etcd:3.5.16-0"), images),
-        )
+        to = Registry(server.address, ca=server.ca)
+        one = choose(parse_reference(f"{server.address}/etcd:3.5.16-0"), images)
         push_image(to, one, lambda _: None)
         to.close()
         monkeypatch.setenv("SSL_CERT_FILE", str(server.ca))

@@ -71,7 +71,8 @@ def refused(to: Registry) -> str:
 
 
 def test_an_image_gets_there_once_and_whole(server: Server, tmp_path: Path) -> None:
-    to, one = Registry(server.address, ca=server.ca), chosen(tmp_path, server.address)
+    to = Registry(server.address, ca=server.ca)
+    one = chosen(tmp_path, server.address)
     assert pushed(to, one)[-1] == image_size(one)
     (build,) = one.builds
     assert server.sent == {*build.blobs, build.digest}
@@ -182,7 +183,8 @@ def test_an_upload_that_breaks_is_resumed(server: Server, tmp_path: Path, after:
     big = make(contents=[os.urandom(BIG)])
     with Cutter(server.port, *after) as way:
         address = f"localhost:{way.port}"
-        to, one = Registry(address, ca=server.ca), chosen(tmp_path, address, saved_files(big))
+        to = Registry(address, ca=server.ca)
+        one = chosen(tmp_path, address, saved_files(big))
         told = pushed(to, one)
         to.close()
         assert way.cut == len(after)
@@ -194,7 +196,9 @@ def test_an_upload_resumes_at_the_offset_that_a_restarted_registry_has(
     server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     one = chosen(tmp_path, server.address, saved_files(make(contents=[os.urandom(BIG)])))
-    to, told, sent = Registry(server.address, ca=server.ca), [], []
+    to = Registry(server.address, ca=server.ca)
+    told = []
+    sent = []
     ask = to.ask
 
     def listen(method: str, target: str, body: Any = b"", headers: Any = MappingProxyType({})) -> Any:

@@ -91,7 +91,8 @@ def test_gos_anchor_may_be_an_intermediate_ca_and_a_client_may_trust_the_root_al
         (tmp_path / name).write_bytes(pem)
     with EtcdCluster(tmp_path, ca=ca) as cluster:
         cluster.wait_healthy()
-        (node,), files = cluster.nodes, cluster.client_files
+        (node,) = cluster.nodes
+        files = cluster.client_files
         for name in ("middle.pem", "root.pem"):
             run(
                 *(etcd_binary().with_name("etcdctl"), f"--cacert={name}", f"--cert={files.cert}", f"--key={files.key}"),

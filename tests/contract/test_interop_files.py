@@ -30,7 +30,8 @@ MEMBERS = {"node-1": "10.0.0.1", "node-2": "fd00::2", "node-3": "node-3.example.
 
 def fill(folder: Path, authority: Authority, signer: str, cfssl: Path, key_type: KeyType) -> CertificateStore:
     """Write all that a cluster of three has, as the workflows do."""
-    store, by = CertificateStore(folder / "certs"), settings(signer, cfssl)
+    store = CertificateStore(folder / "certs")
+    by = settings(signer, cfssl)
     store.write_authority(authority)
     store.write_client(sign(authority, client_request("nornir-etcd", key_type=key_type), by, now=now()))
     for name, address in MEMBERS.items():
@@ -89,7 +90,8 @@ def test_what_cfssl_signs_does_not_outlive_a_short_ca_and_differs_in_nothing_fro
     cfssl: Path, tmp_path: Path
 ) -> None:
     authority = make_authority("short CA", now=now(), days=3)
-    request, moment = member_request("node-1", "10.0.0.1", ["*.example.com"], key_type="rsa-2048"), now()
+    request = member_request("node-1", "10.0.0.1", ["*.example.com"], key_type="rsa-2048")
+    moment = now()
     texts = []
     for signer in SIGNERS:
         leaf = sign(authority, request, settings(signer, cfssl), now=moment)

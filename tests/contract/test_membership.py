@@ -71,7 +71,8 @@ def single(tmp_path: Path) -> Iterator[EtcdCluster]:
 
 
 def test_a_learner_is_added_once_promoted_when_it_is_in_sync_and_removed(one: EtcdCluster) -> None:
-    via, node = one.nodes[0], one.joining()
+    via = one.nodes[0]
+    node = one.joining()
     added = carried_out(one, via, add_learner, peer_url=node.peer_url)
     assert (added.changed, added.diff) == (True, f"+ learner {node.peer_url}\n")
     again = carried_out(one, via, add_learner, peer_url=node.peer_url)
@@ -105,7 +106,8 @@ def test_a_learner_is_added_once_promoted_when_it_is_in_sync_and_removed(one: Et
 
 
 def test_a_second_learner_is_refused_with_its_remedy(one: EtcdCluster) -> None:
-    via, node = one.nodes[0], one.joining()
+    via = one.nodes[0]
+    node = one.joining()
     carried_out(one, via, add_learner, peer_url=node.peer_url)
     with pytest.raises(EtcdRefused) as caught:
         carried_out(one, via, add_learner, peer_url=ELSEWHERE)
@@ -153,7 +155,8 @@ def test_a_peer_url_is_changed_once_and_taken_from_nobody(three: EtcdCluster) ->
 
 
 def test_a_learner_keeps_its_peer_url_since_etcd_would_list_it_as_a_voter(one: EtcdCluster, release: str) -> None:
-    via, another = one.nodes[0], "https://192.0.2.78:2380"
+    via = one.nodes[0]
+    another = "https://192.0.2.78:2380"
     added = carried_out(one, via, add_learner, peer_url=ELSEWHERE)
     with pytest.raises(StepFailed, match="found a learner; promote it first, or remove it and add a learner at https"):
         carried_out(one, via, update_peer_url, member_id=added.result, peer_url=another)
@@ -206,7 +209,8 @@ def test_what_etcd_calls_unhealthy_after_a_start_is_waited_for_and_a_dead_voter_
 def test_a_learner_is_promoted_though_the_leader_dies_while_it_is_asked(
     three: EtcdCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    node, lost = three.joining(), leader(three)
+    node = three.joining()
+    lost = leader(three)
     via = next(one for one in three.nodes if one is not lost)
     added = carried_out(three, via, add_learner, peer_url=node.peer_url)
     three.join(node)
@@ -252,7 +256,8 @@ def before_the_first(
 
     That call has so many seconds; `then` mends the fault where it is to last no longer.
     """
-    faults, failures = [fault], list[EtcdError]()
+    faults = [fault]
+    failures = list[EtcdError]()
     real: Callable[..., Any] = getattr(membership_rpc, name)
 
     def called(*args: Any, **arguments: Any) -> Any:
@@ -295,7 +300,8 @@ def answer_lost(monkeypatch: pytest.MonkeyPatch, name: str) -> list[str]:
 
 
 def test_a_lost_answer_makes_nothing_twice(single: EtcdCluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    via, node = single.nodes[0], single.joining()
+    via = single.nodes[0]
+    node = single.joining()
     calls = answer_lost(monkeypatch, "member_add")
     added = carried_out(single, via, add_learner, peer_url=node.peer_url)
     assert (added.changed, added.result, calls) == (True, listed(single, via)[node.peer_url].id, ["member_add"])
@@ -339,7 +345,8 @@ def test_an_outcome_that_stays_unknown_is_reported_as_unknown(
 def test_a_dry_run_changes_nothing_and_shows_what_would_change(single: EtcdCluster) -> None:
     via = single.nodes[0]
     added = carried_out(single, via, add_learner, peer_url=ELSEWHERE)
-    before, own = listed(single, via), member_id(single, via)
+    before = listed(single, via)
+    own = member_id(single, via)
     for task, arguments, changed in (
         (add_learner, {"peer_url": ELSEWHERE}, False),
         (add_learner, {"peer_url": "https://192.0.2.78:2380"}, True),
@@ -394,7 +401,8 @@ def test_the_corruption_alarm_of_a_removed_member_is_disarmed_and_no_other(
     one: EtcdCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     via = one.nodes[0]
-    own, gone = member_id(one, via), 0xDEAD
+    own = member_id(one, via)
+    gone = 0xDEAD
     with closing(one.open(via)) as plugin:
         for number in (own, gone):
             activate = etcdrpc.AlarmRequest(action=etcdrpc.AlarmRequest.ACTIVATE, memberID=number, alarm=2)

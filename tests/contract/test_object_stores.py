@@ -72,7 +72,8 @@ def silent(_: int) -> None:
 
 
 def test_another_controller_sees_the_line_and_the_restore_that_continues_it(url: str) -> None:
-    place, restored = store(url), Present("cd", frozenset(), revision=2)
+    place = store(url)
+    restored = Present("cd", frozenset(), revision=2)
     for hours, revision in enumerate((50, 1, 1, 1)):
         save_archive(place, manifest(hours, revision=revision, last_revision=revision), [], ())
     former, first, _, last = backups(place, "east")
@@ -84,7 +85,8 @@ def test_another_controller_sees_the_line_and_the_restore_that_continues_it(url:
 
 
 def test_what_is_stored_comes_back(url: str, tmp_path: Path) -> None:
-    place, content = store(url), database(LARGE)
+    place = store(url)
+    content = database(LARGE)
     assert (backups(place, "east"), place.folders()) == ((), ())
     stored(place, [key_file(tmp_path / "key")], content=content)
     stored(place, hours=1)

@@ -109,7 +109,8 @@ def test_writes_that_no_other_member_has_lie_beyond_the_commit_index(release: st
             ).result()
         known = [member_status(plugin.connection, timeout=5) for plugin in plugins]
         first = next(number for number, one in enumerate(known) if one.leader == one.member_id)
-        leader, others = cluster.nodes[first], [*cluster.nodes[:first], *cluster.nodes[first + 1 :]]
+        leader = cluster.nodes[first]
+        others = [*cluster.nodes[:first], *cluster.nodes[first + 1 :]]
         for node in others:
             assert node.process is not None
             suspend(node.process)
@@ -118,7 +119,8 @@ def test_writes_that_no_other_member_has_lie_beyond_the_commit_index(release: st
         assert all(one.exception() for one in running)  # none is acknowledged
         for node in cluster.nodes:
             node.stop(signal.SIGKILL)
-    found, behind = log_of(tmp_path / leader.name), [log_of(tmp_path / node.name) for node in others]
+    found = log_of(tmp_path / leader.name)
+    behind = [log_of(tmp_path / node.name) for node in others]
     shown = sorted(str(entry.write) for entry in found.uncommitted if entry.write)
     assert [any(one.startswith(name) for one in shown) for name in WRITES] == [True] * len(WRITES)
     assert found.index == found.commit + len(found.uncommitted)

@@ -31,7 +31,8 @@ def one_member(directory: Path, release: str) -> EtcdCluster:
 
 def etcdctl(cluster: EtcdCluster, *commands: str) -> None:
     """Run commands with the cluster's own client certificate, whose name is `client`."""
-    node, files = cluster.nodes[0], cluster.client_files
+    node = cluster.nodes[0]
+    files = cluster.client_files
     assert node.binary is not None
     tls = (f"--cacert={cluster.ca.path}", f"--cert={files.cert}", f"--key={files.key}")
     for command in commands:
@@ -115,7 +116,8 @@ def test_a_certificate_of_another_ca_is_the_reason_why_nothing_is_saved(tmp_path
     with EtcdCluster(tmp_path, 3) as cluster:
         cluster.wait_healthy()
         cluster.nodes[2].stop()
-        files, other = cluster.client_files, TestCa(tmp_path / "other")
+        files = cluster.client_files
+        other = TestCa(tmp_path / "other")
         words = ["--cacert", str(other.path), "--cert", str(files.cert), "--key", str(files.key)]
         words += ["--endpoints", ",".join(node.client_url for node in cluster.nodes)]
         done = run(PROGRAM, "backup", "create", "--dry-run", *words, cwd=tmp_path)

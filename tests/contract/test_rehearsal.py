@@ -144,7 +144,8 @@ def test_a_backup_under_alarms_is_proven_and_one_that_fills_the_quota_is_not(
         for kind in (1, 2):
             arm = etcdrpc.AlarmRequest(action=etcdrpc.AlarmRequest.ACTIVATE, memberID=7, alarm=kind)
             client.maintenancestub.Alarm(arm, timeout=TIMEOUT)
-        manifest, content = backups.manifest(client), backups.database(client)
+        manifest = backups.manifest(client)
+        content = backups.database(client)
     run(store, stored(store, manifest, content), used)
     small = manifest.model_copy(update={"quota": len(content) - 32})
     line = refused(FolderStore(tmp_path / "other"), small, content, used)
@@ -243,7 +244,8 @@ def test_a_killed_controller_leaves_neither_data_nor_processes(places: Path) -> 
 def test_a_backup_with_authentication_is_proven(store: FolderStore, own: Programs, tmp_path: Path) -> None:
     with EtcdCluster(tmp_path / "one") as cluster:
         cluster.wait_healthy()
-        node, root = cluster.nodes[0], cluster.ca.leaf("root")
+        node = cluster.nodes[0]
+        root = cluster.ca.leaf("root")
         tls = f"--cacert={cluster.ca.path} --cert={root.cert} --key={root.key}"
         for words in ("user add root --new-user-password=secret", "user grant-role root root", "auth enable"):
             command(f"{Path(own.etcd[0]).with_name('etcdctl')} --endpoints={node.client_url} {tls} {words}")

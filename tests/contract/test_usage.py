@@ -54,12 +54,14 @@ def put(client: MultiEndpointEtcd3Client, key: bytes, value: bytes = b"value") -
 
 
 def endpoints(cluster: EtcdCluster) -> list[str]:
-    files, addresses = cluster.client_files, ",".join(node.address for node in cluster.nodes)
+    files = cluster.client_files
+    addresses = ",".join(node.address for node in cluster.nodes)
     return [f"--endpoints={addresses}", f"--cacert={cluster.ca.path}", f"--cert={files.cert}", f"--key={files.key}"]
 
 
 def live(cluster: EtcdCluster, **arguments: Any) -> Report:
-    files, addresses = cluster.client_files, [node.address for node in cluster.nodes]
+    files = cluster.client_files
+    addresses = [node.address for node in cluster.nodes]
     return usage(nornir_for(addresses, cacert=cluster.ca.path, cert=files.cert, key=files.key), ssh=False, **arguments)
 
 
@@ -107,7 +109,8 @@ def snapshot(filled: EtcdCluster) -> bytes:
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_a_member_and_its_snapshot_agree(release: str, tmp_path: Path) -> None:
-    cluster, loop = EtcdCluster(tmp_path), b"/registry/configmaps/ci/state"
+    cluster = EtcdCluster(tmp_path)
+    loop = b"/registry/configmaps/ci/state"
     cluster.nodes[0].binary = programs(release, tmp_path) / "etcd"
     with cluster, client_of(cluster) as client:
         assert measured(offline(client, tmp_path)) == measured(usage_in(live(cluster)))
@@ -170,7 +173,8 @@ def test_values_that_exceed_one_answer_are_counted_under_a_nospace_alarm(tmp_pat
                 database(client)  # the quota only sees what is committed, which a snapshot does
         report = live(cluster)
         assert report.members[0].alarms == ["NOSPACE"]
-        counted, saved = usage_in(report).total, offline(client, tmp_path).total
+        counted = usage_in(report).total
+        saved = offline(client, tmp_path).total
         assert (counted.key_count, counted.size) == (saved.key_count, pytest.approx(saved.size, abs=8))
 
 
@@ -192,7 +196,9 @@ def test_a_follower_is_read_and_without_a_quorum_any_member_that_answers(tmp_pat
 def test_the_command_shows_growth_and_the_name_of_a_secret_but_never_its_content(
     filled: EtcdCluster, tmp_path: Path
 ) -> None:
-    key, work, temporary = pyrage.x25519.Identity.generate(), tmp_path / "work", tmp_path / "tmp"
+    key = pyrage.x25519.Identity.generate()
+    work = tmp_path / "work"
+    temporary = tmp_path / "tmp"
     work.mkdir()
     temporary.mkdir()
     identity = tmp_path / "identity"
@@ -232,7 +238,8 @@ def test_a_backup_is_counted_without_its_hosts(filled: EtcdCluster, tmp_path: Pa
     assert run(PROGRAM, "backup", "create", *endpoints(filled), cwd=tmp_path).code == 0
     (archive,) = tmp_path.glob("backups/endpoints/*.zst")
     nr, _ = nornir(filled, deploy_name="endpoints", etcd_backup_store=str(tmp_path / "backups"))
-    backup_id, events = archive.name.partition(".")[0], []
+    backup_id = archive.name.partition(".")[0]
+    events = []
     report = usage(nr, source=backup_id, events=events.append)
     assert (usage_in(report).source, report.members) == (f"backup {backup_id}", [])
     assert "observed" not in [event.event for event in events]
@@ -256,7 +263,9 @@ def test_a_wrong_file_is_an_error_of_one_line(snapshot: bytes, tmp_path: Path, d
 
 
 def test_damaged_pages_without_a_checksum_are_counted_or_refused(snapshot: bytes, tmp_path: Path) -> None:
-    chance, path, refused = random.Random(1), tmp_path / "db", 0  # noqa: S311 - test data
+    chance = random.Random(1)  # noqa: S311 - test data
+    path = tmp_path / "db"
+    refused = 0
     for _ in range(60):
         content = bytearray(snapshot[:-32])
         for _ in range(20):  # the head of a page, and its first elements

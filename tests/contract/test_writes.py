@@ -112,7 +112,8 @@ def test_an_acknowledged_write_that_is_written_over_is_altered(cluster: EtcdClus
 
 def test_a_member_whose_data_are_not_the_others_is_named(cluster: EtcdCluster, tmp_path: Path) -> None:
     other = EtcdCluster(tmp_path, nodes=[Node("other", loopback_addresses(1)[0], tmp_path)])
-    other.ca, other.client_files = cluster.ca, cluster.client_files
+    other.ca = cluster.ca
+    other.client_files = cluster.client_files
     other.configure(other.nodes[0], [f"--initial-cluster=other={other.nodes[0].peer_url}"])
     urls = [node.client_url for node in (*cluster.nodes[:2], *other.nodes)]
     with other:
@@ -263,7 +264,8 @@ def test_each_acknowledged_write_is_compared_with_every_member() -> None:
 
 
 def test_a_write_that_appears_late_without_an_acknowledgement_is_no_difference() -> None:
-    early, late = {"writer/x/1": Found("v1", 1, 1)}, {"writer/x/9": Found("v9", 7, 1)}
+    early = {"writer/x/1": Found("v1", 1, 1)}
+    late = {"writer/x/9": Found("v9", 7, 1)}
     judged = judge([attempt(1)], {"m1": Reading(6, early), "m2": Reading(7, early | late)})
     assert (judged.lost, judged.altered, judged.differing, judged.unacknowledged) == ([], [], {}, 1)
     judged = judge([attempt(1)], {"m1": Reading(7, early), "m2": Reading(7, early | late)})

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 CERTS = "lab/test_certs_life.py"
-FINDINGS, ADVICE = "faults/test_findings.py", "faults/test_advice.py"
+FINDINGS = "faults/test_findings.py"
+ADVICE = "faults/test_advice.py"
 TYPED = {
     "backup.age": f"{ADVICE}::test_a_backup_that_is_due_is_made_by_the_command_that_is_named",
     "backup.line": "lab/test_backup_line.py::test_the_advice_brings_the_data_back_after_an_empty_backup",

@@ -52,7 +52,8 @@ def _run(*command: str) -> None:
 def test_a_full_disk_leaves_the_former_backups_and_no_part_of_the_new_one(disk: Path) -> None:
     store = FolderStore(disk)
     stored(store, content=database(MIB))
-    before, files = list(store.names("east")), set((disk / "east").iterdir())
+    before = list(store.names("east"))
+    files = set((disk / "east").iterdir())
     with pytest.raises(BackupError, match="found No space left on device"):
         stored(store, hours=1, content=database(8 * MIB))
     assert list(store.names("east")) == before
@@ -106,7 +107,8 @@ def test_a_store_that_never_answers_ends_a_command_with_one_line(dead: Path, tmp
 def frozen(tmp_path: Path) -> Iterator[Path]:
     """An ext4 of its own, which a test may freeze: then every write waits, and cannot be killed."""
     need_root()
-    place, image = tmp_path / "frozen", tmp_path / "image"
+    place = tmp_path / "frozen"
+    image = tmp_path / "image"
     place.mkdir()
     with image.open("wb") as file:
         file.truncate(64 * MIB)

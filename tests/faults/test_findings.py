@@ -311,7 +311,8 @@ def test_a_certificate_of_another_member(cluster: Workspace) -> None:
 def test_a_certificate_that_has_expired(cluster: Workspace) -> None:
     folder = cluster.lab.root("node-1") / PKI[1:] / "etcd"
     good = x509.load_pem_x509_certificate((folder / "etcd.pem").read_bytes())
-    now, by = datetime.now(tz=timezone.utc), authority(cluster)
+    now = datetime.now(tz=timezone.utc)
+    by = authority(cluster)
     expired = x509.CertificateBuilder(
         issuer_name=good.issuer,
         subject_name=good.subject,
@@ -470,7 +471,8 @@ def test_a_member_of_another_version(cluster: Workspace) -> None:
 def test_an_image_that_was_replaced_on_one_host(cluster: Workspace) -> None:
     lab = cluster.lab
     repository = "registry.ikubeops.local/ikubeops/etcd"
-    expected, other = f"{repository}:3.5.16-0", f"{repository}:{DEBIAN[0]}"
+    expected = f"{repository}:3.5.16-0"
+    other = f"{repository}:{DEBIAN[0]}"
     assert expected != other
     lab.run("node-2", f"crictl pull {other} && ctr -n k8s.io images tag --force {other} {expected}", timeout=120)
     try:

@@ -168,7 +168,8 @@ def test_a_host_that_cannot_start_joins_no_cluster_and_the_cluster_is_as_before(
     lab = workspace.lab
     want(workspace, 1, 2, 3, settings=QUICK)
     workspace.deployed()
-    before, listed = state(workspace, 1, 2, 3), entries(workspace)
+    before = state(workspace, 1, 2, 3)
+    listed = entries(workspace)
     with writer(workspace, 1, 2, 3) as writing:
         want(workspace, 1, 2, 3, 4, settings=QUICK)
         taker = spoil(workspace, faults)
@@ -242,7 +243,8 @@ def test_a_promotion_that_is_refused_at_first_is_waited_for(workspace: Workspace
     want(workspace, 1)
     workspace.deployed()
     # The learner answers, knows the leader and takes connections, and hears no more of what is written.
-    rule, drop = "nft add rule inet t in", "meta length 100-65535 drop"
+    rule = "nft add rule inet t in"
+    drop = "meta length 100-65535 drop"
     table = "nft add table inet t; nft add chain inet t in '{ type filter hook input priority 0; }'"
     with writer(workspace, 1) as writing:
         want(workspace, 1, 2)

@@ -17,7 +17,8 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-NODE, OUT = "node-1", "/etc/kubernetes/etcd.yaml.out"
+NODE = "node-1"
+OUT = "/etc/kubernetes/etcd.yaml.out"
 GUARD = "pgrep -f '[n]ornir-etcd-guard'"
 
 
@@ -37,7 +38,8 @@ def taken_out(workspace: Workspace, count: int) -> Iterator[Watched]:
 
 def is_back(workspace: Workspace, count: int) -> None:
     """Hold that the member runs the new manifest again without the controller, and that nothing is left."""
-    lab, manifest = workspace.lab, workspace.lab.root(NODE) / MANIFEST[1:]
+    lab = workspace.lab
+    manifest = workspace.lab.root(NODE) / MANIFEST[1:]
     wait_for(manifest.exists, "it is back")
     assert f"--snapshot-count={count}" in manifest.read_text()
     nothing_is_half(lab, NODE)

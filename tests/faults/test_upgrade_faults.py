@@ -255,7 +255,8 @@ def test_an_upgrade_whose_controller_is_killed_at_every_boundary_is_completed_by
 
 def take_back(workspace: Workspace, event: dict[str, Any], version: str) -> None:
     """Undo what a step may have come to that was killed at its start, so that its end comes as well."""
-    action, host = kind(event)[1], event["host"]
+    action = kind(event)[1]
+    host = event["host"]
     if action == "pull-image":
         workspace.lab.run(host, "while pgrep -f '[c]rictl pull' >/dev/null; do sleep 0.1; done")
         forget_image(workspace.lab, version, host)

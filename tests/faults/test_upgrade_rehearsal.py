@@ -91,7 +91,8 @@ def test_a_log_that_is_damaged_during_the_upgrade_stops_it_at_that_member(
 @contextmanager
 def rewriting(workspace: Workspace, keys: int) -> Iterator[None]:
     """Fill the database with keys of 100 kB, and keep writing, so that pages are freed and used again."""
-    nr, stop = workspace.nornir(), threading.Event()
+    nr = workspace.nornir()
+    stop = threading.Event()
     host = nr.inventory.hosts["node-2"]
     client = host.get_connection("etcd", nr.config)
 
@@ -120,7 +121,8 @@ def test_the_copy_of_a_busy_database_is_whole_private_and_removed_after_a_kill(
 ) -> None:
     monkeypatch.chdir(workspace.directory)
     deployed(workspace, former)
-    lab, words = workspace.lab, ("upgrade", "--to", later, "--rehearse-only", "--hosts", "node-1")
+    lab = workspace.lab
+    words = ("upgrade", "--to", later, "--rehearse-only", "--hosts", "node-1")
     with rewriting(workspace, 300):
         run = workspace.run(*words)
     assert run.code == 0, run.out
@@ -212,7 +214,8 @@ def test_without_space_for_a_copy_the_operator_decides(workspace: Workspace, fau
     faults.disk("node-2", "/var/lib/etcd", "900m")
     workspace.deploy()
     faults.fill("node-2", "/var/lib/etcd", leave=530 * 2**20)
-    later, before = way(workspace.lab)[-1], workspace.containers()
+    later = way(workspace.lab)[-1]
+    before = workspace.containers()
     (error,) = errors(upgrade(workspace, later, code=3))
     assert "node-2: " in error
     assert "MiB free for a copy of the data, found 5" in error
@@ -226,7 +229,8 @@ def test_without_space_for_a_copy_the_operator_decides(workspace: Workspace, fau
 )
 def test_an_image_that_is_no_etcd_reaches_no_member(workspace: Workspace, script: str, found: str) -> None:
     workspace.deployed()
-    tag, before = f"{parse_version(way(workspace.lab)[-1])}-none{len(script)}", workspace.containers()
+    tag = f"{parse_version(way(workspace.lab)[-1])}-none{len(script)}"
+    before = workspace.containers()
     add_image(workspace.lab, "ikubeops", script, workspace.directory, [tag])
     run = upgrade(workspace, tag, "--set", "etcd_start_timeout=5", code=3)
     assert [f", found {found}" in error for error in errors(run)] == [True, True, True]

@@ -174,7 +174,8 @@ def counter(lab: Lab, node: str) -> int:
 
 def longest_pause(lab: Lab, node: str, since: float) -> float:
     """Give the most seconds without an acknowledged write, from a time since the epoch until now."""
-    now, wrote = time.time(), [line.time for line in log(lab, node) if line.text.startswith("wrote ")]
+    now = time.time()
+    wrote = [line.time for line in log(lab, node) if line.text.startswith("wrote ")]
     times = [since, *(one for one in wrote if one > since), now]
     return max(later - earlier for earlier, later in pairwise(times))
 

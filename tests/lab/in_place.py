@@ -29,7 +29,8 @@ def adopted(
 
 def writer(workspace: Workspace) -> Writer:
     """A writer through the first two members, which stay, with the controller's first client certificate."""
-    certs, own = workspace.directory / "certs/etcd", workspace.directory.parent
+    certs = workspace.directory / "certs/etcd"
+    own = workspace.directory.parent
     paths = [own / name for name in ("ca.pem", "client.pem", "client-key.pem")]
     for path in paths:
         path.write_bytes((certs / path.name).read_bytes())

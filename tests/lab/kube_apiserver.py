@@ -88,10 +88,12 @@ class Storage:
         if channel is None or time.monotonic() - made > KEPT:
             if channel is not None:
                 channel.close()
-            shown, private = Path(self._options.etcd_certfile).read_bytes(), Path(self._options.etcd_keyfile)
+            shown = Path(self._options.etcd_certfile).read_bytes()
+            private = Path(self._options.etcd_keyfile)
             credentials = grpc.ssl_channel_credentials(self._cas, private.read_bytes(), shown)
             options = [("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1)]
-            channel, made = grpc.secure_channel(target, credentials, options), time.monotonic()
+            channel = grpc.secure_channel(target, credentials, options)
+            made = time.monotonic()
         put = channel.unary_unary(
             "/etcdserverpb.KV/Put",
             request_serializer=rpc_pb2.PutRequest.SerializeToString,

@@ -25,7 +25,8 @@ def join(lab: Lab, name: str, *, version: str = DEFAULT_VERSION) -> None:
         name: the new host.
         version: the image's tag: that of kubeadm's configuration, whatever the other members run.
     """
-    node, ca = lab.node(name), kubeadm.certificate_paths(lab.nodes[0], f"{kubeadm.PKI}/etcd/ca")
+    node = lab.node(name)
+    ca = kubeadm.certificate_paths(lab.nodes[0], f"{kubeadm.PKI}/etcd/ca")
     kubeadm.write_member_certificates(node, ca, kubeadm.PKI, f"{kubeadm.PKI}/etcd")
     url = f"https://{node.address}:2380"
     added = json.loads(_etcdctl(lab, f"member add {name} --learner --peer-urls={url} -w json"))

@@ -24,7 +24,8 @@ class Api(http.server.BaseHTTPRequestHandler):
 
     def do_PUT(self) -> None:
         """Replace it, unless somebody else has changed it."""
-        sent, present = json.loads(self._body()), json.loads(self.store.read_bytes())
+        sent = json.loads(self._body())
+        present = json.loads(self.store.read_bytes())
         version = present["metadata"]["resourceVersion"]
         if sent["metadata"]["resourceVersion"] != version:
             self._answer(409, b"{}")

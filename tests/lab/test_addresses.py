@@ -30,7 +30,8 @@ def own_lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
 
 def move(workspace: Workspace, hosts: Path, names: Sequence[str]) -> None:
     """Give hosts other addresses and start their etcd again, as after a reboot; then correct the inventory."""
-    lab, inventory = workspace.lab, yaml.safe_load(hosts.read_text())
+    lab = workspace.lab
+    inventory = yaml.safe_load(hosts.read_text())
     for number, name in enumerate(names, 150):
         old = lab.node(name).address
         new = inventory[name]["hostname"] = f"{old.rpartition('.')[0]}.{number}"
@@ -54,12 +55,14 @@ def test_members_follow_their_hosts_to_other_addresses(
 ) -> None:
     if kind:
         workspace = adopted(own_lab, kind, tmp_path)
-        hosts, etcdctl = workspace.directory / "inventory/hosts.yaml", KINDS[kind].client("node-1").etcdctl
+        hosts = workspace.directory / "inventory/hosts.yaml"
+        etcdctl = KINDS[kind].client("node-1").etcdctl
     else:
         workspace = Workspace(own_lab, tmp_path)
         workspace.inventory()
         workspace.deploy()
-        hosts, etcdctl = tmp_path / "hosts.yaml", ETCDCTL
+        hosts = tmp_path / "hosts.yaml"
+        etcdctl = ETCDCTL
     own_lab.run("node-1", f"{etcdctl} put kept 'by all'")
     move(workspace, hosts, moved)
     done = workspace.run("members", "apply")

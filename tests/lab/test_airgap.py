@@ -35,7 +35,8 @@ pytestmark = [pytest.mark.lab, pytest.mark.long]
 
 NODES = ("node-1", "node-2", "node-3")
 WITH_DOCKER = "node-3"
-USER, PASSWORD = "puller", "PASSWORD-NOT-SHOWN"
+USER = "puller"
+PASSWORD = "PASSWORD-NOT-SHOWN"  # noqa: S105 - test data
 IMAGE = f"{REGISTRY}/{debian.REPOSITORY}"
 UPLOADS = "/var/lib/nornir-etcd-images"
 
@@ -143,7 +144,8 @@ def make_private(lab: Lab) -> None:
 def test_every_runbook_works_with_the_hosts_and_a_private_registry_alone(
     site: Site, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    lab, (former, later) = site.lab, way(site.lab)[-2:]
+    lab = site.lab
+    (former, later) = way(site.lab)[-2:]
     machine = lab.registry_address.rpartition(".")[0] + ".1"
     site.workspace.inventory(data={"etcd_version": former})
     seen = site.workspace.finish(
@@ -189,7 +191,8 @@ def test_every_runbook_works_with_the_hosts_and_a_private_registry_alone(
 
 def test_hosts_pull_from_a_registry_of_plain_http_that_was_filled_on_purpose(site: Site, tmp_path: Path) -> None:
     """It runs beside the controller: the lab's own has TLS."""
-    lab, tag = site.lab, DEBIAN[0]
+    lab = site.lab
+    tag = DEBIAN[0]
     address = f"{site.gap.address}:5000"
     config = {
         "version": "0.1",
@@ -233,7 +236,8 @@ def await_port(lab: Lab, address: str, port: int) -> None:
 
 
 def test_images_go_into_the_runtimes_if_there_is_no_registry(site: Site) -> None:
-    lab, tag = site.lab, DEBIAN[0]
+    lab = site.lab
+    tag = DEBIAN[0]
     image = f"{IMAGE}:{tag}"
     if lab.is_running("registry"):
         lab.kill("registry")

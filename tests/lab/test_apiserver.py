@@ -211,7 +211,8 @@ def plane(fresh_lab: Lab, tmp_path: Path) -> Iterator[ControlPlane]:
 
 def test_an_api_server_gets_our_files_and_a_second_run_changes_nothing(plane: ControlPlane) -> None:
     assert plane.state is None
-    before, former = plane.start(), plane.container
+    before = plane.start()
+    former = plane.container
 
     planned = plane.run(place_apiserver_files, dry_run=True)[0]
     assert planned.diff.splitlines() == [f"{KEY} is absent", f"{PKI}/apiserver-etcd-client.pem is absent"]
@@ -254,7 +255,8 @@ def test_an_api_server_gets_our_files_and_a_second_run_changes_nothing(plane: Co
 
 def test_one_that_does_not_start_with_our_files_gets_its_former_manifest_back(plane: ControlPlane) -> None:
     plane.issue(make_authority("another CA", now=datetime.now(timezone.utc)))
-    before, former = plane.start(), plane.container
+    before = plane.start()
+    former = plane.container
     assert not plane.run(place_apiserver_files)[0].failed
     failed = plane.run(write_apiserver_manifest, trust="5eed")[0]
     said = str(failed.exception)
@@ -281,7 +283,8 @@ def test_one_that_does_not_serve_is_reported_as_not_asked(plane: ControlPlane, m
 
 
 def test_a_run_that_was_ended_after_it_wrote_the_manifest_is_resumed(plane: ControlPlane) -> None:
-    before, former = plane.start(), plane.container
+    before = plane.start()
+    former = plane.container
     plane.run(place_apiserver_files)
     time.sleep(1.1)  # a manifest's time is in whole seconds
     plane.workspace.lab.set_delay("4")
@@ -309,8 +312,10 @@ def test_one_that_could_not_see_our_files_is_left_alone_and_all_faults_are_repor
 
 
 def test_its_endpoints_become_the_members_and_a_second_run_changes_nothing(plane: ControlPlane) -> None:
-    gone, expected = f"https://{plane.workspace.lab.nodes[1].address}:2379", OWN
-    before, former = plane.start(servers=f"{OWN},{gone}"), plane.container
+    gone = f"https://{plane.workspace.lab.nodes[1].address}:2379"
+    expected = OWN
+    before = plane.start(servers=f"{OWN},{gone}")
+    former = plane.container
 
     planned = plane.run(replace_etcd_servers, dry_run=True)[0]
     assert (planned.failed, planned.changed) == (False, True), planned.exception

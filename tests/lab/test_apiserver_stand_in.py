@@ -49,7 +49,8 @@ def sha256(lab: Lab, path: str) -> str:
 
 def is_ready(lab: Lab) -> bool:
     context = ssl.create_default_context()
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     with closing(http.client.HTTPSConnection(lab.nodes[0].address, 6443, timeout=10, context=context)) as connection:
         connection.request("GET", "/readyz")
         return connection.getresponse().status == 200

@@ -23,7 +23,8 @@ pytestmark = pytest.mark.lab
 
 
 def test_an_encrypted_backup_has_what_a_new_machine_needs_and_changes_nothing(fresh_lab: Lab, tmp_path: Path) -> None:
-    workspace, key = Workspace(fresh_lab, tmp_path / "workspace"), pyrage.x25519.Identity.generate()
+    workspace = Workspace(fresh_lab, tmp_path / "workspace")
+    key = pyrage.x25519.Identity.generate()
     identity = tmp_path / "identity"
     identity.touch(mode=0o600)
     identity.write_text(f"{key}\n", encoding="utf-8")

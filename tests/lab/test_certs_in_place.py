@@ -49,7 +49,8 @@ def sums(workspace: Workspace, folder: str) -> list[dict[str, str]]:
 
 def renew(workspace: Workspace, folder: str, paths: list[str]) -> tuple[list[dict[str, str]], list[dict[str, str]]]:
     """Renew all certificates under a writer. Return the sums of a folder's files before and after it."""
-    before, old = about(workspace, paths), sums(workspace, folder)
+    before = about(workspace, paths)
+    old = sums(workspace, folder)
     with writer(workspace) as writing:
         renewed = workspace.run("certs", "renew", "--force")
         assert renewed.code == 0, renewed.out + renewed.err
@@ -90,11 +91,9 @@ def test_a_cluster_whose_certificates_have_expired_is_adopted_and_comes_back(fre
     for node in fresh_lab.nodes:
         pki = fresh_lab.root(node.name) / KUBEADM[1:]
         ca = load_authority((pki / "etcd/ca.crt").read_bytes(), (pki / "etcd/ca.key").read_bytes(), now=now)
-        sans, begins, ends = (
-            (node.name, "localhost", node.address, "127.0.0.1"),
-            now - timedelta(366),
-            now - timedelta(1),
-        )
+        sans = (node.name, "localhost", node.address, "127.0.0.1")
+        begins = now - timedelta(366)
+        ends = now - timedelta(1)
         for name in ("etcd/server", "etcd/peer", "etcd/healthcheck-client", "apiserver-etcd-client"):
             leaf = certificate(ca, node.name, begins=begins, ends=ends, sans=sans)
             (pki / f"{name}.key").write_bytes(leaf.key_pem)

@@ -92,7 +92,8 @@ def nothing_was_lost(verdict: Verdict, *runs: Run) -> None:
 
 def test_every_certificate_is_renewed_under_load_and_no_member_restarted(workspace: Workspace) -> None:
     workspace.deployed()
-    before, containers = serials(workspace), workspace.containers()
+    before = serials(workspace)
+    containers = workspace.containers()
     ca = authority(workspace)
     with writer(workspace, client(workspace, "writer", ca, ca.pem)) as writing:
         run = certs(workspace, "renew", "--force")
@@ -128,7 +129,8 @@ def test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_la
         assert "run the same command again with --clients-trust-new" in first.out
         assert first.cluster["authority"]["phase"] == "trust-both"
         (place,) = (folder(workspace) / "authorities").iterdir()
-        new_ca, both = authority(workspace, place), (folder(workspace) / "trusted.pem").read_bytes()
+        new_ca = authority(workspace, place)
+        both = (folder(workspace) / "trusted.pem").read_bytes()
         old[0].write_bytes(both)
         new = client(workspace, "new", new_ca, both)
         writing.change(identities=[old, new])
@@ -203,7 +205,8 @@ def follow(workspace: Workspace, writing: Writer) -> None:
     places = list((folder(workspace) / "authorities").glob("*/ca.pem"))
     if not places:
         return
-    former, new = authority(workspace), authority(workspace, places[0].parent)
+    former = authority(workspace)
+    new = authority(workspace, places[0].parent)
     writing.change(identities=[client(workspace, "writer", former, former.pem + new.pem)])
     if '"cluster",' not in (folder(workspace) / "trust.json").read_text():
         writing.change(identities=[client(workspace, "writer2", new, former.pem + new.pem)])

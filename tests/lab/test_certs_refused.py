@@ -85,7 +85,8 @@ def digest(path: Path) -> str:
 @contextmanager
 def folder_with(workspace: Workspace, bad: Bad) -> Iterator[None]:
     """Put what is wrong into the controller's folder, and take it out again."""
-    folder, kept = workspace.directory / "certs/example", workspace.directory / "kept"
+    folder = workspace.directory / "certs/example"
+    kept = workspace.directory / "kept"
     shutil.copytree(folder, kept)
     for name, content in (("ca.pem", bad.ca), ("ca-key.pem", bad.key)):
         if content is not None:
@@ -100,7 +101,8 @@ def folder_with(workspace: Workspace, bad: Bad) -> Iterator[None]:
 
 def refused(workspace: Workspace, bad: Bad, *command: str) -> None:
     """Hold a run to be refused in one line, with nothing changed."""
-    before, containers = state(workspace), workspace.containers()
+    before = state(workspace)
+    containers = workspace.containers()
     words = [word for setting in bad.settings for word in ("--set", setting)]
     run = workspace.run(*command, *words)
     assert run.code == bad.code, f"{bad.told}\n{run.out}\n{run.err}"
@@ -139,7 +141,8 @@ def bad_ones(workspace: Workspace) -> list[Bad]:
     """What no deployment is begun with."""
     folder = workspace.directory / "certs/example"
     own = keys.load_key((folder / "ca-key.pem").read_bytes())
-    root, old = make_authority("root", now=NOW), make_authority("example CA", now=NOW - timedelta(days=4000))
+    root = make_authority("root", now=NOW)
+    old = make_authority("example CA", now=NOW - timedelta(days=4000))
     below = intermediate(root, "example CA", now=NOW)
     return [
         Bad("CA certificate 'example CA': expected the private key that belongs to it", key=keys.dump_key(root.key)),
@@ -184,7 +187,8 @@ def clock_in_the_past(lab: Lab, seconds: int) -> Iterator[None]:
 def test_bad_input_is_refused_before_anything_is_touched(workspace: Workspace) -> None:
     (workspace.directory / "wrong").touch(mode=0o600)
     (workspace.directory / "wrong").write_text("another")
-    behind, bad_input = Bad("preflight.clock"), bad_ones(workspace)
+    behind = Bad("preflight.clock")
+    bad_input = bad_ones(workspace)
     for bad in bad_input:
         with folder_with(workspace, bad):
             refused(workspace, bad, "deploy")
@@ -192,7 +196,8 @@ def test_bad_input_is_refused_before_anything_is_touched(workspace: Workspace) -
         refused(workspace, behind, "certs")
 
     workspace.deploy()
-    mismatch, encrypted = bad_input[0], bad_input[3]
+    mismatch = bad_input[0]
+    encrypted = bad_input[3]
     with folder_with(workspace, mismatch):
         refused(workspace, mismatch, "certs", "renew", "--force")
     with folder_with(workspace, encrypted):

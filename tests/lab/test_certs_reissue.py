@@ -58,7 +58,8 @@ def is_whole(workspace: Workspace) -> None:
 def test_a_name_or_an_address_that_changes_leads_to_a_new_certificate_and_restarts_nobody(
     workspace: Workspace, moved: str
 ) -> None:
-    former, containers = workspace.lab.nodes[0].address, workspace.containers()
+    former = workspace.lab.nodes[0].address
+    containers = workspace.containers()
     named = workspace.run("deploy", "--set", 'etcd_extra_sans=["etcd.example.org"]')
     assert named.code == 0, named.out + named.err
     assert {(step["action"], step["disruptive"]) for step in named.cluster["plan"]} == {

@@ -90,7 +90,8 @@ def test_cfssl_signs_a_deployment_and_its_renewal_and_no_secret_is_printed(works
     leaks.hold_nothing(workspace, first, arguments, known)
     holds(workspace)
 
-    before, containers = {node: workspace.fingerprint(node) for node in NODES}, workspace.containers()
+    before = {node: workspace.fingerprint(node) for node in NODES}
+    containers = workspace.containers()
     second = workspace.deploy()
     assert (second.cluster["outcome"], second.cluster["plan"]) == ("unchanged", [])
     files = {path: path.read_text() for path in (workspace.directory / "certs").rglob("*.pem")}

@@ -57,7 +57,8 @@ def leader(run: Run) -> str:
 
 def planned_alone(workspace: Workspace) -> Run:
     """Verify and a dry run tell what there is and what would change, and change nothing."""
-    before, containers = {node: workspace.fingerprint(node) for node in NODES}, workspace.containers()
+    before = {node: workspace.fingerprint(node) for node in NODES}
+    containers = workspace.containers()
     found = workspace.verify()
     assert {one["subject"] for one in found.findings("cert.shared", "warning")} == {"example"}
     assert {code for severity, code, _ in found.amiss if severity == "warning"} == {
@@ -100,7 +101,8 @@ def brought_over(workspace: Workspace, leads: str) -> None:
 
 def holds_what_is_wanted(workspace: Workspace) -> None:
     """Every host has a key of its own; the role's files are kept for root alone; first starts are told as before."""
-    lab, certs = workspace.lab, workspace.directory / "certs/example"
+    lab = workspace.lab
+    certs = workspace.directory / "certs/example"
     shared = hashlib.sha256((certs / "etcd-key.pem").read_bytes()).hexdigest()
     keys = [line.split()[0] for line in on_each(workspace, f"sha256sum {role.PKI}/etcd-key.pem")]
     assert len({*keys, shared}) == 4
@@ -116,7 +118,8 @@ def holds_what_is_wanted(workspace: Workspace) -> None:
 
 
 def test_the_roles_cluster_is_recognised_brought_over_under_writes_and_taken_back(workspace: Workspace) -> None:
-    lab, certs = workspace.lab, workspace.directory / "certs/example"
+    lab = workspace.lab
+    certs = workspace.directory / "certs/example"
     assert "chmod 700 certs/example" in workspace.deploy("--dry-run", code=3).out
     certs.chmod(0o700)
     planned = planned_alone(workspace)

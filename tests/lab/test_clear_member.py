@@ -60,7 +60,8 @@ def test_a_member_is_stopped_and_its_data_kept_and_a_second_run_changes_nothing(
 ) -> None:
     lab = workspace.lab
     lab.run(NODE, f"cp {MANIFEST} /etc/kubernetes/etcd.yaml.former")
-    before, entries = lab.run(NODE, LOOK).stdout, lab.run(NODE, f"{SUMS} | wc -l").stdout
+    before = lab.run(NODE, LOOK).stdout
+    entries = lab.run(NODE, f"{SUMS} | wc -l").stdout
     planned = clear(certificates=True, dry_run=True)[0]
     assert planned.changed
     assert lab.run(NODE, LOOK).stdout == before

@@ -55,7 +55,8 @@ def test_empty_hosts_become_a_healthy_cluster_and_a_second_run_changes_nothing(w
 
     leaks.hold_nothing(workspace, first, arguments, leaks.keys(workspace.directory / "certs"))
 
-    before, containers = {node: workspace.fingerprint(node) for node in NODES}, workspace.containers()
+    before = {node: workspace.fingerprint(node) for node in NODES}
+    containers = workspace.containers()
     assert all(containers.values())
     second = workspace.deploy()
     assert second.cluster["outcome"] == "unchanged"

@@ -41,12 +41,14 @@ def is_free(port: int) -> bool:
 
 
 def test_clients_are_cut_and_refused_until_the_block_or_the_script_ends(fresh_lab: Lab, tmp_path: Path) -> None:
-    lab, workspace = fresh_lab, Workspace(fresh_lab, tmp_path)
+    lab = fresh_lab
+    workspace = Workspace(fresh_lab, tmp_path)
     workspace.inventory()
     workspace.deployed()
     nr = workspace.nornir()
     (cluster,), _ = clusters_in(nr.inventory)
-    sockets, own = ExitStack(), list[socket.socket]()
+    sockets = ExitStack()
+    own = list[socket.socket]()
 
     def connect(port: int = 2379, source_port: int = 0) -> socket.socket:
         target = (lab.node("node-1").address, port)
@@ -58,7 +60,9 @@ def test_clients_are_cut_and_refused_until_the_block_or_the_script_ends(fresh_la
         return TABLE in lab.run("node-1", "nft list tables").stdout
 
     def work(task: Task) -> None:
-        member, client, peer = member_state(task, cluster), connect(), connect(2380)
+        member = member_state(task, cluster)
+        client = connect()
+        peer = connect(2380)
         # etcd's gateway is a client too. The connection that stays may have its port number, at another address.
         gateway = lab.run("node-1", f"ss -Htn state established sport = :2379 and dst {member.address}").stdout
         ports = [int(line.rpartition(":")[2]) for line in gateway.splitlines()]

@@ -138,7 +138,8 @@ def test_a_container_that_fails_on_docker_is_explained_from_its_log_and_an_image
         assert "Error response from daemon" in errors[node]
 
     workspace.deploy()
-    lab, before = workspace.lab, workspace.containers()
+    lab = workspace.lab
+    before = workspace.containers()
     bad = ("--set", 'etcd_extra_args={"no-such-flag": "1"}', "--set", "etcd_health_timeout=20")
     run = workspace.deploy("--hosts", "node-2", *bad, code=3)
     (broken,) = [step for step in run.cluster["plan"] if step["status"] == "failed"]

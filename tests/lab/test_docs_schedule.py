@@ -30,7 +30,8 @@ BLOCKS = {
     title: re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
     for title, text in re.findall(r"^## ([^\n]+)\n(.*?)(?=^## |\Z)", PAGE, re.DOTALL | re.MULTILINE)
 }
-CONTROLLER, MEMBER = "node-1", "node-2"
+CONTROLLER = "node-1"
+MEMBER = "node-2"
 PROGRAM = "/opt/nornir-etcd/bin/nornir-etcd"
 METRICS = "/var/lib/prometheus/node-exporter/etcd.prom"
 MAILBOX = '#!/bin/sh\nmkdir -p /var/tmp/mail; { echo "From: $(id -un)"; cat; } >/var/tmp/mail/$(date +%s%N)\n'
@@ -41,7 +42,8 @@ class Operator:
     """A user on the controller, with a workspace for a cluster of one member."""
 
     def __init__(self, lab: Lab, user: str) -> None:
-        self.lab, self.user = lab, user
+        self.lab = lab
+        self.user = user
         self._install()
         lab.node(CONTROLLER).write("/usr/local/sbin/sendmail", MAILBOX, 0o755)
         rule = f"{user} ALL=(ALL) NOPASSWD: ALL"
@@ -61,7 +63,8 @@ class Operator:
         lines += [f"chmod o+x {folder}" for folder in Path(sys.base_prefix).parents if folder == Path("/root")]
         lines += [f"{Path(sys.executable).resolve()} -m venv --without-pip /opt/nornir-etcd"]
         self.lab.run(CONTROLLER, " && ".join(lines))
-        node, packages = self.lab.node(CONTROLLER), f"python{sysconfig.get_python_version()}/site-packages"
+        node = self.lab.node(CONTROLLER)
+        packages = f"python{sysconfig.get_python_version()}/site-packages"
         node.write(f"/opt/nornir-etcd/lib/{packages}/tests.pth", "\n".join(mounts))
         node.write(PROGRAM, "#!/opt/nornir-etcd/bin/python\nfrom nornir_etcd.cli.__main__ import main\nmain()\n", 0o755)
 

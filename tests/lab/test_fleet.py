@@ -47,7 +47,8 @@ def test_a_dead_host_stops_its_own_cluster_alone(workspace: Workspace) -> None:
         run = workspace.deploy(code=3)
     finally:
         workspace.lab.start("node-3")
-    alive, dead = run.cluster_named("alive"), run.cluster_named("dead")
+    alive = run.cluster_named("alive")
+    dead = run.cluster_named("dead")
     assert alive["outcome"] == "changed"
     assert alive["members"][0]["healthy"] is True
     assert dead["outcome"] == "refused"
@@ -187,7 +188,8 @@ def test_a_new_controller_without_a_client_certificate_rolls_a_live_cluster_one_
 def test_members_get_the_text_that_the_plan_showed_though_the_template_is_edited_meanwhile(
     workspace: Workspace,
 ) -> None:
-    shipped, own = templates()["etcd.yaml.j2"], Path("templates/etcd.yaml.j2")
+    shipped = templates()["etcd.yaml.j2"]
+    own = Path("templates/etcd.yaml.j2")
 
     def edit(event: Event) -> None:
         if event.event == "wave-started":

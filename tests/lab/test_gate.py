@@ -134,10 +134,12 @@ def test_answer_and_hold_are_about_the_machine(systemd_lab: Lab, tmp_path: Path)
 def test_an_etcd_without_tls_under_another_name_is_found_and_its_script_is_not(
     systemd_lab: Lab, tmp_path: Path
 ) -> None:
-    lab, workspace = systemd_lab, adopted(systemd_lab, "systemd", tmp_path)
+    lab = systemd_lab
+    workspace = adopted(systemd_lab, "systemd", tmp_path)
     peers = ",".join(f"{node.name}=http://{node.address}:12380" for node in lab.nodes)
     for node in lab.nodes:
-        client, peer = f"http://{node.address}:12379", f"http://{node.address}:12380"
+        client = f"http://{node.address}:12379"
+        peer = f"http://{node.address}:12380"
         urls = f"-listen-client-urls {client} -advertise-client-urls {client} -listen-peer-urls {peer}"
         flags = (
             f"-name {node.name} -data-dir /run/dns {urls} -initial-advertise-peer-urls {peer} -initial-cluster {peers}"

@@ -102,7 +102,8 @@ def test_down_leaves_nothing(other: Lab) -> None:
     other.up()
     start_pod(other, "node-1")
     with contextlib.ExitStack() as held:
-        index, spaces = index_of(other), namespaces(other, held)
+        index = index_of(other)
+        spaces = namespaces(other, held)
         assert len(spaces) == 2 * len(SPACES)
         assert any(line.startswith("cgroup") for line in traces(other.name, index))
         other.down()
@@ -213,7 +214,8 @@ def test_ssh_with_strict_host_keys_works_over_every_address(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_ssh_refuses_a_host_whose_key_is_another(lab: Lab, tmp_path: Path) -> None:
-    first, second = lab.nodes[0].address, lab.nodes[1].address
+    first = lab.nodes[0].address
+    second = lab.nodes[1].address
     line = next(line for line in lab.known_hosts.read_text().splitlines() if line.startswith(f"{second},"))
     (tmp_path / "known_hosts").write_text(f"{first} {line.partition(' ')[2]}\n")
     assert "Host key verification failed" in ssh(lab, tmp_path / "known_hosts", "true", first).stderr

@@ -37,7 +37,8 @@ class Life:
 
     def __init__(self, lab: Lab, kind: str, directory: Path) -> None:
         build(lab, kind)
-        self.lab, self.directory = lab, directory
+        self.lab = lab
+        self.directory = directory
         self.workspace = Workspace(lab, directory / "etcd")
         self.steps: dict[str, tuple[float, float]] = {}
         paths = []
@@ -145,7 +146,8 @@ def test_a_cluster_of_others_lives_on_without_losing_a_write(
 
 @pytest.mark.parametrize("hosts", [0], indirect=True, ids=["containerd"])
 def test_a_restore_starts_the_services_of_others_as_they_were(hosts: Lab, tmp_path: Path) -> None:
-    life, later = Life(hosts, "kubespray", tmp_path), way(hosts)[-1]
+    life = Life(hosts, "kubespray", tmp_path)
+    later = way(hosts)[-1]
     assert adopt(hosts, tmp_path).code == 0
     files = "cat /etc/etcd.env /etc/systemd/system/etcd.service; stat -c '%n %a %U' /etc/etcd.env; etcd --version"
     life.run("upgrade", "--to", later, "--set", f"etcd_programs={programs(later, tmp_path / 'programs')}")

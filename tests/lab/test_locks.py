@@ -224,7 +224,8 @@ def test_a_lock_is_held_by_sudo_with_a_password(users: Users, by_sudo: tuple[Hos
     left = take_host_lock(host, config, "me", seconds=60)
     assert isinstance(left, HostLock)
     users.lab.run("node-1", f"pkill -KILL -f '[s]shd: {USER}'")
-    again, ends = None, time.monotonic() + 10
+    again = None
+    ends = time.monotonic() + 10
     while not isinstance(again, HostLock):
         assert time.monotonic() < ends
         with suppress(ConnectionLost):  # the end of the session may not have come here yet

@@ -53,7 +53,8 @@ def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_al
 ) -> None:
     workspace = deployed(fresh_lab, tmp_path, etcd_version=release, etcd_divert_clients="always")
     fragment(fresh_lab)
-    first, containers = leader(workspace), workspace.containers()
+    first = leader(workspace)
+    containers = workspace.containers()
     warned = workspace.verify().findings("member.db.fragmentation", "warning")
     assert [finding["remedy"] for finding in warned] == ["run `nornir-etcd maintain`"] * 3
     planned = workspace.run("maintain", "--dry-run", "--quiet")

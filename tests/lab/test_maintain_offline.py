@@ -70,7 +70,9 @@ def is_defragmented_under_a_writer(workspace: Workspace, etcdctl: str) -> None:
 def test_static_pods_are_only_stopped_for_free_space_if_that_is_asked(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = deployed(fresh_lab, tmp_path, etcd_version=OLD)
     fragment(fresh_lab)
-    first, containers, before = leader(workspace), workspace.containers(), files(fresh_lab)
+    first = leader(workspace)
+    containers = workspace.containers()
+    before = files(fresh_lab)
     warned = workspace.verify().findings("member.db.fragmentation", "warning")
     assert [finding["remedy"] for finding in warned] == ["run `nornir-etcd maintain --accept-restart`"] * 3
     left = workspace.run("maintain")
@@ -223,10 +225,12 @@ def at_the_tool(workspace: Workspace, node: str) -> Iterator[Watched]:
 
 
 def test_a_service_comes_back_whatever_happens_while_it_is_stopped(systemd_lab: Lab, tmp_path: Path) -> None:
-    lab, node = systemd_lab, "node-3"
+    lab = systemd_lab
+    node = "node-3"
     workspace = in_place.adopted(lab, "systemd", tmp_path, version=OLD)
     fragment(lab, ETCDCTL)
-    before, command = files(lab), ("maintain", "--hosts", node)
+    before = files(lab)
+    command = ("maintain", "--hosts", node)
     lab.run(node, "systemctl disable etcd")
 
     def comes_back() -> None:

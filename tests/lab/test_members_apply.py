@@ -127,7 +127,8 @@ def test_a_killed_member_is_replaced_and_neither_its_data_nor_those_of_another_c
         writing.change(endpoints=urls(workspace, 1, 2, 4))
 
         lab.start("node-3")  # with its manifest and its data
-        before, listed = state(workspace, 1, 2, 4, 5), entries(workspace)
+        before = state(workspace, 1, 2, 4, 5)
+        listed = entries(workspace)
         held = at_rest(workspace, "node-3")
         want(workspace, 1, 2, 3, 4, 5)
         refused = apply(workspace, NARROW, "--yes", code=3)
@@ -211,7 +212,8 @@ def test_lost_and_damaged_data_are_repaired_and_a_foreign_learner_is_left_alone(
     nowhere = lab.nodes[0].address.rpartition(".")[0] + ".250"
     with writer(workspace, 1, 2, 3) as writing:
         add_learner(workspace, f"https://{nowhere}:2380")
-        before, listed = state(workspace, 1, 2, 3), entries(workspace)
+        before = state(workspace, 1, 2, 3)
+        listed = entries(workspace)
         left = apply(workspace, code=1)
         assert left.cluster["outcome"] == "unchanged"
         assert any(f"https://{nowhere}:2380" in note and "left unchanged" in note for note in left.cluster["notes"])
@@ -225,7 +227,8 @@ def test_lost_and_damaged_data_are_repaired_and_a_foreign_learner_is_left_alone(
         want(workspace, 1, 2, 3)
         writing.change(endpoints=urls(workspace, 1, 3))
         lose_data(workspace, "node-2")
-        before, listed = state(workspace, 1, 2, 3), entries(workspace)
+        before = state(workspace, 1, 2, 3)
+        listed = entries(workspace)
         refused = apply(workspace, NARROW, code=3)
         assert any("--yes" in line and "node-2" in line for line in refused.cluster["refusals"])
         assert (state(workspace, 1, 2, 3), entries(workspace)) == (before, listed)
@@ -236,7 +239,8 @@ def test_lost_and_damaged_data_are_repaired_and_a_foreign_learner_is_left_alone(
 
         writing.change(endpoints=urls(workspace, 1, 2))
         damage_data(workspace, "node-3")
-        before, listed = state(workspace, 1, 2), entries(workspace)
+        before = state(workspace, 1, 2)
+        listed = entries(workspace)
         refused = apply(workspace, NARROW, code=3)
         told = refused.cluster["refusals"]
         assert any("--yes" in line and "are corrupt (" in line and "invalid database" in line for line in told), told
@@ -257,7 +261,8 @@ def readdress(workspace: Workspace, node: str, address: str) -> None:
     """Let the inventory, and who knows the host's key, have a host at another address."""
     path = workspace.directory / "hosts.yaml"
     hosts = yaml.safe_load(path.read_text())
-    former, hosts[node]["hostname"] = hosts[node]["hostname"], address
+    former = hosts[node]["hostname"]
+    hosts[node]["hostname"] = address
     path.write_text(yaml.safe_dump(hosts))
     known = workspace.lab.known_hosts
     lines = known.read_text().splitlines()

@@ -118,7 +118,8 @@ def test_a_host_that_loses_power_during_a_move_starts_etcd_once(kubespray: Works
 
 @pytest.mark.long
 def test_a_move_is_finished_after_a_power_failure_that_left_both_files(kubespray: Workspace) -> None:
-    lab, host = kubespray.lab, "node-1"
+    lab = kubespray.lab
+    host = "node-1"
     deploy_as(kubespray, "manifest")
     kubespray.deploy("--hosts", host, code=4)  # the others are yet to be moved
     deploy_as(kubespray, "systemd")

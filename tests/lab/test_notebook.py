@@ -64,7 +64,8 @@ def test_the_notebook_plans_a_change_and_makes_it_only_if_sure(workspace: Worksp
     workspace.inventory(data=ONE_LEADER)
     first = workspace.deploy()
     assert all(step["started_at"] and step["seconds"] for step in first.cluster["plan"])
-    before, change = workspace.containers(), '{"etcd_snapshot_count": "20000"}'
+    before = workspace.containers()
+    change = '{"etcd_snapshot_count": "20000"}'
     shown, _ = shown_by(change=change)
     assert "3 of 3 members healthy" in shown["verify"]
     diff = re.findall(r'<ins>\+ +- "--snapshot-count=20000"</ins>', html.unescape(shown["change"]))

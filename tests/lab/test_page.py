@@ -195,7 +195,8 @@ def test_every_text_has_contrast(made: samples.Maker, theme: str, show: Show) ->
 def test_both_themes_are_drawn_and_differ(show: Show) -> None:
     page = show(pages.everything())
     ground = "getComputedStyle(document.body).backgroundColor"
-    pictures, grounds = [], []
+    pictures = []
+    grounds = []
     for theme in ("light", "dark"):
         page.look(theme=theme)
         pictures.append(page.picture())
@@ -264,7 +265,8 @@ def test_thousands_of_findings_are_worked_with_at_once(show: Show) -> None:
 
 @pytest.mark.long
 def test_each_output_of_a_notebook_filters_and_sorts_by_itself(browser: Browser, tmp_path: Path) -> None:
-    report, path = samples.findings_of_each_severity(), tmp_path / "cells.html"
+    report = samples.findings_of_each_severity()
+    path = tmp_path / "cells.html"
     cells = (to_cell(report), to_cell(report), to_cell(pages.everything().table("findings")))
     path.write_text(
         f"<!doctype html><meta charset=utf-8>{''.join(f'<section>{cell}</section>' for cell in cells)}", "utf-8"

@@ -69,7 +69,8 @@ def test_a_port_that_refuses_the_controller_alone_is_no_member_that_is_down(work
 @pytest.mark.long
 def test_new_addresses_for_all_hosts_move_one_member_at_a_time(workspace: Workspace) -> None:
     workspace.deployed()
-    lab, before = workspace.lab, workspace.containers()
+    lab = workspace.lab
+    before = workspace.containers()
     moved = {node.name: f"{node.address.rpartition('.')[0]}.{100 + number}" for number, node in enumerate(lab.nodes)}
     for name, address in moved.items():
         lab.run(name, f"ip address add {address}/24 dev eth0")

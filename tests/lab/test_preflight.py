@@ -147,7 +147,8 @@ def test_a_healthy_cluster_is_asked_only_for_what_its_steps_need(
 def test_a_tag_that_is_another_image_on_one_host_is_never_started(workspace: Workspace) -> None:
     """First the others have to pull it, and the images are compared then; the next run sees it before all else."""
     lab = workspace.lab
-    expected, other = f"{REPOSITORY}:3.5.16-0", f"{REPOSITORY}:{DEBIAN[0]}"
+    expected = f"{REPOSITORY}:3.5.16-0"
+    other = f"{REPOSITORY}:{DEBIAN[0]}"
     for node in NODES:
         lab.run(node, f"crictl rmi {expected} || ctr -n k8s.io images rm {expected}", check=False)
     lab.run("node-2", f"crictl pull {other} && ctr -n k8s.io images tag --force {other} {expected}", timeout=120)

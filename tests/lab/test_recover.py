@@ -76,7 +76,8 @@ def test_a_cluster_that_was_full_accepts_writes_after_a_restore_and_after_a_reco
     workspace: Workspace, release: str
 ) -> None:
     """The restored cluster arms the alarms of its former members again, and refuses writes under any quota."""
-    lab, put = workspace.lab, f"{ETCDCTL} put /new value"
+    lab = workspace.lab
+    put = f"{ETCDCTL} put /new value"
     workspace.inventory(data={**ONE_LEADER, **version_setting(release), "etcd_quota_backend_bytes": 8 * 2**20})
     workspace.deploy()
     fill = f"head -c 1000000 /dev/zero | tr '\\0' x >/tmp/x; for n in $(seq 12); do {ETCDCTL} put /$n </tmp/x; done"
@@ -100,7 +101,8 @@ def test_a_cluster_that_was_full_accepts_writes_after_a_restore_and_after_a_reco
 @pytest.mark.long
 def test_a_power_cut_that_has_damaged_all_logs_leaves_the_databases(workspace: Workspace) -> None:
     """etcd refuses such a log. What was written some time before is in the database."""
-    lab, keys = workspace.lab, f"{ETCDCTL} get / --prefix --keys-only | grep -c /"
+    lab = workspace.lab
+    keys = f"{ETCDCTL} get / --prefix --keys-only | grep -c /"
     lab.run(NODES[0], f"for n in $(seq 50); do {ETCDCTL} put /$n {'x' * 900}; done; sleep 1")
     log = "for log in /var/lib/etcd/member/wal/*.wal"
     damage = f'pkill -KILL -x etcd; {log}; do dd of="$log" bs=4k seek=6 conv=notrunc; done'

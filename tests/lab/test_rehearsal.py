@@ -41,7 +41,8 @@ def test_a_backup_is_proven_on_the_controller_with_a_members_programs_and_on_a_h
     workspace.inventory(data=version_setting(release))
     workspace.deployed()
     nr = InitNornir(config_file=str(tmp_path / "config.yaml"), logging={"enabled": False})
-    ((cluster,), _), host = clusters_in(nr.inventory), nr.inventory.hosts["node-2"]
+    ((cluster,), _) = clusters_in(nr.inventory)
+    host = nr.inventory.hosts["node-2"]
     try:
         client = etcd_client(host, nr.config, cluster.member("node-2"))
         client.put("key", "value")

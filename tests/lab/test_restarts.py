@@ -108,7 +108,8 @@ def test_an_api_server_with_one_member_ends_first_and_its_kubelet_never_waits(fr
 
 def test_api_servers_get_all_members_and_then_notice_no_restart(fresh_lab: Lab, tmp_path: Path) -> None:
     # The newest etcd completes the requests that are under way when it stops. 3.5.16 breaks them off.
-    workspace, since = with_apiservers(fresh_lab, tmp_path, lingers=0, etcd_version=DEBIAN[-1]), time.time()
+    workspace = with_apiservers(fresh_lab, tmp_path, lingers=0, etcd_version=DEBIAN[-1])
+    since = time.time()
     assert len(workspace.run("apiservers", "--dry-run").steps("replace-etcd-servers")) == 3
     run = workspace.run("apiservers")
     assert run.code == 0, run.out + run.err
@@ -123,7 +124,8 @@ def test_api_servers_get_all_members_and_then_notice_no_restart(fresh_lab: Lab, 
     )
     assert workspace.run("apiservers").cluster["outcome"] == "unchanged"
     fresh_lab.set_delay("600")  # for a manifest that is only replaced
-    since, changed = time.time(), workspace.deploy(*CHANGE)
+    since = time.time()
+    changed = workspace.deploy(*CHANGE)
     assert (len(changed.steps("replace-manifest")), changed.err) == (3, "")
     assert changed.findings("apiserver.endpoints", "advice") == []
     assert restart_order(fresh_lab, since) == []
@@ -135,7 +137,8 @@ def test_the_labs_kubelet_waits_for_an_api_server_without_etcd(
     fresh_lab: Lab, tmp_path: Path, between: str, calls: int
 ) -> None:
     workspace = with_apiservers(fresh_lab, tmp_path, ("node-1",))
-    before, start = workspace.containers()["node-1"], time.monotonic()
+    before = workspace.containers()["node-1"]
+    start = time.monotonic()
     edit = f"sed s/--snapshot-count=/\\&1/ {MANIFEST} >/etc/kubernetes/new"
     fresh_lab.run("node-1", f"{edit}; {between} mv /etc/kubernetes/new {MANIFEST}")
     wait_for(lambda: workspace.containers()["node-1"] not in {"", before} or time.sleep(0.5), "it starts", 120)
@@ -150,7 +153,8 @@ def test_a_deploy_on_a_terminal_offers_all_members(
     with_apiservers(fresh_lab, tmp_path, ("node-1",))
     main, side = pty.openpty()
     environment = {name: value for name, value in os.environ.items() if name != "CI"}
-    command, shown = [PROGRAM, "deploy", *CHANGE], b""
+    command = [PROGRAM, "deploy", *CHANGE]
+    shown = b""
     with subprocess.Popen(command, cwd=tmp_path, stdin=side, stdout=side, stderr=side, env=environment) as process:  # noqa: S603 - ours
         os.write(main, f"{answer}\n".encode())
         end = time.monotonic() + 120
@@ -164,7 +168,8 @@ def test_a_deploy_on_a_terminal_offers_all_members(
 
 
 def test_a_member_that_the_host_cannot_reach_is_no_endpoint(fresh_lab: Lab, tmp_path: Path) -> None:
-    workspace, address = with_apiservers(fresh_lab, tmp_path, ("node-1",)), fresh_lab.nodes[2].address
+    workspace = with_apiservers(fresh_lab, tmp_path, ("node-1",))
+    address = fresh_lab.nodes[2].address
     rule = f"to {address} ipproto tcp dport 2379 prohibit"
     fresh_lab.run("node-1", f"ip rule add {rule}")
     try:
@@ -185,7 +190,8 @@ def test_no_api_server_restarts_while_another_one_is_not_ready(fresh_lab: Lab, t
 
 def test_the_lists_and_kubeadms_configuration_follow_the_members(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = adopted(fresh_lab, "kubeadm", tmp_path)
-    config, pki = serve_kubeadm_config(fresh_lab, "node-1"), apiserver.PKI
+    config = serve_kubeadm_config(fresh_lab, "node-1")
+    pki = apiserver.PKI
     files = {"certfile": f"{pki}/apiserver-etcd-client.crt", "keyfile": f"{pki}/apiserver-etcd-client.key"}
     apiserver.place(fresh_lab, "node-1", cafile=f"{pki}/etcd/ca.crt", **files)
     apiserver.await_mirrors(fresh_lab, "node-1")

@@ -187,8 +187,10 @@ def test_three_new_hosts_and_a_new_controller_get_all_even_if_that_is_killed_in_
 def test_a_dead_cluster_comes_back_on_other_hosts_with_other_addresses(
     wiped_wide_lab: Lab, tmp_path: Path, release: str
 ) -> None:
-    workspace, names = Workspace(wiped_wide_lab, tmp_path), [node.name for node in wiped_wide_lab.nodes]
-    former, new = names[0], names[2:]
+    workspace = Workspace(wiped_wide_lab, tmp_path)
+    names = [node.name for node in wiped_wide_lab.nodes]
+    former = names[0]
+    new = names[2:]
     workspace.inventory(data=version_setting(release), hosts=dict.fromkeys(names[1:]))
     workspace.deployed()
     workspace.lab.run(former, f"{ETCDCTL} put before value")

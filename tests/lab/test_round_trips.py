@@ -16,7 +16,8 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 # sshd's own words at LogLevel VERBOSE: one line a login, one line a command.
-LOGIN, COMMAND = "Accepted publickey for ", "Starting session: command for "
+LOGIN = "Accepted publickey for "
+COMMAND = "Starting session: command for "
 
 
 @pytest.fixture

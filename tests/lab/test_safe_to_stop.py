@@ -136,7 +136,8 @@ def test_of_three_that_ask_at_once_one_gets_the_hold_and_a_new_leader_does_not_e
 
 def test_the_play_of_the_page_restarts_one_host_after_the_other(workspace: Workspace) -> None:
     """A lab host cannot reboot itself, so its member is stopped for 5 s instead."""
-    lab, directory = workspace.lab, workspace.directory
+    lab = workspace.lab
+    directory = workspace.directory
     stop = f"mv {MANIFEST} /root/; sleep 3; (setsid sh -c 'sleep 5; mv /root/etcd.yaml {MANIFEST}' >/dev/null 2>&1 &)"
     command = f"{PROGRAM} lab ssh --name {lab.name} {{{{ inventory_hostname }}}} --"
     play = example("Ansible").replace("~/etcd", str(directory)).replace("delay: 10", "delay: 1")

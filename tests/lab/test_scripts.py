@@ -49,7 +49,8 @@ def causes(report: Report) -> list[tuple[str, str]]:
 
 
 def test_what_earlier_tasks_have_left_changes_no_verification(nr: Nornir, workspace: Workspace) -> None:
-    hosts, lab = nr.inventory.hosts, workspace.lab
+    hosts = nr.inventory.hosts
+    lab = workspace.lab
     sessions = {name: connect(host, nr.config) for name, host in hosts.items()}
     client = hosts["node-1"].get_connection("etcd", nr.config)
     lab.kill("node-3")

@@ -118,7 +118,9 @@ def test_a_flag_that_etcd_refuses_is_taken_back_and_a_killed_run_is_finished(wor
     for node in NODES:
         workspace.lab.run(node, f"printf '%s' '{slow}' >{wrapper} && chmod 755 {wrapper}")
     change = ("--set", "etcd_snapshot_count=20000")
-    before, killed, ends = runs(workspace), workspace.start("deploy", *change), time.monotonic() + 60
+    before = runs(workspace)
+    killed = workspace.start("deploy", *change)
+    ends = time.monotonic() + 60
     while not (reached := [node for node in NODES if (workspace.lab.root(node) / "run/reached").exists()]):
         assert time.monotonic() < ends
         time.sleep(0.1)

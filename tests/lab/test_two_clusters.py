@@ -30,7 +30,8 @@ ETCDCTL = (
 
 
 def test_a_cluster_that_was_given_up_comes_home_and_its_data_are_kept(fresh_lab: Lab, tmp_path: Path) -> None:
-    lab, workspace = fresh_lab, adopted(fresh_lab, "kubeadm", tmp_path)
+    lab = fresh_lab
+    workspace = adopted(fresh_lab, "kubeadm", tmp_path)
     for node in ("node-2", "node-3"):
         lab.kill(node)
     no_leader = f"""until {ETCDCTL} endpoint status -w fields | grep -q '"Leader" : 0$'; do sleep 0.2; done"""
@@ -44,7 +45,8 @@ def test_a_cluster_that_was_given_up_comes_home_and_its_data_are_kept(fresh_lab:
     lab.run("node-1", f"{ETCDCTL} put /recovered 1")
 
     seen = workspace.verify(code=1)
-    (first, remedy), backup = seen.out.splitlines()[:2], workspace.run("backup", "create")
+    (first, remedy) = seen.out.splitlines()[:2]
+    backup = workspace.run("backup", "create")
     assert "etcd CRITICAL: two clusters run: " in first
     assert " on node-1 is the recovered one, " in first
     assert " on node-2, node-3 the former one; API servers on node-2 may write to it" in first

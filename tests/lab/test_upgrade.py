@@ -152,7 +152,8 @@ def test_in_mid_upgrade_a_second_operator_sees_the_holder_verify_warns_of_skew_a
     workspace: Workspace, tmp_path: Path, measurements: list[str], former: str, later: str
 ) -> None:
     deploy(workspace, former)
-    led, second = leader(workspace), Workspace(workspace.lab, tmp_path / "second")
+    led = leader(workspace)
+    second = Workspace(workspace.lab, tmp_path / "second")
     second.inventory(data={"etcd_version": later})
     shutil.copytree(tmp_path / "certs", second.directory / "certs")
     with writer(workspace) as writing:
@@ -227,7 +228,8 @@ def test_an_inventory_with_the_former_version_takes_no_member_back(
 ) -> None:
     deploy(workspace, former)
     notes = upgrade(workspace, later).cluster["notes"]
-    before, remedy = workspace.containers(), f"set etcd_version to {later} in the inventory"
+    before = workspace.containers()
+    remedy = f"set etcd_version to {later} in the inventory"
     advised = f"{remedy}, and run `nornir-etcd upgrade`"
     assert any(remedy in note for note in notes)
     for command in ("upgrade", "deploy"):
@@ -268,7 +270,8 @@ def test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_
     assert not (tmp_path / "backups/single").exists()
     assert versions(upgrade(workspace, later, "--accept-downtime")) == {str(parse_version(later))}
 
-    folder, store = tmp_path / "backups/single", FolderStore(tmp_path / "backups")
+    folder = tmp_path / "backups/single"
+    store = FolderStore(tmp_path / "backups")
     (backup,) = backups(store, "single")
     assert stat.S_IMODE(folder.stat().st_mode) == 0o700
     assert {stat.S_IMODE(path.stat().st_mode) for path in folder.iterdir()} == {0o600}

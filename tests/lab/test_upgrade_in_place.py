@@ -42,7 +42,8 @@ contexts: [{{name: lab, context: {{cluster: lab, user: lab}}}}]
 clusters: [{{name: lab, cluster: {{server: "http://127.0.0.1:{kubeadm_config.PORT}"}}}}]
 users: [{{name: lab, user: {{}}}}]
 """
-ENVIRONMENT, UNIT = "/etc/etcd.env", "/etc/systemd/system/etcd.service"
+ENVIRONMENT = "/etc/etcd.env"
+UNIT = "/etc/systemd/system/etcd.service"
 RENAMED_IN_3_6 = [
     "+     - --feature-gates=InitialCorruptCheck=true",
     "+     - --watch-progress-notify-interval=5s",
@@ -83,7 +84,8 @@ def test_kubeadms_cluster_is_upgraded_and_keeps_all_but_its_image(
     fresh_lab: Lab, tmp_path: Path, former: str, later: str
 ) -> None:
     workspace = adopted(fresh_lab, "kubeadm", tmp_path, version=former)
-    config, before = serve_kubeadm_config(fresh_lab, "node-1"), texts(workspace, MANIFEST)
+    config = serve_kubeadm_config(fresh_lab, "node-1")
+    before = texts(workspace, MANIFEST)
     with writer(workspace) as writing:
         run = workspace.run("upgrade", "--to", later, "--update-kubeadm-config")
         assert run.code == 0, run.out + run.err
@@ -110,10 +112,12 @@ def play(lab: Lab, version: str, **inventory: Any) -> None:
 
 
 def test_kubesprays_service_gets_another_release_and_flags_in_its_own_files(systemd_lab: Lab, tmp_path: Path) -> None:
-    workspace, later = adopted(systemd_lab, "kubespray", tmp_path), way(systemd_lab)[-1]
+    workspace = adopted(systemd_lab, "kubespray", tmp_path)
+    later = way(systemd_lab)[-1]
     play(systemd_lab, DEFAULT_VERSION, events=True)
     source = f"etcd_programs={programs(later, tmp_path)}"
-    units, before = texts(workspace, UNIT), texts(workspace, ENVIRONMENT)
+    units = texts(workspace, UNIT)
+    before = texts(workspace, ENVIRONMENT)
     ask = f"stat -c '%a %U:%G' {ENVIRONMENT}; ls /usr/local/bin"
     access = workspace.lab.run("node-1", ask).stdout
     with writer(workspace) as writing:
@@ -158,7 +162,8 @@ def test_older_programs_on_the_disks_are_replaced_whether_a_member_has_died_of_t
 ) -> None:
     old, _, runs = DEBIAN
     workspace = adopted(systemd_lab, "kubespray", tmp_path, version=runs)
-    source, older = f"etcd_programs={programs(runs, tmp_path)}", programs(old, tmp_path)
+    source = f"etcd_programs={programs(runs, tmp_path)}"
+    older = programs(old, tmp_path)
     for dead in ((), ("node-2",), ("node-1", "node-2", "node-3")):
         replace_programs(workspace, older)
         for node in dead:

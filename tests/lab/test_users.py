@@ -346,7 +346,8 @@ def test_a_push_by_sudo_whose_session_breaks_changes_nothing(users: Users, by_su
 @pytest.mark.long
 def test_a_slow_sudo_makes_verify_slow_but_not_wrong(users: Users) -> None:
     """As with a directory service that does not answer at once."""
-    slow, calls = "/usr/local/bin/sudo", f"{HOME}/calls"
+    slow = "/usr/local/bin/sudo"
+    calls = f"{HOME}/calls"
     for node in NODES:
         users.add(node)
         wrapper = f'#!/bin/sh\necho >>{calls}\nsleep 3\nexec {shutil.which("sudo")} "$@"\n'

@@ -142,7 +142,8 @@ def test_it_is_read_and_edited_or_refused(systemd_lab: Lab, tmp_path: Path, name
 
 @pytest.mark.parametrize("name", ["yaml", "default-data", "script", "supervisor"])
 def test_disasters_are_repaired_or_refused_before_any_change(systemd_lab: Lab, tmp_path: Path, name: str) -> None:
-    lab, way = systemd_lab, WAYS[name]
+    lab = systemd_lab
+    way = WAYS[name]
     workspace, _ = adopted(lab, way, tmp_path, {"quota-backend-bytes": str(16 * MIB)})
     fill(lab, CLIENT.etcdctl)
     if name == "supervisor":

@@ -74,7 +74,8 @@ def test_the_wheel_holds_the_package_and_the_workspace_and_nothing_else(wheel: P
 
 @pytest.mark.long
 def test_init_and_deploy_work_outside_the_source_tree(fresh_lab: Lab, environment: Path, tmp_path: Path) -> None:
-    workspace, program = tmp_path / "workspace", environment / "nornir-etcd"
+    workspace = tmp_path / "workspace"
+    program = environment / "nornir-etcd"
     found = run(environment / "python", "-c", "import nornir_etcd; print(nornir_etcd.__file__)", cwd=tmp_path)
     assert Path(found).is_relative_to(environment.parent)
     assert len(run(program, "init", workspace, cwd=tmp_path).splitlines()) == 3

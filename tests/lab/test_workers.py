@@ -36,7 +36,8 @@ def outcomes(report: dict) -> list[str]:
 def test_the_clusters_of_a_worker_that_is_killed_are_planned_again_by_the_other(
     workspace: Workspace, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    lab, folder = workspace.lab, workspace.directory
+    lab = workspace.lab
+    folder = workspace.directory
     workspace.inventory(hosts=HOSTS | {"node-1": HOSTS["node-1"] | {"etcd_via": "ssh"}})  # workers open tunnels too
     (kubelet,) = lab.run("node-1", "grep -lx kubelet /proc/[0-9]*/comm | cut -d/ -f3").stdout.split()[:1]
     with dask_cluster(folder / "dask", [(folder, "east")] * 2) as dask:
@@ -76,7 +77,8 @@ def test_a_bad_canary_stops_the_others_and_a_worker_waits_for_a_lock_that_is_lef
         process = workspace.launch(
             str(PROGRAM), "deploy", "--canary", "1", "--processes", "2", "--output", "report.json"
         )
-        log, end = workspace.directory / "nornir.log", time.monotonic() + 120
+        log = workspace.directory / "nornir.log"
+        end = time.monotonic() + 120
         while log.read_text().count("deploy c2: planned") < 2:
             assert time.monotonic() < end
             time.sleep(0.2)

@@ -193,7 +193,8 @@ def judge(acknowledged: Sequence[Attempt], readings: Mapping[str, Reading]) -> J
     A write whose acknowledgement did not come may appear at any later time: such keys are compared up to the lowest
     revision only at which a member was read.
     """
-    lost, altered = [], []
+    lost = []
+    altered = []
     for write in acknowledged:
         found = {endpoint: reading.keys.get(write.key) for endpoint, reading in readings.items()}
         expected = Found(write.value, write.revision, 1)

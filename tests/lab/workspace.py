@@ -123,7 +123,8 @@ class Workspace:
 
     def start(self, *words: str) -> Forked:
         """Start the program and return it, for tests that strike while it works."""
-        out, err = self.directory / "out", self.directory / "err"
+        out = self.directory / "out"
+        err = self.directory / "err"
         return Forked((str(PROGRAM), *words), self.directory, {**os.environ, "COLUMNS": "1000"}, out, err)
 
     def launch(self, *argv: str) -> subprocess.Popen[str]:

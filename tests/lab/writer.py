@@ -98,7 +98,8 @@ class Writer:
         Raises:
             AssertionError: not within the time (seconds), or the writer has ended.
         """
-        before, ends = self.acknowledged(), time.monotonic() + timeout
+        before = self.acknowledged()
+        ends = time.monotonic() + timeout
         while any(self.acknowledged().get(one, 0) < before.get(one, 0) + more for one in self._endpoints):
             assert self._running.poll() is None, f"the writer has ended: {self._file('err').read_text()[-2000:]}"
             assert time.monotonic() < ends, f"not {more} more writes within {timeout} s: {self.acknowledged()}"

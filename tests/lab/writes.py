@@ -110,8 +110,10 @@ class Connection:
 
     async def read(self, prefix: str) -> Reading:
         """Read all keys of a prefix linearizably, all at the revision of the first answer."""
-        key, end = prefix.encode(), prefix[:-1].encode() + bytes([ord(prefix[-1]) + 1])
-        revision, keys = 0, {}
+        key = prefix.encode()
+        end = prefix[:-1].encode() + bytes([ord(prefix[-1]) + 1])
+        revision = 0
+        keys = {}
         while True:
             request = rpc_pb2.RangeRequest(key=key, range_end=end, limit=PAGE, revision=revision)
             answer = await self._call("KV/Range", request, rpc_pb2.RangeResponse, READ_TIMEOUT)
@@ -160,7 +162,11 @@ class Link:
     async def put(self) -> Attempt:
         """Write once; never raises."""
         key, value = self._writes.next_key()
-        began, clock, stage, error, revision = time.time(), time.monotonic(), "connect", "", 0
+        began = time.time()
+        clock = time.monotonic()
+        stage = "connect"
+        error = ""
+        revision = 0
         connection = None
         self.in_flight += 1
         try:
@@ -371,7 +377,9 @@ async def _tell(writes: Writes, place: Path) -> None:
 
 
 async def _run(options: argparse.Namespace) -> Verdict:
-    started, stop, loop = time.time(), asyncio.Event(), asyncio.get_running_loop()
+    started = time.time()
+    stop = asyncio.Event()
+    loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop.set)
     loop.call_later(options.seconds, stop.set)

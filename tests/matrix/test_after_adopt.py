@@ -130,7 +130,8 @@ def test_what_others_have_changed_since_adopt_harms_nobody(cell: Cell, four: Lab
     found: list[str] = []
     if cell.command == "restore":
         assert workspace.run("backup", "create").code == 0
-    before, releases = state(four), versions(workspace.run("verify")) - {""}
+    before = state(four)
+    releases = versions(workspace.run("verify")) - {""}
     with writer(workspace) as writing:
         for number in range(1 if cell.command == "restore" else RUNS):
             run = workspace.run(*COMMANDS[cell.command].split())

@@ -71,12 +71,14 @@ class Clusters:
 
     def standing(self, kind: str) -> Path:
         """Return the directory of whoever has built the cluster of a kind that now stands."""
-        lab, directory = self.lab(kind), self._directory / kind
+        lab = self.lab(kind)
+        directory = self._directory / kind
         if self._built != kind or state(lab) != self._before:
             self._built = ""
             shutil.rmtree(directory, ignore_errors=True)
             KINDS[kind].build(clean(lab), directory)
-            self._built, self._before = kind, state(lab)
+            self._built = kind
+            self._before = state(lab)
         return directory
 
 
@@ -141,7 +143,8 @@ def follow(workspace: Workspace, writer: Writer, number: int) -> None:
 def test_five_runs_keep_every_write_or_refuse_and_change_nothing(
     cell: Cell, clusters: Clusters, tmp_path: Path
 ) -> None:
-    standing, lab = clusters.standing(cell.kind), clusters.lab(cell.kind)
+    standing = clusters.standing(cell.kind)
+    lab = clusters.lab(cell.kind)
     workspace = Workspace(lab, tmp_path)
     workspace.inventory(**cell.inventory(lab))
     if cell.settings != "none":
@@ -162,7 +165,8 @@ def test_five_runs_keep_every_write_or_refuse_and_change_nothing(
             amiss = [f"run {number + 1}: {fault}" for fault in faults(run, changes(before, after))]
             if amiss and not found:
                 first = f"$ nornir-etcd {' '.join(words)}\n{run.out}\n{run.err}"
-            found, before = found + amiss, after
+            found = found + amiss
+            before = after
             if (tmp_path / FOLDER / "trust.json").exists() and cell.settings != "none":
                 follow(workspace, writer, number)
         found += harm(writer.stop())

@@ -69,7 +69,9 @@ NOW = datetime(2026, 11, 22, 12, tzinfo=timezone.utc)
 TEMPLATES = Path(__file__).parents[2] / "templates"
 TEMPLATE = (TEMPLATES / "etcd.yaml.j2").read_text(encoding="utf-8")
 
-ABSENT, EMPTY, GUARD = DataDirectory("absent"), DataDirectory("empty"), DataDirectory("guard", content=("member",))
+ABSENT = DataDirectory("absent")
+EMPTY = DataDirectory("empty")
+GUARD = DataDirectory("guard", content=("member",))
 SILENT = Unknown("the port refuses connections")
 HASH = HashKv(0x5EED, 7, 3)
 DEPLOY: frozenset[Difference] = frozenset({"certificates", "manifests"})
@@ -345,7 +347,8 @@ class World:
     def want(self, **data: Any) -> None:
         """Change the inventory: what is expected of the same hosts from now on."""
         size = len(self.nodes)
-        self.cluster, self.expected = make_cluster(size, **data), dict(manifests(size, **data))
+        self.cluster = make_cluster(size, **data)
+        self.expected = dict(manifests(size, **data))
         for node in self.nodes.values():
             node.image = node.image or node.member.settings.etcd_image
             node.member = self.cluster.member(node.name)
@@ -450,7 +453,8 @@ class World:
     def _change_ca(self, step: Step) -> None:
         """Change the controller's folder as the step would, and so the manifests that are expected."""
         store = self.store
-        trust, known = store.trust, {**store.other_authorities, store.trust.signer: store.ca}
+        trust = store.trust
+        known = {**store.other_authorities, store.trust.signer: store.ca}
         if step.action in {"make-etcd-ca", "add-ca"}:
             name = f"etcd-{len(known)}"
             known[name] = Pair(more_authorities()[len(known) - 1].pem, b"key")
@@ -483,12 +487,17 @@ class World:
     def write(self, node: Node) -> None:
         """Write the expected manifest as an upgrade does, and be ended: the kubelet has yet to act on it."""
         self.keep_former(node)
-        node.manifest, node.manifest_age, node.late = self.expected[node.name], 0.0, -5.0
+        node.manifest = self.expected[node.name]
+        node.manifest_age = 0.0
+        node.late = -5.0
 
     def crash(self, node: Node) -> None:
         """Let the kubelet act on the manifest that was written, with a container that does not answer yet, or ever."""
         assert node.manifest is not None
-        node.image, node.late, node.up, node.restarts = image_of(node.manifest), 0.0, False, node.restarts + 1
+        node.image = image_of(node.manifest)
+        node.late = 0.0
+        node.up = False
+        node.restarts = node.restarts + 1
 
     def _enable_downgrade(self, node: Node) -> None:
         """Let etcd go down a minor, as its server would: once, by one minor, and with a quorum."""
@@ -503,7 +512,8 @@ class World:
         assert expected is not None
         assert self.speaks == (expected.major, expected.minor + 1)
         assert self.least in DOWNGRADES
-        self.downgrade, self.speaks = Version(*expected.line, 0), expected.line
+        self.downgrade = Version(*expected.line, 0)
+        self.speaks = expected.line
 
     def _agree(self) -> None:
         """Let the leader raise the cluster's version, or end a downgrade, when all members are there."""
@@ -545,10 +555,12 @@ class World:
             if step.action != "roll-back-member" and node.manifest is not None:
                 self.keep_former(node)
             node.manifest = node.former if step.action == "roll-back-member" else self.expected[node.name]
-            node.manifest_age, node.late = 0.0, 0.0
+            node.manifest_age = 0.0
+            node.late = 0.0
             node.restarts += 1
         elif step.action in {"await-restart", "finish-upgrade"}:
-            node.late, node.restarts = 0.0, node.restarts + 1
+            node.late = 0.0
+            node.restarts = node.restarts + 1
         self.start(node)
 
     def keep_former(self, node: Node) -> None:

@@ -49,7 +49,8 @@ def _environment(env: Mapping[str, str] | None) -> dict[str, str]:
 
 def _run_forked(argv: tuple[str, ...], cwd: Path, env: Mapping[str, str], timeout: float) -> Done:
     with tempfile.TemporaryDirectory() as folder:
-        out, err = Path(folder, "out"), Path(folder, "err")
+        out = Path(folder, "out")
+        err = Path(folder, "err")
         process = Forked(argv, cwd, env, out, err)
         try:
             code = process.wait(timeout)

@@ -19,7 +19,8 @@ from tests.faults.remedies import BY_HAND, TYPED
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-PACKAGE, TESTS = Path(nornir_etcd.__file__).parent, Path(__file__).parent.parent
+PACKAGE = Path(nornir_etcd.__file__).parent
+TESTS = Path(__file__).parent.parent
 OWN = r"`(nornir-etcd [\w{][^`]*)`"
 NAMES = "adopt|backup|certs|deploy|hosts trust|maintain|members apply|recover|restore|rotate-ca|upgrade|verify"
 HALF = rf"\b(?:run|then|runbook) `?(?:{NAMES})\b|`(?:{NAMES})\b"

@@ -92,7 +92,8 @@ def test_saved_figures_load_with_the_fewest_hosts_first(tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", ["plot", "compare-3", "compare-30", "scale", "imports", "restarts"])
 def test_a_part_replaces_only_its_own_block_of_the_page(name: str) -> None:
     page = PAGE.read_text(encoding="utf-8")
-    before, after = page.partition(f"<!-- {name} -->")[0], page.partition(f"<!-- /{name} -->")[2]
+    before = page.partition(f"<!-- {name} -->")[0]
+    after = page.partition(f"<!-- /{name} -->")[2]
     written = with_block(with_block(page, name, "old"), name, r"new \1")
     assert written == f"{before}<!-- {name} -->\n\nnew \\1\n\n<!-- /{name} -->{after}"
 

@@ -77,7 +77,8 @@ def host(world: World, parts: Mapping[str, tuple[int, str, str]]) -> HostObserva
     """Return what is made of a host's answer."""
     member = world[1].member
     peers = [one.address for one in world.cluster.members if one != member]
-    used, output = runtime(member.settings.container_runtime), answer(USUAL | dict(parts))
+    used = runtime(member.settings.container_runtime)
+    output = answer(USUAL | dict(parts))
     survey = Survey(layout(member.settings), used, TOKEN, peers=peers, host_details=True)
     return survey.parse(member.name, output, (1.0, 2.0))
 
@@ -149,7 +150,8 @@ def test_whatever_numbers_a_runtime_reports_the_run_continues(made: str, attempt
 @given(st.data())
 def test_whatever_a_manifest_holds_the_run_continues(data: st.DataObject) -> None:
     world = deployed(3)
-    text, path = world.expected["master-1"], layout(world[1].member.settings).manifest
+    text = world.expected["master-1"]
+    path = layout(world[1].member.settings).manifest
     start = data.draw(st.integers(0, len(text)))
     end = data.draw(st.integers(start, min(len(text), start + 200)))
     odd = text[:start] + data.draw(WORDS) + text[end:]
@@ -179,7 +181,8 @@ VALUES = (
 @pytest.mark.parametrize("value", VALUES, ids=range(len(VALUES)))
 def test_whatever_stands_beside_a_pod_in_its_manifest_is_read_soon_or_refused(value: str) -> None:
     world = deployed(3)
-    path, seen = layout(world[1].member.settings).manifest, world.observe().hosts["master-1"]
+    path = layout(world[1].member.settings).manifest
+    seen = world.observe().hosts["master-1"]
     hold(world, replace(seen, texts=seen.texts | {path: f"{world.expected['master-1']}\nx-note: {value}\n"}))
     start = time.process_time()
     with suppress(ValueError):

@@ -68,7 +68,8 @@ def metadata_of(wheel: Path) -> str:
 
 @pytest.mark.costly
 def test_links_are_absolute_in_a_wheel_from_the_clone_and_in_one_from_the_sdist(tmp_path: Path) -> None:
-    clone, git = tmp_path / "clone", need("git", "git")
+    clone = tmp_path / "clone"
+    git = need("git", "git")
     shutil.copytree(ROOT, clone, ignore=shutil.ignore_patterns(".?*", "__pycache__", "demo", "tests"))
     for words in (
         ["init", "--quiet"],

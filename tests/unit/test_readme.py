@@ -147,7 +147,8 @@ def _original(target: str) -> str:
 
 
 def _code(line: int, text: str) -> Block:
-    command, comment = COMMENT.sub("", text).rstrip(), "".join(COMMENT.findall(text))
+    command = COMMENT.sub("", text).rstrip()
+    comment = "".join(COMMENT.findall(text))
     return Block(line, "code", (command, "with a comment" if comment else ""), comment)
 
 
@@ -192,7 +193,8 @@ def program() -> Any:
 
 def wrong(line: str) -> str:
     """Return what the program would not know in a command line, or nothing."""
-    command, words = program(), shlex.split(line)[1:]
+    command = program()
+    words = shlex.split(line)[1:]
     while words and words[0] in getattr(command, "commands", {}):
         _, command, words = command.resolve_command(None, words)  # loads the commands of the lab
     options = parameters(command)

@@ -158,7 +158,8 @@ def test_its_scripts_have_the_options_of_todays_commands(workspace: Path, name: 
 
 
 def test_its_reports_are_read_shown_and_compared(workspace: Path) -> None:
-    before, after = ("upgrade.json" if (workspace / "upgrade.json").exists() else "deploy.json"), "report.json"
+    before = "upgrade.json" if (workspace / "upgrade.json").exists() else "deploy.json"
+    after = "report.json"
     for name in (before, after):
         report = from_json((workspace / name).read_text(encoding="utf-8"))
         assert report.clusters[0].members[0].healthy
@@ -209,7 +210,8 @@ def test_init_offers_what_is_new_and_keeps_what_a_person_has_changed(workspace: 
     (workspace / "notebooks" / "ops.ipynb").unlink()  # removing is a change, too
     (workspace / "runbooks" / "verify.py").chmod(0o755)
     lay_out(tmp_path / "today")
-    before, today = files_of(workspace), files_of(tmp_path / "today")
+    before = files_of(workspace)
+    today = files_of(tmp_path / "today")
     shipped = today.keys() & RELEASED  # a release may have had files that this version no longer writes
     has_news = any(today[name] != before.get(name) for name in shipped - {*own, "notebooks/ops.ipynb"})
 

@@ -96,7 +96,8 @@ class _Imports(ast.NodeVisitor):
 def road(house: Path, module: str, forbidden: frozenset[str]) -> list[str]:
     """Return the shortest chain of imports from a module to something forbidden; empty where there is none."""
     ours = modules(house)
-    ahead, seen = deque([[module]]), {module}
+    ahead = deque([[module]])
+    seen = {module}
     while ahead:
         chain = ahead.popleft()
         for name in sorted(imported(house, chain[-1]) - seen):

@@ -22,7 +22,8 @@ def test_cron_runs_it_once_a_night(tmp_path: Any) -> None:
     found = re.fullmatch(r"((?:\S+ ){5})nornir-etcd (.+)", entry)
     assert found
     times = CronSim(found[1].strip(), datetime(2026, 11, 22, 13, 0, tzinfo=timezone.utc))
-    first, second = next(times), next(times)
+    first = next(times)
+    second = next(times)
     assert second - first == timedelta(days=1)
     assert "%" not in entry
     assert tool("/bin/sh", "-n", "-c", found[2], cwd=tmp_path) == (0, "")

@@ -137,7 +137,8 @@ def test_events_go_into_a_pipe_that_has_no_name() -> None:
 def test_a_link_that_replaces_a_file_of_host_keys_exposes_none_of_roots_files(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    path, victim = tmp_path / "known_hosts", tmp_path / "victim"
+    path = tmp_path / "known_hosts"
+    victim = tmp_path / "victim"
     path.touch()
     os.chown(path, STRANGER, STRANGER)
     victim.touch(0o600)

@@ -67,10 +67,13 @@ def returned(  # noqa: PLR0913 - one keyword for each situation
             else data._replace(former=((number, LOST),) if kept else ())
         )
         if stopped and name not in away:
-            world[number].up, world[number].manifest = False, None
+            world[number].up = False
+            world[number].manifest = None
         if number in off:
-            world[number].up, world[number].error = False, Unknown(f"{name}: no route to host")
-    seen, has_quorum = world.observe(), len(back) >= quorum(size)
+            world[number].up = False
+            world[number].error = Unknown(f"{name}: no route to host")
+    seen = world.observe()
+    has_quorum = len(back) >= quorum(size)
     for number in back:
         name = f"master-{number}"
         endpoint = seen.endpoints[name]

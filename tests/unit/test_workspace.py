@@ -153,7 +153,8 @@ def used(tmp_path: Path) -> Path:
     folder = tmp_path / "used"
     lay_out(folder)
     now = datetime.now(timezone.utc)
-    authority, store = make_authority("ca", now=now), CertificateStore(folder / "certs" / "example")
+    authority = make_authority("ca", now=now)
+    store = CertificateStore(folder / "certs" / "example")
     store.write_authority(authority)
     store.write_client(issue(authority, client_request("nornir-etcd"), now=now))
     store.write_leaf("master-1", issue(authority, member_request("master-1", "192.0.2.11"), now=now))

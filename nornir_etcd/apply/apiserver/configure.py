@@ -44,7 +44,8 @@ def place_apiserver_files(
         PkiError: the controller's folder lacks a file.
         RemoteError: the host could not be read or changed.
     """
-    member, content = member_state(task, cluster, observation), store_of(cluster).read()
+    member = member_state(task, cluster, observation)
+    content = store_of(cluster).read()
     certificate, key, _ = content.placeable(content.apiservers, member.name)
     pair = Pair(certificate, key)
     differences = apiserver_file_differences(member.paths, pair, member.host)
@@ -78,7 +79,8 @@ def write_apiserver_manifest(
         RemoteError: the host could not be read or changed.
     """
     pod = read_pod(task, cluster)
-    paths, host = pod.member.paths, pod.member.host
+    paths = pod.member.paths
+    host = pod.member.host
     if trust is None:
         trust = host.files[paths.trusted_ca].sha256 if paths.trusted_ca in host.files else ""
     try:
@@ -120,8 +122,10 @@ def replace_etcd_servers(
             not start with it.
         RemoteError: the host could not be read or changed.
     """
-    pod, is_dry_run = read_pod(task, cluster), task.is_dry_run(dry_run)
-    member, live = pod.member, _live_members(pod)
+    pod = read_pod(task, cluster)
+    is_dry_run = task.is_dry_run(dry_run)
+    member = pod.member
+    live = _live_members(pod)
     if not is_dry_run:
         _require_voters(cluster, member, live)
     before = live_list(observation) if observation else None
@@ -155,7 +159,8 @@ def _require_voters(cluster: Cluster, member: Member, live: MemberList) -> None:
     """Refuse endpoints that are not voters yet: they may belong to another etcd, and a learner accepts no writes."""
     voters = {url for info in live.members if info.client_urls and not info.is_learner for url in info.peer_urls}
     if missing := [peer.name for peer in cluster.members if peer.peer_url not in voters]:
-        actual, remedy = f"none for {', '.join(missing)}", "change membership first (see members)"
+        actual = f"none for {', '.join(missing)}"
+        remedy = "change membership first (see members)"
         raise _not_changed(member, "every member of the inventory as a live voter", actual, remedy)
 
 
@@ -168,7 +173,8 @@ def _require_connections(pod: ApiServerPod, peers: Sequence[Member]) -> None:
         pod.task.host, pod.task.nornir.config, script, deadline=deadline, purpose="test of the endpoints"
     )
     if closed := tried.stdout.decode(errors="replace").split():
-        actual, remedy = f"none to {', '.join(closed)}", "open the firewall between the hosts for this port"
+        actual = f"none to {', '.join(closed)}"
+        remedy = "open the firewall between the hosts for this port"
         raise _not_changed(pod.member, "connections from the host to all members", actual, remedy)
 
 
@@ -178,5 +184,6 @@ def _not_changed(member: Member, expected: str, actual: str, remedy: str) -> Ste
 
 
 def _not_editable(pod: ApiServerPod, error: ValueError, flags: str) -> StepFailed:
-    problem, remedy = f"{pod.member.paths.apiserver_manifest} cannot be edited", f"set {flags} in it by hand"
+    problem = f"{pod.member.paths.apiserver_manifest} cannot be edited"
+    remedy = f"set {flags} in it by hand"
     return StepFailed(problem, host=pod.member.name, found=str(error), remedy=remedy)

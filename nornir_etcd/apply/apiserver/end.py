@@ -43,7 +43,8 @@ def restarting(task: Task, cluster: Cluster, observation: ClusterObservation | N
     if observation is None:
         yield False
         return
-    name, state = task.host.name, cluster_state(cluster, observation)
+    name = task.host.name
+    state = cluster_state(cluster, observation)
     method = restart_method(state.member(name), state)
     pod = None
     if method == "end-apiserver" and name in observation.possible_apiservers:
@@ -65,7 +66,8 @@ def restarting(task: Task, cluster: Cluster, observation: ClusterObservation | N
 
 def _end_apiserver(pod: ApiServerPod) -> bool:
     """Send SIGTERM to the API server, and wait until it has answered what it has begun. Return whether it was sent."""
-    task, port = pod.task, parse_apiserver(pod.text).port
+    task = pod.task
+    port = parse_apiserver(pod.text).port
     terminate = runtime(pod.member.settings.container_runtime).kill(pod.containers[0].id, "SIGTERM")
     script = load_scripts("apply/apiserver/end.sh", terminate=terminate, port=f"{port:04X}", seconds=DRAIN_SECONDS)
     try:

@@ -58,7 +58,8 @@ def read_pod(task: Task, cluster: Cluster) -> ApiServerPod:
     """
     member = member_state(task, cluster)
     path = member.paths.apiserver_manifest
-    state, text = member.host.files.get(path), member.host.texts.get(path)
+    state = member.host.files.get(path)
+    text = member.host.texts.get(path)
     # Text that is not UTF-8 was not read byte for byte, so writing it back would change it.
     if state is None or text is None or state.sha256 != hashlib.sha256(text.encode()).hexdigest():
         actual = "none" if state and state.kind == "absent" else "one that could not be read whole"
@@ -95,7 +96,8 @@ def replace_manifest(
     if conflicts:
         actual = "; ".join(conflicts)
         raise StepFailed(f"the API server could not start with {change}", host=pod.member.name, found=actual)
-    diff, note = manifest_diff(pod.text, expected, path), None
+    diff = manifest_diff(pod.text, expected, path)
+    note = None
     if not dry_run:
         server = apiserver.parse_apiserver(expected)
         earlier = pod.containers if diff else _outdated(pod)
@@ -122,7 +124,8 @@ def _outdated(pod: ApiServerPod) -> tuple[Container, ...]:
 
 def _write_manifest(pod: ApiServerPod, expected: str) -> str:
     """Back up the old manifest, and atomically write the new one. Return the backup's path."""
-    stamp, paths = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()), pod.member.paths
+    stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+    paths = pod.member.paths
     kept = f"{paths.staging}/{posixpath.basename(paths.apiserver_manifest)}.nornir-etcd-{stamp}"
     write_to_host(pod.task, [WriteFile(kept, pod.text.encode(), MANIFEST_MODE), pod.manifest(expected)])
     return kept
@@ -150,7 +153,8 @@ def await_ready(pod: ApiServerPod, server: apiserver.ApiServer, earlier: Sequenc
         StepFailed: it did not start in time.
         RemoteError: the host could not be read or changed.
     """
-    ids, seconds = [container.id for container in earlier], pod.member.settings.etcd_health_timeout
+    ids = [container.id for container in earlier]
+    seconds = pod.member.settings.etcd_health_timeout
     await_container(pod.task, pod.member, ids, apiserver.CONTAINER)
     start = next_look = time.monotonic()
     # Use a separate tunnel, so that the connection to etcd is not affected.
@@ -188,10 +192,13 @@ def _containers(member: MemberState) -> tuple[Container, ...]:
 
 def _not_ready(pod: ApiServerPod, change: str, container: Container | None, answer: str) -> StepFailed:
     """Return an error with the state of the API server and the last line of its log."""
-    settings, actual = pod.member.settings, "no new container"
+    settings = pod.member.settings
+    actual = "no new container"
     if container is not None:
-        script, purpose = runtime(settings.container_runtime).last_lines(container.id, 1), "log of kube-apiserver"
-        host, config = pod.task.host, pod.task.nornir.config
+        script = runtime(settings.container_runtime).last_lines(container.id, 1)
+        purpose = "log of kube-apiserver"
+        host = pod.task.host
+        config = pod.task.nornir.config
         log = run_script(host, config, script, deadline=LOG_DEADLINE, check=False, purpose=purpose)
         line = log.stdout.decode(errors="replace").strip()
         actual = f"{container.state} after {container.attempt} restarts, {answer}"

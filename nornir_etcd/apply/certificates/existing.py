@@ -45,7 +45,9 @@ def renew_existing(task: Task, cluster: Cluster, observation: ClusterObservation
     Raises:
         PkiError: a certificate cannot be issued, or the folder cannot be written.
     """
-    store, now, diff = store_of(cluster), datetime.now(tz=timezone.utc), ""
+    store = store_of(cluster)
+    now = datetime.now(tz=timezone.utc)
+    diff = ""
     state = cluster_state(cluster, observation)
     for certificate in existing_certificates(state, store.read()):
         if certificate.owner != task.host.name or host_not_in_inventory(certificate, state):
@@ -53,7 +55,8 @@ def renew_existing(task: Task, cluster: Cluster, observation: ClusterObservation
         if reason := certificate.due(now, renewal):
             diff += f"{certificate.name}.pem: {reason}\n"
             if not task.is_dry_run():
-                model, exchange = certificate.like.pem, certificate.exchange
+                model = certificate.like.pem
+                exchange = certificate.exchange
                 leaf = reissue(store.authority(now=now), model, certificate.request, now=now, exchange=exchange)
                 store.write_leaf(certificate.name, leaf)
     return Result(task.host, changed=bool(diff), diff=diff)
@@ -78,7 +81,8 @@ def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation,
         StepFailed: the member does not serve the new certificates.
         RemoteError: the host could not be changed.
     """
-    state, content = cluster_state(cluster, observation), store_of(cluster).read()
+    state = cluster_state(cluster, observation)
+    content = store_of(cluster).read()
     member = state.member(task.host.name)
     stale = [
         (certificate, copy, reason)
@@ -88,7 +92,8 @@ def place_renewed(task: Task, cluster: Cluster, observation: ClusterObservation,
         and not host_not_in_inventory(certificate, state)
         and (reason := certificate.stale(copy))
     ]
-    cas, ca_keys = missing_cas(member, state), missing_ca_keys(member, state, content)
+    cas = missing_cas(member, state)
+    ca_keys = missing_ca_keys(member, state, content)
     lines = [*(f"{path} is absent" for path in (*cas, *ca_keys)), *(reason for _, _, reason in stale)]
     if first_start:
         lines.append(f"{member.paths.data} is to be prepared")
@@ -109,7 +114,8 @@ def _renewed_files(certificate: ExistingCertificate, copy: Copy) -> Iterator[Wri
     The files of a new host are as those of its sibling.
     """
     model = copy if copy.info is not None else certificate.like
-    pair, member = certificate.pair or Pair(), copy.member
+    pair = certificate.pair or Pair()
+    member = copy.member
     for path, model_path, pem, mode in (
         (copy.key, model.key, pair.key, KEY_MODE),
         (copy.path, model.path, pair.certificate, CERTIFICATE_MODE),

@@ -61,7 +61,8 @@ def issue_apiserver(task: Task, cluster: Cluster, *, renewal: Renewal = AS_DUE, 
     Raises:
         PkiError: the certificate cannot be issued, or the folder cannot be written.
     """
-    store, member = store_of(cluster), cluster.member(task.host.name)
+    store = store_of(cluster)
+    member = cluster.member(task.host.name)
     reason = apiserver_due(member, store.read(), _now(), renewal)
     if reason and not task.is_dry_run(dry_run):
         store.write_apiserver(member.name, _sign(cluster, certificates.request(member)))
@@ -85,7 +86,8 @@ def issue_certificate(
     Raises:
         PkiError: the certificate cannot be issued, or the folder cannot be written.
     """
-    store, member = store_of(cluster), cluster.member(task.host.name)
+    store = store_of(cluster)
+    member = cluster.member(task.host.name)
     reason = member_due(member, store.read(), _now(), renewal)
     if reason and not task.is_dry_run(dry_run):
         store.write_leaf(member.name, _sign(cluster, leaf_request(member)))
@@ -102,7 +104,8 @@ def check_signing(cluster: Cluster, *, new_ca: bool) -> None:
     Raises:
         PkiError: the CA, its key, the key's passphrase or the signer is unusable, or the folder cannot be written.
     """
-    store, settings = store_of(cluster), cluster.members[0].settings
+    store = store_of(cluster)
+    settings = cluster.members[0].settings
     store.check_writable()
     if settings.cert_signer == "cfssl":
         find_cfssl(settings)

@@ -51,12 +51,14 @@ def place_files(
         StepFailed: the member does not serve the new certificate.
         RemoteError: the host could not be read or changed.
     """
-    content, member = store_of(cluster).read(), member_state(task, cluster, observation)
+    content = store_of(cluster).read()
+    member = member_state(task, cluster, observation)
     differences = certificate_differences(member, content)
     if first_start:
         differences.append(f"{member.paths.guard} is to be prepared")
     if differences and not task.is_dry_run(dry_run):
-        paths, items = member.paths, _certificate_files(member, content)
+        paths = member.paths
+        items = _certificate_files(member, content)
         if first_start:
             items += [MakeDirectory(path, DIRECTORY_MODE, paths.user) for path in (paths.data, paths.guard)]
         write_to_host(task, items)
@@ -105,7 +107,8 @@ def _other_certificates(task: Task, member: Member, expected: Mapping[int, Certi
 
 
 def _certificate_files(member: MemberState, content: StoreContent) -> list[Item]:
-    paths, owner = member.paths, member.key_owner
+    paths = member.paths
+    owner = member.key_owner
     certificate, key, trusted = content.placeable(content.leaves, member.name)
     now = datetime.now(tz=timezone.utc)
     if problems := faults(certificate, key, trusted_pem=trusted, request=leaf_request(member), now=now):

@@ -84,7 +84,8 @@ class SavedBackup(NamedTuple):
     @property
     def lines(self) -> tuple[str, ...]:
         """What to tell the operator."""
-        saved, name = self.manifest, self.manifest.cluster
+        saved = self.manifest
+        name = self.manifest.cluster
         older = ", ".join(sorted({PurePosixPath(path).name.partition(".")[0] for path in self.removed}))
         archive = f"{self.path} ({size(self.size)})"
         restore = f"`nornir-etcd restore --hosts {saved.member} --backup {self.id}`"
@@ -140,7 +141,8 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         RemoteError: the tunnel to the member cannot be opened, or a file on a host cannot be read.
     """
     member = cluster.member(task.host.name)
-    settings, store = member.settings, backup_store(member.settings)
+    settings = member.settings
+    store = backup_store(member.settings)
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff=f"+ {store.place}/{cluster.name}: a backup\n")
     files, notes = _private_files(task, cluster, task.nornir.inventory.hosts if hosts is None else hosts)
@@ -150,7 +152,8 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         client = etcd_client(task.host, task.nornir.config, member)
         breaks = () if isinstance(history, Unknown) else open_breaks(client, history, cluster, member, observation)
         created_at = _unused_time(store, cluster.name)
-        timeout, patience = settings.etcd_snapshot_timeout, settings.etcd_timeout
+        timeout = settings.etcd_snapshot_timeout
+        patience = settings.etcd_timeout
         with streamed(client, timeout=timeout, patience=patience, tell=tell) as database:
             manifest = _manifest(created_at, cluster, member, state, database)
             if accept_new_line or not isinstance(history, Unknown):  # otherwise, it is judged when the store is read
@@ -200,7 +203,8 @@ def check_store(settings: Settings, cluster: str, database: int) -> None:
         BackupError: it cannot be saved.
     """
     store = backup_store(settings)
-    saved, free = backups(store, cluster), store.room(cluster)
+    saved = backups(store, cluster)
+    free = store.room(cluster)
     if free is None:
         return
     needed = float(database)
@@ -210,7 +214,8 @@ def check_store(settings: Settings, cluster: str, database: int) -> None:
         if last and last.archive and unpacked:  # they compress to a fifth, and less if they are encrypted themselves
             needed *= last.archive.size / unpacked
     if free < needed + RESERVE:
-        expected, remedy = f"{size(needed + RESERVE)} free for a backup", "free space there, or set etcd_backup_store"
+        expected = f"{size(needed + RESERVE)} free for a backup"
+        remedy = "free space there, or set etcd_backup_store"
         raise BackupError(store.place, expected=expected, found=size(free), remedy=remedy)
 
 
@@ -257,7 +262,8 @@ def _manifest(
     created_at: datetime, cluster: Cluster, member: Member, state: MemberState | None, database: Database
 ) -> Manifest:
     """Return the manifest of a backup whose data is about to arrive."""
-    hashed, status = database.hashed, database.status
+    hashed = database.hashed
+    status = database.status
     flags = {} if state is None or isinstance(state.flags, Unknown) else state.flags
     quota = flags.get("quota-backend-bytes", "")  # none means etcd's default
     return Manifest(

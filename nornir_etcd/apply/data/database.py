@@ -170,13 +170,16 @@ def save_snapshot(task: Task, cluster: Cluster, *, dry_run: bool | None = None) 
     member = cluster.member(task.host.name)
     settings = member.settings
     if settings.etcd_backup_store.startswith(S3):
-        expected, remedy = "a folder on the controller for snapshots", "set another one, or use the task save_backup"
+        expected = "a folder on the controller for snapshots"
+        remedy = "set another one, or use the task save_backup"
         raise BackupError("etcd_backup_store", expected=expected, found=settings.etcd_backup_store, remedy=remedy)
     store = WatchedFolder(Path(settings.etcd_backup_store))
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff=f"+ {store.place}: a snapshot\n")
     client = etcd_client(task.host, task.nornir.config, member)
-    timeout, patience, checksum = settings.etcd_snapshot_timeout, settings.etcd_timeout, Checksum()
+    timeout = settings.etcd_snapshot_timeout
+    patience = settings.etcd_timeout
+    checksum = Checksum()
     with streamed(client, timeout=timeout, patience=patience, tell=lambda _arrived, _total: None) as database:
         revision = database.hashed.revision
         name = f"etcd-{cluster.name}-{datetime.now(tz=timezone.utc):%Y%m%dT%H%M%SZ}-rev{revision}.db"

@@ -40,9 +40,14 @@ def rules(addresses: list[str], port: int, seconds: int) -> str:
     refusals = (f"{target}tcp dport @port tcp flags & (syn | ack) == syn reject with tcp reset" for target in targets)
     return "\n".join(
         (
-            *(f"add table inet {TABLE}", f"delete table inet {TABLE}", f"table inet {TABLE} {{"),
+            f"add table inet {TABLE}",
+            f"delete table inet {TABLE}",
+            f"table inet {TABLE} {{",
             f"set port {{ type inet_service; flags timeout; elements = {{ {port} timeout {seconds}s }}; }}",
-            *("chain input { type filter hook input priority -10;", *refusals, "}", "}"),
+            "chain input { type filter hook input priority -10;",
+            *refusals,
+            "}",
+            "}",
         )
     )
 
@@ -61,8 +66,11 @@ def diverted(task: Task, member: MemberState, connect: Callable[[], object]) -> 
     Raises:
         RemoteError: a script could not be run.
     """
-    host, config, port = task.host, task.nornir.config, member.client_port
-    addresses, seconds = client_addresses(member), member.settings.etcd_maintenance_timeout
+    host = task.host
+    config = task.nornir.config
+    port = member.client_port
+    addresses = client_addresses(member)
+    seconds = member.settings.etcd_maintenance_timeout
     sources = " or ".join(f"src [{address}]" if ":" in address else f"src {address}" for address in addresses)
     sockets = f"sport = :{port}" + (f" and ( {sources} )" if sources else "")
     script = load_scripts("ssh/finally.sh", "apply/data/diversion.sh", sockets=sockets)

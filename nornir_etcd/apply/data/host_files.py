@@ -90,7 +90,8 @@ def files_of_hosts(hosts: Mapping[str, Host], config: Config, cluster: Cluster) 
                 reason = str(error)
         return {}, [f"{member.name}: its files are not in the backup: {reason}"]
 
-    files, notes = [], []
+    files = []
+    notes = []
     with ThreadPoolExecutor(max_workers=len(cluster.members)) as pool:
         for member, (contents, problems) in zip(cluster.members, pool.map(read, cluster.members), strict=True):
             for path, (mode, content) in contents.items():
@@ -102,7 +103,8 @@ def files_of_hosts(hosts: Mapping[str, Host], config: Config, cluster: Cluster) 
 def _files_of_host(host: Host, config: Config, member: Member) -> tuple[dict[str, tuple[int, bytes]], list[str]]:
     """Read a host's files in one round trip. If its API server encrypts, a second one reads the file with the keys."""
     paths = layout(member.settings)
-    files, manifest = _read_files(host, config, expected_files(paths)), paths.apiserver_manifest
+    files = _read_files(host, config, expected_files(paths))
+    manifest = paths.apiserver_manifest
     if manifest not in files:
         return files, []
     try:

@@ -74,8 +74,10 @@ def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool)
     """
     from nornir_etcd.etcd_client import maintenance_rpc, rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
-    settings, client = member.settings, partial(etcd_client, task.host, task.nornir.config, member)
-    timeout, patience = settings.etcd_maintenance_timeout, settings.etcd_timeout
+    settings = member.settings
+    client = partial(etcd_client, task.host, task.nornir.config, member)
+    timeout = settings.etcd_maintenance_timeout
+    patience = settings.etcd_timeout
 
     def connect() -> None:
         disconnect(task.host)
@@ -92,9 +94,11 @@ def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool)
         with diverted(task, member, connect) if divert else nullcontext("") as not_diverted:
             start = time.monotonic()
             maintenance_rpc.defragment(client(), timeout=timeout)
-            problem, seconds = remaining_problem(silence, settings.etcd_health_timeout, PAUSE), time.monotonic() - start
+            problem = remaining_problem(silence, settings.etcd_health_timeout, PAUSE)
+            seconds = time.monotonic() - start
         if problem:
-            expected, remedy = "a member that answers again", "see its log; no other member was defragmented after it"
+            expected = "a member that answers again"
+            remedy = "see its log; no other member was defragmented after it"
             raise StepFailed("defragmentation", host=member.name, expected=expected, found=problem, remedy=remedy)
         after = rpc.member_status(client(), timeout=patience).db_size
     return Result(task.host, changed=True, result=Defragmented(member.name, seconds, before, after, not_diverted))

@@ -54,7 +54,8 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
         StepFailed: the log is not known, or could not be replayed.
         RemoteError: the host has too little space, or etcd cannot use the data.
     """
-    member, disk = cluster.member(task.host.name), _known_disk(task, observation)
+    member = cluster.member(task.host.name)
+    disk = _known_disk(task, observation)
     token = recovery_token(disk)
     # The copy is in the data directory, which may be a mount point. An interrupted replay continues with the same one.
     copy = f"{member.settings.etcd_data_dir}/.replay-{token}"
@@ -128,7 +129,8 @@ def _replay_call(member: Member, copy: str, seconds: int) -> str:
     """Return the line that runs etcd on the copy."""
     name = f"replay-{secrets.token_hex(4)}"
     runtime = member.form.runtime
-    client_url, peer_url = "http://127.0.0.1:2379", "http://127.0.0.1:2380"
+    client_url = "http://127.0.0.1:2379"
+    peer_url = "http://127.0.0.1:2380"
     flags = [f"--name={member.etcd_name}", f"--data-dir={copy}", "--logger=zap", f"--listen-client-urls={client_url}"]
     flags += [f"--listen-peer-urls={peer_url}", f"--advertise-client-urls={client_url}"]
     flags += [f"--quota-backend-bytes={member.settings.etcd_quota_backend_bytes}"]

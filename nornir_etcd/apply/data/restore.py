@@ -130,14 +130,16 @@ def compare_data(task: Task, cluster: Cluster, restoration: Restoration) -> Resu
     """
     from nornir_etcd.etcd_client.rpc import count_keys, hash_kv  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
-    member, manifest = cluster.member(task.host.name), restoration.manifest
+    member = cluster.member(task.host.name)
+    manifest = restoration.manifest
     client = etcd_client(task.host, task.nornir.config, member)
     bump = restoration.bump if has_feature(parse_version(member.settings.etcd_version), BUMP_REVISION) else 0
     if manifest is None:
         if not count_keys(client, revision=0, timeout=COUNT_TIMEOUT):
             raise _not_as_saved(member, "keys", "at least one", "none")
         return Result(task.host)
-    hashed, last = hash_kv(client, revision=0, timeout=COUNT_TIMEOUT), manifest.last_revision
+    hashed = hash_kv(client, revision=0, timeout=COUNT_TIMEOUT)
+    last = manifest.last_revision
     # The database may end before the backup's revision, if all that came later was deleted and compacted.
     first = hashed.compact_revision if bump else min(hashed.revision, manifest.revision)
     if bump and first <= last:
@@ -156,7 +158,8 @@ def compare_data(task: Task, cluster: Cluster, restoration: Restoration) -> Resu
 
 
 def _not_as_saved(member: Member, property_name: str, expected: object, actual: object) -> StepFailed:
-    problem, remedy = f"the restored {property_name} is not that of the backup", "use another backup"
+    problem = f"the restored {property_name} is not that of the backup"
+    remedy = "use another backup"
     return StepFailed(problem, host=member.name, expected=str(expected), found=str(actual), remedy=remedy)
 
 
@@ -185,7 +188,8 @@ def _subshell(script: str) -> str:
 
 def _require_stop(task: Task, member: Member, name: str) -> None:
     """Wait until no container with this name runs, and none can start."""
-    waited, seconds = await_stop(task, member, name), member.settings.etcd_start_timeout
+    waited = await_stop(task, member, name)
+    seconds = member.settings.etcd_start_timeout
     if waited.exit_status:
         raise StepFailed(
             f"{name} did not stop",

@@ -49,7 +49,8 @@ def fetch_backup(cluster: Cluster, restoration: Restoration, tell: Callable[[int
     """
     if restoration.manifest is None:  # a snapshot that is on the controller
         return
-    settings, folder = cluster.members[0].settings, _fetched_backup(cluster)
+    settings = cluster.members[0].settings
+    folder = _fetched_backup(cluster)
     database = folder / DATABASE
     if database.is_file() and local_file(database).sha256 == restoration.sha256:  # of an interrupted run
         return
@@ -67,7 +68,8 @@ def restore_cas(cluster: Cluster) -> None:
         BackupError: they cannot be read.
         PkiError: the folder cannot be written.
     """
-    source, directory = _fetched_backup(cluster) / CONTROLLER, Path(cluster.members[0].settings.generate_certs_dir)
+    source = _fetched_backup(cluster) / CONTROLLER
+    directory = Path(cluster.members[0].settings.generate_certs_dir)
     try:
         paths = [path for path in sorted(source.rglob("*")) if path.is_file()]
         files = {directory / path.relative_to(source): path.read_bytes() for path in paths}
@@ -103,11 +105,14 @@ def restore_snapshot(
         BackupError: the fetched snapshot is gone.
         RemoteError: the host has too little free space, or the tool cannot restore the snapshot.
     """
-    member, purpose = cluster.member(task.host.name), "restore of a snapshot"
+    member = cluster.member(task.host.name)
+    purpose = "restore of a snapshot"
     path = _fetched_backup(cluster) / DATABASE if restoration.manifest is not None else Path(restoration.file)
     if not path.is_file():
         raise BackupError(str(path), expected="the fetched snapshot", found="none", remedy="run the same command again")
-    source, config, token = local_file(path), task.nornir.config, restoration.token
+    source = local_file(path)
+    config = task.nornir.config
+    token = restoration.token
     with file_errors(path), path.open("rb") as file, suppress(ValueError):  # etcd's tool reports what is no database
         is_big_endian = read_meta(reader(file)).layout.is_big_endian
         check_byte_order(member.name, platform_of(task.host, config), restoration.name, is_big_endian=is_big_endian)
@@ -173,7 +178,8 @@ def restore_script(member: Member, new: NewData) -> str:
     The present data and etcd are not touched. The script runs the tool of the member's image, which must be on the
     host. It does nothing if the folder is there already: it is only renamed to its final name when it is complete.
     """
-    settings, version = member.settings, parse_version(member.settings.etcd_version)
+    settings = member.settings
+    version = parse_version(member.settings.etcd_version)
     name = f"restoring-{secrets.token_hex(4)}"
     staging = f"{settings.etcd_data_dir}/.{name}"
     tool = ["etcdutl" if has_feature(version, ETCDUTL) else "etcdctl", "snapshot"]

@@ -39,7 +39,9 @@ if TYPE_CHECKING:
 
 LOG_LINES = 400
 """Log lines to read. Must exceed etcd's usage text, which it prints after the name of a flag that it rejects."""
-FIRST_LINES, ERROR_LINES, LAST_LINES = 3, 3, 17
+FIRST_LINES = 3
+ERROR_LINES = 3
+LAST_LINES = 17
 """Lines to show of it."""
 _IS_ERROR = r'"level":"(?:error|dpanic|panic|fatal)"'
 """etcd's log is zap's JSON (--log-format=json is the default)."""
@@ -77,7 +79,8 @@ def pull_image(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> 
     runtime = form.runtime
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff=f"+ {image}\n", result=frozenset())
-    host, config = task.host, task.nornir.config
+    host = task.host
+    config = task.nornir.config
     try:
         if form.has_programs:
             provide(host, config, image, settings.etcd_programs)
@@ -90,9 +93,11 @@ def pull_image(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> 
         images = runtime.parse_digests(pulled.stdout.decode(errors="replace"))
         actual = ", ".join(sorted(images)) or "no image"
     except ValueError as error:
-        images, actual = {}, str(error)
+        images = {}
+        actual = str(error)
     if image not in images:
-        problem, remedy = "the image was pulled but is not listed", f"run {runtime.client} images on the host"
+        problem = "the image was pulled but is not listed"
+        remedy = f"run {runtime.client} images on the host"
         raise StepFailed(problem, host=host.name, expected=image, found=actual, remedy=remedy)
     return Result(host, changed=True, diff=f"+ {image}\n", result=images[image])
 
@@ -191,7 +196,8 @@ def await_learner(
         if not MemberState.of(member, observe_host(task, cluster).result).has_just_crashed:
             return Result(task.host)
         time.sleep(STAYS)
-    expected, actual = f"a container that runs for {STAYS:g} s", f"restarts in each of {CRASHES} looks"
+    expected = f"a container that runs for {STAYS:g} s"
+    actual = f"restarts in each of {CRASHES} looks"
     raise _keeps_crashing("learner", member, expected, actual)
 
 
@@ -203,11 +209,13 @@ def _await_answers(
     containers = observation.hosts[member.name].containers if observation and restarted else ()
     earlier = [] if isinstance(containers, Unknown) else [container.id for container in containers]
     await_container(task, member, earlier)
-    client, tunnel = etcd_client(task.host, task.nornir.config, member), opened_tunnel(task.host)
+    client = etcd_client(task.host, task.nornir.config, member)
+    tunnel = opened_tunnel(task.host)
     # Earlier crashes do not count: their cause may be fixed.
     earlier_attempts = 0 if restarted else None
     seconds = member.settings.etcd_health_timeout
-    end, next_look = time.monotonic() + seconds, time.monotonic() + CONTAINER_PAUSE
+    end = time.monotonic() + seconds
+    next_look = time.monotonic() + CONTAINER_PAUSE
     while error := _no_answer(client, min(3.0, max(0.1, end - time.monotonic())), learner=learner):
         if time.monotonic() >= end:
             expected = "a learner that knows the leader" if learner else "a linearizable read"
@@ -261,7 +269,8 @@ def await_container(task: Task, member: Member, earlier: Sequence[str], name: st
     runtime = member.form.runtime
     if_none = "exit 1" if not member.form.is_watched and name == ETCD else _REQUIRE_KUBELET
     script = f"(\n{runtime.await_container(earlier, seconds, name)}\n) || {if_none}"
-    deadline, purpose = seconds + LOG_DEADLINE, f"wait for {name}"
+    deadline = seconds + LOG_DEADLINE
+    purpose = f"wait for {name}"
     waited = run_script(task.host, task.nornir.config, script, deadline=deadline, check=False, purpose=purpose)
     if waited.exit_status:
         actual = waited.stderr.decode(errors="replace").strip() or "none"
@@ -290,7 +299,8 @@ def not_started(member: Member, expected: str, actual: str, name: str = "etcd") 
 
 
 def _keeps_crashing(subject: str, member: Member, expected: str, actual: str) -> StepFailed:
-    problem, remedy = f"the {subject} keeps crashing", "read the last lines of its log below"
+    problem = f"the {subject} keeps crashing"
+    remedy = "read the last lines of its log below"
     return StepFailed(problem, host=member.name, expected=expected, found=actual, remedy=remedy)
 
 
@@ -317,7 +327,8 @@ def _explaining_lines(lines: list[str]) -> list[str]:
     """Return the first and last lines of a log, and the last errors between them."""
     if len(lines) <= FIRST_LINES + LAST_LINES:
         return lines
-    before, last = lines[:-LAST_LINES], lines[-LAST_LINES:]
+    before = lines[:-LAST_LINES]
+    last = lines[-LAST_LINES:]
     first = before[:FIRST_LINES] if len(lines) < LOG_LINES else []
     errors = [line for line in before[len(first) :] if re.search(_IS_ERROR, line)][-ERROR_LINES:]
     # A panic ends with the stack trace; the reason comes before it.

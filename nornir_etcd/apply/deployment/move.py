@@ -94,7 +94,8 @@ def move_back(task: Task, cluster: Cluster) -> Result:
     cluster = replace(cluster, members=members)
     host = observe_host(task, cluster).result
     member = MemberState.of(former, host)
-    paths, failed = member.paths, in_other_form(member).paths
+    paths = member.paths
+    failed = in_other_form(member).paths
     if not host.has(paths.moving):
         expected = f"{paths.moving}, the file that started it"
         raise StepFailed("there is nothing to move back to", host=member.name, expected=expected, found="none")
@@ -116,7 +117,8 @@ def _condition(paths: Layout) -> tuple[Item, ...]:
 
 def _switch_form(task: Task, member: MemberState, items: Sequence[Item], files: Sequence[Item]) -> None:
     """Stop a member's other form, and start the expected one with these files. `items` come before that."""
-    paths, seconds = member.paths, member.settings.etcd_start_timeout
+    paths = member.paths
+    seconds = member.settings.etcd_start_timeout
     unit = posixpath.basename(paths.unit)
     if member.form.is_watched:  # it starts as soon as its file is there
         steps = [_move_function("leave_service", unit), *files]

@@ -30,8 +30,10 @@ def restart_taken_out(task: Task, member: Member) -> None:
     Raises:
         RemoteError: the host could not be changed.
     """
-    settings, files = member.settings, _files(member)
-    seconds, pause = min(STOP_SECONDS, settings.etcd_start_timeout), settings.etcd_restart_pause_ms / 1000
+    settings = member.settings
+    files = _files(member)
+    seconds = min(STOP_SECONDS, settings.etcd_start_timeout)
+    pause = settings.etcd_restart_pause_ms / 1000
     scripts = {"await_stop": form_of(settings).runtime.await_stop(seconds), "put_back": _put_back_script(member)}
     parts = ("ssh/failing.sh", "ssh/finally.sh", "offline/end_watches.sh", "apply/deployment/take_out.sh")
     script = load_scripts(*parts, work="restart", pause=f"{pause:g}", port=member.client_port, **files, **scripts)

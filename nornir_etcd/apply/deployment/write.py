@@ -95,7 +95,8 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
 
 def _next_manifest(member: MemberState, text: str) -> Item:
     """Return the file that a restart puts in place of the manifest, with the access that `rewritten_files` gives."""
-    present, path = member.host.files[member.paths.manifest], next_manifest(member.paths)
+    present = member.host.files[member.paths.manifest]
+    path = next_manifest(member.paths)
     if member.paths.foreign:
         return WriteFile(path, text.encode(), present.mode, owner=present.owner)
     return WriteFile(path, text.encode(), MANIFEST_MODE)
@@ -147,7 +148,8 @@ def _expected_text(
     states: list[MemberState],
 ) -> str:
     """Return the member's expected text. Nornir renders the template of a static Pod that this program builds."""
-    trusted, texts = store_of(cluster).read().trusted, templates(workspace_folder(task.host.defaults.data))
+    trusted = store_of(cluster).read().trusted
+    texts = templates(workspace_folder(task.host.defaults.data))
     if member.form.template != manifests.TEMPLATE or member.paths.foreign:
         return expected_text(member, cluster, templates=texts, trusted=trusted, first_start=first_start, members=states)
     rendered = task.run(
@@ -168,7 +170,9 @@ def _kept_manifests(member: MemberState, observation: ClusterObservation | None)
 
     If the member has not started with the current manifest, a rollback still uses the one before it.
     """
-    paths, present, former = member.paths, member.manifest, member.former_manifest
+    paths = member.paths
+    present = member.manifest
+    former = member.former_manifest
     if present is None:
         return []
     is_proven = (observation is None or is_healthy(observation.endpoints[member.name])) and not member.is_overdue
@@ -216,7 +220,8 @@ def roll_back_member(
         RemoteError: the host could not be read or changed.
     """
     member = member_state(task, cluster, observation)
-    paths, former = member.paths, member.former_manifest
+    paths = member.paths
+    former = member.former_manifest
     if former is None or not manifests.image_of(former):
         raise StepFailed(
             "nothing to roll back to",
@@ -231,7 +236,8 @@ def roll_back_member(
         write_to_host(task, [failed, *rewritten_files(member, former)])
         _restart(task, member, former)
         ask_again(task.host, manifests.advertised_address(former, member.address) or member.address)
-        image, seconds = manifests.image_of(former), member.settings.etcd_start_timeout
+        image = manifests.image_of(former)
+        seconds = member.settings.etcd_start_timeout
         if actual := remaining_problem(lambda: _other_container(task, cluster, image), seconds, IMAGE_PAUSE):
             raise not_started(member, f"a new container of {image} within {seconds} s", actual)
         task.run(task=await_member, cluster=cluster)
@@ -246,7 +252,8 @@ def _other_container(task: Task, cluster: Cluster, image: str) -> str:
     member answers.
     """
     member = member_state(task, cluster)
-    host, newest = member.host, member.host.container
+    host = member.host
+    newest = member.host.container
     if member.has_manifest and not isinstance(host.containers, Unknown) and not isinstance(host.images, Unknown):
         new = (container for container in host.containers if container.created_ns / 1e9 >= member.written)
         if any(container.image_id == host.images.get(image) for container in new):

@@ -201,7 +201,8 @@ def _take_etcd(nr: Nornir, cluster: Cluster, holder: Holder, *, beside_hold: boo
         LocksRefused: another run holds it, there is a hold, or no member answers.
         NoWrites: etcd refuses writes.
     """
-    members, timeout = member_connections(nr, cluster), lock_timeout(cluster)
+    members = member_connections(nr, cluster)
+    timeout = lock_timeout(cluster)
     try:
         lock = take_etcd_lock(members, holder, cluster=cluster.name, seconds=LEASE_SECONDS, timeout=timeout)
     except NoWrites:

@@ -148,7 +148,8 @@ def write_lock(
     members: Mapping[str, Open], holder: Holder, *, seconds: int, timeout: float
 ) -> LeasedKey | Holder | str:
     """Write the key with a new lease, and return it, or who holds the lock. See `take_etcd_lock`."""
-    lease, failure = secrets.randbits(62) | 1, _nobody()
+    lease = secrets.randbits(62) | 1
+    failure = _nobody()
     for connect in members.values():
         try:
             key = _write_key(connect, holder, lease, seconds, timeout)

@@ -85,7 +85,8 @@ def promote_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: boo
     def find(live: MemberList) -> int | None:
         return None if _entry(task, live, member_id).is_learner else member_id
 
-    number, write = hexadecimal(member_id), partial(member_promote, member_id=member_id)
+    number = hexadecimal(member_id)
+    write = partial(member_promote, member_id=member_id)
     change = _Change(f"promotion of learner {number}", f"- learner {number}\n+ voter {number}\n", find, write)
     return change.make(task, cluster, dry_run)
 
@@ -111,7 +112,8 @@ def remove_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: bool
     def find(live: MemberList) -> int | None:
         return None if _find(live, member_id) else member_id
 
-    number, write = hexadecimal(member_id), partial(member_remove, member_id=member_id)
+    number = hexadecimal(member_id)
+    write = partial(member_remove, member_id=member_id)
     return _Change(f"removal of member {number}", f"- member {number}\n", find, write).make(task, cluster, dry_run)
 
 
@@ -146,8 +148,10 @@ def update_peer_url(
         info = _entry(task, live, member_id)
         for other in live.members:
             if other.id != member_id and urls & set(other.peer_urls):
-                problem, actual = f"the peer URL {peer_url} is taken", f"used by {_described(other)}"
-                expected, remedy = f"free for {_described(info)}", "give one of the two another address"
+                problem = f"the peer URL {peer_url} is taken"
+                actual = f"used by {_described(other)}"
+                expected = f"free for {_described(info)}"
+                remedy = "give one of the two another address"
                 raise StepFailed(problem, host=task.host.name, expected=expected, found=actual, remedy=remedy)
         if set(info.peer_urls) == urls:
             return member_id
@@ -161,7 +165,8 @@ def update_peer_url(
             )
         return None
 
-    number, write = hexadecimal(member_id), partial(member_update, member_id=member_id, peer_url=peer_url)
+    number = hexadecimal(member_id)
+    write = partial(member_update, member_id=member_id, peer_url=peer_url)
     change = _Change(f"peer URL {peer_url} of member {number}", f"+ member {number} at {peer_url}\n", find, write)
     return change.make(task, cluster, dry_run)
 
@@ -202,7 +207,8 @@ def disarm_corrupt_alarm(task: Task, cluster: Cluster, *, member_id: int, dry_ru
             )
         return None
 
-    number, write = hexadecimal(member_id), partial(disarm_alarm, member_id=member_id, kind="CORRUPT")
+    number = hexadecimal(member_id)
+    write = partial(disarm_alarm, member_id=member_id, kind="CORRUPT")
     change = _Change(f"alarm CORRUPT of member {number}", f"- alarm CORRUPT of {number}\n", find, write)
     return change.make(task, cluster, dry_run)
 
@@ -242,7 +248,9 @@ class _Change(NamedTuple):
         already_made = (errors.PEER_URL_EXISTS, errors.MEMBER_NOT_FOUND, errors.NOT_A_LEARNER)
         member = cluster.member(task.host.name)
         client = etcd_client(task.host, task.nornir.config, member)
-        seconds, sent, is_doubtful = member.settings.etcd_health_timeout, False, False
+        seconds = member.settings.etcd_health_timeout
+        sent = False
+        is_doubtful = False
         end = time.monotonic() + seconds
         while True:
             try:
@@ -261,7 +269,8 @@ class _Change(NamedTuple):
                     number = self.write(client, timeout=_call_timeout(end))
                     return Result(task.host, changed=True, diff=self.diff, result=number)
                 except EtcdError as error:
-                    is_doubtful, failure = errors.is_doubtful(error), error
+                    is_doubtful = errors.is_doubtful(error)
+                    failure = error
                     if (
                         not is_doubtful
                         and not errors.is_temporary(error)
@@ -269,7 +278,8 @@ class _Change(NamedTuple):
                     ):
                         raise
             if time.monotonic() + RETRY_PAUSE >= end:
-                problem, remedy = self.subject, failure.remedy
+                problem = self.subject
+                remedy = failure.remedy
                 if is_doubtful:
                     problem += ": it is unknown whether the change was made"
                     remedy += "; then run the same command again"

@@ -91,7 +91,8 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
             runtime does not answer. The data is then unchanged.
         RemoteError: the host could not be read, or a path could not be removed; the error names it.
     """
-    member, is_dry_run = member_state(task, cluster, observation), task.is_dry_run(dry_run)
+    member = member_state(task, cluster, observation)
+    is_dry_run = task.is_dry_run(dry_run)
     paths = member.paths
     form = member.form
     clearance = Clearance(
@@ -129,7 +130,8 @@ def _removable_files(member: MemberState) -> tuple[str, ...]:
     Raises:
         StepFailed: it is unknown which files it uses.
     """
-    apiserver, paths = member.host.apiserver, member.paths
+    apiserver = member.host.apiserver
+    paths = member.paths
     if apiserver is None:
         return NAMES
     manifest = apiserver if isinstance(apiserver, Unknown) else apiserver.manifest
@@ -157,7 +159,8 @@ def _require_stop(task: Task, member: Member) -> None:
     Raises:
         StepFailed: it did not stop in time, or the runtime does not answer.
     """
-    waited, seconds = await_stop(task, member), member.settings.etcd_start_timeout
+    waited = await_stop(task, member)
+    seconds = member.settings.etcd_start_timeout
     if waited.exit_status == _NOT_IN_TIME:
         raise StepFailed(
             "etcd did not stop, so its data was not touched",
@@ -199,7 +202,8 @@ def clear_script(paths: Layout, clearance: Clearance, *, stopped: str, dry_run: 
         stopped: a script that exits with 0 if no etcd runs.
         dry_run: only report, whether etcd runs or not.
     """
-    certificates, stamp = clearance.certificates, clearance.stamp
+    certificates = clearance.certificates
+    stamp = clearance.stamp
     deletes = clearance.purge and clearance.identified
     lines = [_functions(dry_run=dry_run, purge=deletes)]
     if not dry_run:

@@ -69,7 +69,8 @@ def make_leader(task: Task, state: ClusterState, hosts: Mapping[str, Host]) -> R
     """
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
-    member, config = state.member(task.host.name), task.nornir.config
+    member = state.member(task.host.name)
+    config = task.nornir.config
 
     def other_leader() -> str:
         status = rpc.member_status(etcd_client(task.host, config, member), timeout=member.settings.etcd_timeout)
@@ -94,7 +95,8 @@ def _candidates(task: Task, cluster: Cluster, observation: ClusterObservation | 
     """
     name = task.host.name
     observation = observation or ClusterObservation(0.0, {}, {name: observe_endpoint(task, cluster).result})
-    status, live = known_status(observation.endpoints[name]), live_list(observation)
+    status = known_status(observation.endpoints[name])
+    live = live_list(observation)
     leader = leader or (status.member_id if status else 0)
     if not leader or live is None:
         return []

@@ -103,13 +103,16 @@ def _require_version(task: Task, cluster: Cluster) -> None:
 def _difference(task: Task, cluster: Cluster) -> str:
     """Return what is not as expected; empty if everything is."""
     member = member_state(task, cluster)
-    expected, container, images = member.settings.etcd_image, member.host.container, member.host.images
+    expected = member.settings.etcd_image
+    container = member.host.container
+    images = member.host.images
     if container is None or not container.running:
         return "no running container"
     if not isinstance(images, Unknown) and expected in images and images[expected] != container.image_id:
         return f"a container of {container.image or container.image_id}"
     endpoint = observe_endpoint(task, cluster, deep=True).result
-    status, version = known_status(endpoint), parse_version(member.settings.etcd_version)
+    status = known_status(endpoint)
+    version = parse_version(member.settings.etcd_version)
     if status is None or not is_healthy(endpoint):
         return "no healthy answer"
     if version_or_none(status.version) != version:
@@ -143,7 +146,8 @@ def enable_downgrade(task: Task, cluster: Cluster, *, dry_run: bool | None = Non
 
     member = cluster.member(task.host.name)
     expected = parse_version(member.settings.etcd_version)
-    minor, seconds = f"{expected.major}.{expected.minor}", member.settings.etcd_health_timeout
+    minor = f"{expected.major}.{expected.minor}"
+    seconds = member.settings.etcd_health_timeout
     if task.is_dry_run(dry_run):
         return Result(task.host, changed=True, diff=f"downgrade to {minor} enabled\n")
     client = etcd_client(task.host, task.nornir.config, member)

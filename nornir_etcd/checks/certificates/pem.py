@@ -80,7 +80,8 @@ def port_certificates(check: Check, member: MemberState, port: Port) -> list[Mem
     One of them is enough if the port refuses connections and so serves none, or if the host does not answer.
     """
     answers = member.endpoint.client_port if port == "client" else member.endpoint.peer_port
-    disk, live = certificate_on_disk(member, port), certificate_on_port(member, port)
+    disk = certificate_on_disk(member, port)
+    live = certificate_on_port(member, port)
     if isinstance(live, Unknown) and answers is not False:
         check.doubts.append(live)
     elif isinstance(disk, Unknown) and (isinstance(live, Unknown) or member.host.error is None):

@@ -47,13 +47,12 @@ def _placed(check: Check, member: MemberState) -> Finding:
         return check.warning("the certificate on the host is the one that the Ansible role placed", DEPLOY)
     if issued_pem is None:
         return pem.not_on_controller(check, "certificate of this member")
-    leaf, path = pem.certificate_on_disk(member, "client"), pem.certificate_path(member, "client")
+    leaf = pem.certificate_on_disk(member, "client")
+    path = pem.certificate_path(member, "client")
     if isinstance(leaf, Unknown) and (path in member.host.texts or member.host.lacks(path)):
         return check.critical(f"the host has no certificate: {leaf.reason}", PLACE)
-    issued, disk = (
-        check.require(pem.parsed_pem(issued_pem, describe, "the issued certificate")),
-        check.require(leaf).info,
-    )
+    issued = check.require(pem.parsed_pem(issued_pem, describe, "the issued certificate"))
+    disk = check.require(leaf).info
     if issued.fingerprint == disk.fingerprint:
         return check.ok("the certificate on the host is the one issued", serial=disk.serial)
     check = check.showing(issued=issued.serial, on_disk=disk.serial)
@@ -66,7 +65,8 @@ def _exposed(check: Check, member: MemberState) -> Finding:
 
     Earlier releases copied a CA's file to the hosts unchanged, including its key if it contained one.
     """
-    host, paths = member.host, present_layout(member)
+    host = member.host
+    paths = present_layout(member)
     texts = {path: host.texts[path] for path in paths.certificates if path in host.texts}
     if host.error is not None or not texts:
         return check.unknown(host.error or f"{paths.ca} is absent or could not be read")
@@ -223,7 +223,8 @@ def _usages(check: Check, member: MemberState) -> Finding:
 @check.member("cert.sans", ENDPOINT, "critical", only=pem.with_certificates, settings=("etcd_extra_sans",), rule=RULES)
 def _sans(check: Check, member: MemberState) -> Finding:
     """Do the certificates contain the member's name and address?"""
-    leaves, expected = pem.member_certificates(check, member), [member.address]
+    leaves = pem.member_certificates(check, member)
+    expected = [member.address]
     # The others are those that `certs` issues. If only the endpoint is known, there is only an address.
     if check.state.cluster.declared and check.state.cluster.has_mutual_tls:
         expected += [member.name, "localhost", "127.0.0.1", *member.settings.etcd_extra_sans]

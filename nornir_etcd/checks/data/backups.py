@@ -28,7 +28,8 @@ def _age(check: Check) -> Findings:
     Without etcd_backup_warning_hours, every age is ok, and a cluster without backups has no finding.
     """
     settings = check.state.members[0].settings
-    hours, newest = settings.etcd_backup_warning_hours, check.facts.backups
+    hours = settings.etcd_backup_warning_hours
+    newest = check.facts.backups
     if newest is None or (isinstance(newest, Unknown) and not hours and settings.etcd_backup_store == DEFAULT_STORE):
         return ()
     begun = check.require(newest, "backups").begun

@@ -20,7 +20,8 @@ CONVERTED = 30.0
 every 4 s, and then each member its storage (monitorVersionInterval in server/etcdserver/server.go)."""
 DISK = "https://etcd.io/docs/v3.5/faq/: p99 of wal_fsync below 10 ms, of backend_commit below 25 ms"
 DOWNGRADES = "https://etcd.io/docs/v3.6/downgrades/: storage version"
-DEFRAG_RULE, QUOTA_RULE = f"{GUIDE}: Defragmentation", f"{GUIDE}: Space quota"
+DEFRAG_RULE = f"{GUIDE}: Defragmentation"
+QUOTA_RULE = f"{GUIDE}: Space quota"
 QUOTA_SETTINGS = ("etcd_quota_warning_percent", "etcd_quota_backend_bytes")
 FREE_SPACE_SETTINGS = ("etcd_fragmentation_warning_bytes", "etcd_fragmentation_warning_percent")
 FSYNC_SETTINGS = ("etcd_wal_fsync_warning_ms", "etcd_metrics_window")
@@ -38,7 +39,8 @@ def _size(check: Check, member: MemberState) -> Finding:
     quota = check.require(space.quota_of(member, check.state))
     if quota <= 0:
         return check.ok(f"the database has {size(status.db_size)} and no quota", bytes=status.db_size)
-    percent, limit = 100 * status.db_size / quota, member.settings.etcd_quota_warning_percent
+    percent = 100 * status.db_size / quota
+    limit = member.settings.etcd_quota_warning_percent
     message = f"the database has {size(status.db_size)}, {percent:.0f} % of its quota"
     check = check.showing(bytes=status.db_size, in_use=status.db_size_in_use, quota=quota)
     remedy = compaction_remedy(check.facts) or (
@@ -55,7 +57,8 @@ def _size(check: Check, member: MemberState) -> Finding:
 def _fragmentation(check: Check, member: MemberState) -> Finding:
     """Does the database file have little free space that defragmentation would release?"""
     status = check.status(member)
-    free, settings = status.db_size - status.db_size_in_use, member.settings
+    free = status.db_size - status.db_size_in_use
+    settings = member.settings
     check = check.showing(bytes=status.db_size, in_use=status.db_size_in_use)
     message = f"{size(free)} of the database's {size(status.db_size)} are free space inside the file"
     limit = f"{size(settings.etcd_fragmentation_warning_bytes)} or {settings.etcd_fragmentation_warning_percent} %"

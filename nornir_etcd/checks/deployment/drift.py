@@ -96,7 +96,8 @@ def _manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - 
         return check.ok("deploy would not change the manifest")
     if member.is_moving and member.has_manifest:
         return check.warning(f"its move to {member.form.title} is not finished", DEPLOY, diff=diff)
-    origin, remedy = "is", f"{remedy_for(member, check.state)}, or copy the change to the inventory"
+    origin = "is"
+    remedy = f"{remedy_for(member, check.state)}, or copy the change to the inventory"
     if is_roles(member):
         origin = "comes from the Ansible role and is"
         remedy = "run `nornir-etcd deploy --dry-run`, which shows what changes, and then `nornir-etcd deploy`"
@@ -199,7 +200,8 @@ def _modes(check: Check, member: MemberState) -> Finding:
     A mode that lets others in does no harm if a folder above the file does not. A user who can
     only list a folder cannot read what is in it.
     """
-    host, paths = member.host, member.paths
+    host = member.host
+    paths = member.paths
     check.require(host.error)
     modes = {
         **paths.modes,

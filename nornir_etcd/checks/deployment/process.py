@@ -112,7 +112,8 @@ def _second(check: Check, member: MemberState) -> Finding:
 @check.member("container.image", HOST, "warning", only=startable, settings=("etcd_image",))
 def _image(check: Check, member: MemberState) -> Finding:
     """Does the container run the image that the inventory expects?"""
-    host, expected = member.host, member.settings.etcd_image
+    host = member.host
+    expected = member.settings.etcd_image
     images = check.require(host.error or host.images, remedy=_see_runtime(member))
     if host.container is None:
         return check.unknown("there is no container to look at", expected=expected)
@@ -136,7 +137,8 @@ def _restarts(check: Check, member: MemberState) -> Finding:
     if container is None:
         return check.unknown("there is no container to look at")
     log = member.form.crash_log(container.id)
-    limit, is_recent = member.settings.etcd_restarts_warning, member.host.clock - container.created_ns / 1e9 < DAY
+    limit = member.settings.etcd_restarts_warning
+    is_recent = member.host.clock - container.created_ns / 1e9 < DAY
     check = check.showing(restarts=container.attempt, accepted=limit)
     if not container.attempt:
         return check.ok("it has never restarted")
@@ -194,7 +196,8 @@ def _digest(check: Check) -> Finding:
     Two hosts have the same image if they have a digest in common. If the tag was moved to another image, they have
     none.
     """
-    tagged, running = image_digests(check.state), _running_images(check.state)
+    tagged = image_digests(check.state)
+    running = _running_images(check.state)
     check = check.showing(**{name: short_digest(digests) for name, digests in tagged.items()})
     if differing := image_difference(tagged):
         return check.warning(f"the expected tag is not the same image on all hosts: {differing}", image_remedy(tagged))
@@ -218,7 +221,8 @@ def _running_images(state: ClusterState) -> dict[str, dict[str, frozenset[str]]]
     """Return the digests of the running images, by version (empty if unknown) and member."""
     images: dict[str, dict[str, frozenset[str]]] = defaultdict(dict)
     for member in state.members:
-        container, listed = member.host.container, member.host_details.digests
+        container = member.host.container
+        listed = member.host_details.digests
         if container is not None and container.running and container.image_id:
             tags = () if isinstance(listed, Unknown) else listed.values()
             digests = frozenset[str]().union(*(tag for tag in tags if container.image_id in tag))

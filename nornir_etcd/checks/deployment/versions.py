@@ -69,8 +69,10 @@ def _bad(check: Check, member: MemberState) -> Finding:
 def _program(check: Check, member: MemberState) -> Finding:
     """Does the service start again with the release that it runs?"""
     check.require(member.host.error or member.host.containers)
-    running, on_disk = member.other_release, release_of(member.manifest or "")
-    container, former = member.host.container, former_release(member)
+    running = member.other_release
+    on_disk = release_of(member.manifest or "")
+    container = member.host.container
+    former = former_release(member)
     if former and not (container and container.running):
         change = f"does not run, and its disk has {on_disk}, which may not start with the data of {former}"
         remedy = f"set etcd_version to {former} in the inventory, and run `nornir-etcd deploy`"
@@ -78,7 +80,8 @@ def _program(check: Check, member: MemberState) -> Finding:
     if not running:
         return check.ok("no other release has replaced the one that runs")
     check = check.showing(runs=running, disk=on_disk).plural("run")
-    change, remedy = f"runs {running}, and another tool has put {on_disk} on its disk", remedy_for(member, check.state)
+    change = f"runs {running}, and another tool has put {on_disk} on its disk"
+    remedy = remedy_for(member, check.state)
     if has_older_program(member):
         return check.critical(f"{change}: it may not start again", f"do not restart it; {remedy}")
     return check.warning(f"{change}: it changes the release at its next start", remedy)
@@ -92,7 +95,8 @@ def _skew(check: Check) -> Finding:
     check = check.showing(**texts)
     if not running:
         return check.unknown("no member reports its version")
-    lowest, highest = min(running.values()), max(running.values())
+    lowest = min(running.values())
+    highest = max(running.values())
     if highest.line > (lowest.major, lowest.minor + 1):
         remedy = "stop changing versions; bring the members to neighbouring minors first"
         return check.critical(f"members are more than one minor apart: {lowest} and {highest}", remedy)

@@ -38,7 +38,8 @@ def _space(check: Check, member: MemberState) -> Finding:
 
     Only the data directory can be critical: if a member cannot write its WAL, it exits at once.
     """
-    data, settings = member.paths.data, member.settings
+    data = member.paths.data
+    settings = member.settings
     expected = dict.fromkeys(member.paths.volumes, settings.etcd_free_config_bytes)
     expected[data] = min(WAL_SEGMENT, settings.etcd_free_data_bytes)
     check, short = fitness.short_of_space(check, member, expected)

@@ -199,7 +199,8 @@ def _writable(check: Check, member: MemberState) -> Finding:
 @check.member("preflight.space", HOST, "critical", only=written_hosts, settings=SPACE_SETTINGS)
 def _space(check: Check, member: MemberState) -> Finding:
     """Is there enough space for the new files, and for the database to grow?"""
-    paths, settings = member.paths, member.settings
+    paths = member.paths
+    settings = member.settings
     expected = {paths.ca_dir: settings.etcd_free_config_bytes}
     if member.name in check.facts.concern.started:
         expected |= {paths.staging: settings.etcd_free_config_bytes, paths.data: settings.etcd_free_data_bytes}

@@ -15,7 +15,8 @@ check = Checks()
 @check.member("preflight.kubelet", HOST, "critical", only=started_by_kubelet)
 def judge_kubelet(check: Check, member: MemberState) -> Finding:
     """Does a kubelet run static Pods from the manifest's folder?"""
-    expected, kubelets = member.paths.manifests, member.host_details.kubelets
+    expected = member.paths.manifests
+    kubelets = member.host_details.kubelets
     kubelets = check.require(kubelets, "the kubelet's arguments could not be read", "look at it on the host")
     if not kubelets:
         start = f"on {member.name}, run `systemctl start kubelet`; `journalctl --unit=kubelet` shows why it ended"

@@ -45,8 +45,10 @@ def _health(check: Check, member: MemberState) -> Finding:
 @check.member("member.slow", ENDPOINT, "warning", settings=("etcd_read_warning_ms",))
 def _speed(check: Check, member: MemberState) -> Finding:
     """Does the member answer a linearizable read quickly?"""
-    seconds, limit = check.require(member.endpoint.read_seconds), member.settings.etcd_read_warning_ms
-    check, message = check.showing(seconds=f"{seconds:.6f}"), f"a linearizable read took {duration(seconds)}"
+    seconds = check.require(member.endpoint.read_seconds)
+    limit = member.settings.etcd_read_warning_ms
+    check = check.showing(seconds=f"{seconds:.6f}")
+    message = f"a linearizable read took {duration(seconds)}"
     remedy = "look at the member's load and disk, at the network to it, and at the controller's own load"
     return check.at_most(f"{limit} ms", message, remedy, exceeded=seconds * 1000 > limit)
 
@@ -54,8 +56,10 @@ def _speed(check: Check, member: MemberState) -> Finding:
 @check.member("member.lag", ENDPOINT, "warning", settings=("etcd_index_lag_warning",))
 def _lag(check: Check, member: MemberState) -> Finding:
     """Does the member keep up with the log, and does it apply the log's entries in time?"""
-    status, limit = check.status(member), member.settings.etcd_index_lag_warning
-    statuses, members = check.facts.statuses.values(), check.state.listed or check.state.members
+    status = check.status(member)
+    limit = member.settings.etcd_index_lag_warning
+    statuses = check.facts.statuses.values()
+    members = check.state.listed or check.state.members
     behind = max(other.raft_index for other in statuses) - status.raft_index
     unapplied = status.raft_index - status.raft_applied_index
     check = check.showing(index=status.raft_index, applied=status.raft_applied_index, behind=behind)
@@ -76,12 +80,15 @@ def _lag(check: Check, member: MemberState) -> Finding:
 @check.member("member.elections", ENDPOINT, "warning", settings=("etcd_leader_changes_warning",), rule=ELECTIONS)
 def _elections(check: Check, member: MemberState) -> Finding:
     """Has the leader rarely changed since the member started?"""
-    metrics, limit = check.require(member.endpoint.metrics), member.settings.etcd_leader_changes_warning
-    changes, started = check.require(metrics.leader_changes), check.require(metrics.started_at)
+    metrics = check.require(member.endpoint.metrics)
+    limit = member.settings.etcd_leader_changes_warning
+    changes = check.require(metrics.leader_changes)
+    started = check.require(metrics.started_at)
     # A process younger than a day counts as one day old. Otherwise, the elections at its start would be multiplied.
     days = max((check.state.observation.taken_at - started) / DAY, 1.0)
     span = f"{days:.1f} days since its start" if days > 1 else "its first day"
-    check, message = check.showing(changes=changes, days=f"{days:.1f}"), f"{plural(changes, 'leader change')} in {span}"
+    check = check.showing(changes=changes, days=f"{days:.1f}")
+    message = f"{plural(changes, 'leader change')} in {span}"
     remedy = "look at disks, load and network of the members (member.disk.fsync, member.round_trip)"
     return check.at_most(f"{limit} a day", message, remedy, exceeded=changes / days > limit)
 
@@ -111,7 +118,8 @@ def _round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
 
 
 def _judge_round_trip(check: Check, trips: Mapping[str, Median], member: MemberState) -> Finding:
-    heartbeat, election = member.settings.etcd_heartbeat_interval, member.settings.etcd_election_timeout
+    heartbeat = member.settings.etcd_heartbeat_interval
+    election = member.settings.etcd_election_timeout
     slowest = max(trips, key=lambda peer: trips[peer].seconds)
     worst = trips[slowest].seconds * 1000
     message = f"round trip to {slowest}: {duration(trips[slowest].seconds)} (median of {trips[slowest].samples})"
@@ -139,7 +147,8 @@ def _peers(check: Check, member: MemberState) -> dict[str, str]:
 @clusters.cluster("cluster.split", ENDPOINT, "critical", only=declared)
 def _split(check: Check) -> Finding:
     """Does only one cluster run on these hosts?"""
-    state, replaced = check.state, [host for host in check.state.hosts if host.endpoint.replaced_cluster]
+    state = check.state
+    replaced = [host for host in check.state.hosts if host.endpoint.replaced_cluster]
     if not replaced:
         if unclear := list_disagreement(state):
             return check.critical(*unclear)

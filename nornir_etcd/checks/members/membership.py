@@ -51,7 +51,8 @@ def _missing(check: Check, member: MemberState) -> Finding:
 
 def _not_found(check: Check, member: MemberState) -> Finding:
     """Evaluate an endpoint that is not in the live list: it belongs to another cluster, or is not etcd."""
-    endpoint, live = member.endpoint, check.state.live
+    endpoint = member.endpoint
+    live = check.state.live
     if isinstance(endpoint.status, Unknown):
         why = endpoint.status.reason
         lacks_tls = isinstance(endpoint.served_client, Unknown) and member.tls("client") != "none"
@@ -65,7 +66,8 @@ def _not_found(check: Check, member: MemberState) -> Finding:
         return check.unknown(why)
     if live is None:
         return check.unknown(_no_list(check))
-    member_id, cluster_id = hexadecimal(endpoint.status.member_id), hexadecimal(endpoint.status.cluster_id)
+    member_id = hexadecimal(endpoint.status.member_id)
+    cluster_id = hexadecimal(endpoint.status.cluster_id)
     expected = f"which is not in the member list of cluster {hexadecimal(live.cluster_id)}"
     message = f"answers as member {member_id} of cluster {cluster_id}, {expected}"
     return check.critical(message, "give the endpoints of one cluster")
@@ -74,7 +76,8 @@ def _not_found(check: Check, member: MemberState) -> Finding:
 def _entry(check: Check, member: MemberState) -> MemberInfo:
     """Return the member's entry in the live list, or in its own if it has only started after that one was read."""
     reason = _no_list(check) if check.state.live is None else "it is not in the live member list"
-    entry, member_list = check.require(member.entry or Unknown(reason)), member.endpoint.members
+    entry = check.require(member.entry or Unknown(reason))
+    member_list = member.endpoint.members
     if never_started(entry) and member.name in check.state.healthy and not isinstance(member_list, Unknown):
         return next((info for info in member_list.members if info.id == entry.id), entry)
     return entry
@@ -185,7 +188,8 @@ def _quorum(check: Check) -> Finding:
     listed = [(member, member.entry.id) for member in check.state.members if member.entry]  # endpoints may share an ID
     healthy = voters & {number for member, number in listed if member.name in check.state.healthy}
     reached = voters & {number for member, number in listed if not is_blind(member.endpoint)}
-    needed, unchecked = quorum(len(voters)), len(voters - reached - healthy)
+    needed = quorum(len(voters))
+    unchecked = len(voters - reached - healthy)
     least = max(len(healthy), needed) - needed  # a quorum has answered, whichever members it consists of
     most = min(len(voters), len(healthy) + unchecked) - needed
     check = check.showing(voters=len(voters), quorum=needed, healthy=len(healthy), not_asked=unchecked)
@@ -200,7 +204,8 @@ def _quorum(check: Check) -> Finding:
 
 def _without_list(check: Check) -> Finding:
     """Evaluate a cluster in which no linearizable read succeeds: it has no quorum, or is only unreachable from here."""
-    members, needed = check.state.members, check.state.cluster.quorum
+    members = check.state.members
+    needed = check.state.cluster.quorum
     unchecked = sum(isinstance(host.endpoint.client_port, Unknown) or is_blind(host.endpoint) for host in members)
     is_leaderless = any(status.leader == 0 for status in check.facts.statuses.values())
     check = check.showing(not_asked=unchecked)

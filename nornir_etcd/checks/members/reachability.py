@@ -26,7 +26,8 @@ def _host(check: Check, member: MemberState) -> Finding:
 
     A host is only called down if others answer. Otherwise the controller's own network may be the cause.
     """
-    error, endpoint = member.host.error, member.endpoint
+    error = member.host.error
+    endpoint = member.endpoint
     if error is None:
         return check.ok("answers over SSH")
     check = check.showing(ssh=error.reason)
@@ -67,9 +68,11 @@ def _peer(check: Check, member: MemberState) -> Finding:
 
 
 def _port(check: Check, member: MemberState, name: Port) -> Finding:
-    port, answers = member.peer_port, member.endpoint.peer_port
+    port = member.peer_port
+    answers = member.endpoint.peer_port
     if name == "client":
-        port, answers = member.client_port, member.endpoint.client_port
+        port = member.client_port
+        answers = member.endpoint.client_port
     check = check.showing(port=port)
     if member.endpoint.via == "ssh":
         check = check.showing(via="ssh")

@@ -16,7 +16,8 @@ from nornir_etcd.lab.node import Node
 
 PKI = "/etc/kubernetes/pki"
 DATA = "/var/lib/etcd"
-CA_DAYS, DAYS = 3650, 365
+CA_DAYS = 3650
+DAYS = 365
 USAGE = "keyUsage=critical,digitalSignature,keyEncipherment"
 RESTART_TIMEOUT = 120
 # The API server's files.
@@ -103,7 +104,8 @@ def member_flags(node: Node, pki: str) -> dict[str, str]:
         node: the member's host.
         pki: the folder of the certificates.
     """
-    client_url, peer_url = f"https://{node.address}:2379", f"https://{node.address}:2380"
+    client_url = f"https://{node.address}:2379"
+    peer_url = f"https://{node.address}:2380"
     return {
         "name": node.name,
         "listen-client-urls": f"https://127.0.0.1:2379,{client_url}",

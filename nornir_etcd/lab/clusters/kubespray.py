@@ -57,7 +57,8 @@ def run_playbook(site: Site, inventory: Inventory = DEFAULTS) -> None:
     default.
     """
     members = inventory.members or {node.name: f"etcd{number}" for number, node in enumerate(site.nodes, 1)}
-    site, inventory = site._replace(hosts=tuple(members)), inventory._replace(members=members)
+    site = site._replace(hosts=tuple(members))
+    inventory = inventory._replace(members=members)
     user = "useradd --system --no-create-home --comment 'Etcd user' --shell /sbin/nologin etcd"
     site.run_on_all(f"id etcd >/dev/null 2>&1 || {user}")
     _write_certificates(site)
@@ -71,7 +72,8 @@ def run_playbook(site: Site, inventory: Inventory = DEFAULTS) -> None:
             text = unit.format(service=service, name=members[node.name])
             node.write(f"/etc/systemd/system/{service}.service", text)
             state = "new" if service in bootstrapped else "existing"
-            path, environment = f"/etc/{service}.env", _environment(site, inventory, node, service, state)
+            path = f"/etc/{service}.env"
+            environment = _environment(site, inventory, node, service, state)
             if node.run(f"cat {path}", check=False).stdout != environment:
                 node.write(path, environment, 0o640)
                 changed.add((node.name, service))
@@ -104,9 +106,16 @@ def _environment(site: Site, inventory: Inventory, node: Node, service: str, sta
     """Return the environment file of a host's service."""
     if service == "etcd":
         text = f"# Environment file for etcd {site.release}\n{ENVIRONMENT}{MAIN_ENVIRONMENT}"
-        suffix, port, peer_port, token = "", 2379, 2380, "k8s_etcd"
+        suffix = ""
+        port = 2379
+        peer_port = 2380
+        token = "k8s_etcd"  # noqa: S105 - names a cluster, and is no secret
     else:
-        text, suffix, port, peer_port, token = ENVIRONMENT, "-events", 2383, 2382, "k8s_events_etcd"
+        text = ENVIRONMENT
+        suffix = "-events"
+        port = 2383
+        peer_port = 2382
+        token = "k8s_events_etcd"  # noqa: S105 - names a cluster, and is no secret
     names = {host: f"{name}{suffix}" for host, name in inventory.members.items()}
     return text.format(
         service=service,

@@ -62,7 +62,8 @@ def _create_certificates(directory: Path, addresses: list[str]) -> None:
 
 def _run_cfssl(directory: Path, name: str, *options: str) -> None:
     """Let cfssl create a key and a certificate, and write them with the names and modes of `cfssljson -bare`."""
-    cfssl, request = str(ready_build().cfssl), f"{directory}/{name}-csr.json"
+    cfssl = str(ready_build().cfssl)
+    request = f"{directory}/{name}-csr.json"
     texts = json.loads(run_program(cfssl, "gencert", "-loglevel=3", *options, request).stdout)
     replace_file(directory / f"{name}.pem", texts["cert"])
     replace_file(directory / f"{name}-key.pem", texts["key"], 0o600)

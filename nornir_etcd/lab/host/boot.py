@@ -106,7 +106,8 @@ def _enter_cgroup(root: str, cgroup: str) -> None:
     for hierarchy in hierarchies:
         directory = hierarchy
         for name in Path(cgroup).parts[1:]:
-            parent, directory = directory, directory / name
+            parent = directory
+            directory = directory / name
             directory.mkdir(exist_ok=True)
             # A new cpuset has no processor, and accepts no process.
             for file in ("cpuset.cpus", "cpuset.mems"):

@@ -75,10 +75,12 @@ class _CriMethods(NamedTuple):
         connection.sock.settimeout(self.timeout)
         try:
             connection.sock.connect(DOCKER_SOCKET)
-            text, headers = json.dumps(body) if body else None, {"Content-Type": "application/json"}
+            text = json.dumps(body) if body else None
+            headers = {"Content-Type": "application/json"}
             connection.request(method, f"{API}{path}?{urlencode(query)}", text, headers)
             response = connection.getresponse()
-            status, lines = response.status, response.read().splitlines()
+            status = response.status
+            lines = response.read().splitlines()
         except (OSError, http.client.HTTPException) as error:
             reason = "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?"
             raise RuntimeCallError("Unknown", f"{reason} ({error})") from None
@@ -142,7 +144,8 @@ class _CriMethods(NamedTuple):
             self.remove_container({"containerId": container["id"]})
 
     def create_container(self, request: Json) -> Json:
-        sandbox, config = request["sandboxConfig"], request["config"]
+        sandbox = request["sandboxConfig"]
+        config = request["config"]
         body = docker.container_body(request["podSandboxId"], sandbox, config)
         return {
             "containerId": self._create_or_replace(docker.container_name(sandbox["metadata"], config["metadata"]), body)

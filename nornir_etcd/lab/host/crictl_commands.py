@@ -107,7 +107,8 @@ def _list_pods(options: argparse.Namespace) -> None:
     pods = _list_selected(options, state, "pod sandboxes", "ListPodSandbox", "items")
     rows = []
     for pod in pods:
-        state, metadata = "Ready" if pod["state"] == "SANDBOX_READY" else "NotReady", pod["metadata"]
+        state = "Ready" if pod["state"] == "SANDBOX_READY" else "NotReady"
+        metadata = pod["metadata"]
         rows.append([pod["id"][:13], state, metadata["name"], metadata["namespace"], str(metadata["attempt"])])
     _print_listing(options, "items", pods, ["POD ID", "STATE", "NAME", "NAMESPACE", "ATTEMPT"], rows)
 
@@ -164,11 +165,13 @@ def print_columns(head: list[str], rows: Iterable[list[str]]) -> None:
 
 def human_size(size: int) -> str:
     """Format a size like crictl: three digits and a decimal unit."""
-    number, unit = float(size), "B"
+    number = float(size)
+    unit = "B"
     for larger_unit in ("kB", "MB", "GB"):
         if number < 1000:  # noqa: PLR2004 - a decimal unit
             break
-        number, unit = number / 1000, larger_unit
+        number = number / 1000
+        unit = larger_unit
     return f"{number:.3g}{unit}"
 
 

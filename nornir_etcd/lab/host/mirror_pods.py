@@ -64,7 +64,8 @@ def _key(pod: HostPod) -> tuple[str, str]:
 def _request(method: str, pod: HostPod, path: str, body: str = "") -> int:
     """Return the status of the API server's answer; 0 if there is none."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     connection = http.client.HTTPSConnection("127.0.0.1", PORT, timeout=HANDSHAKE_TIMEOUT, context=context)
     try:
         connection.connect()

@@ -146,7 +146,8 @@ class PodWorker(threading.Thread):
 
     def _back_off(self, container_id: str) -> None:
         """Raise DelayedError if the pause after the last crash is not over."""
-        pause, name = self._crash_pause, self.pod.container["name"]
+        pause = self._crash_pause
+        name = self.pod.container["name"]
         finished = int(call_cri("ContainerStatus", {"containerId": container_id})["status"]["finishedAt"]) / 1e9
         remaining = finished + pause - time.time()
         if remaining > 0:
@@ -176,7 +177,8 @@ class PodWorker(threading.Thread):
 
     def _find_or_pull_image(self) -> str:
         """Return the ID of the container's image. Pulls it first if the host does not have it."""
-        image, name = self.pod.container["image"], self.pod.container["name"]
+        image = self.pod.container["image"]
+        name = self.pod.container["name"]
         if present := call_cri("ImageStatus", {"image": {"image": image}}).get("image"):
             return str(present["id"])
         try:

@@ -22,7 +22,9 @@ def probe_http(target: dict[str, Any], timeout: float) -> str | None:
     Returns:
         Why it failed, or None.
     """
-    host, port, path = target.get("host") or "127.0.0.1", int(target["port"]), target.get("path") or "/"
+    host = target.get("host") or "127.0.0.1"
+    port = int(target["port"])
+    path = target.get("path") or "/"
     connection = http.client.HTTPConnection(host, port, timeout=timeout)
     if target.get("scheme", "HTTP").upper() == "HTTPS":
         # The kubelet does not verify the server's certificate.
@@ -61,7 +63,9 @@ class Prober(threading.Thread):
 
     def _succeeds(self, kind: str, probe: dict[str, Any]) -> bool:
         """Probe until startup has succeeded, or a probe has failed too often. The defaults are from the Pod API."""
-        name, failures, due = self._container["name"], 0, time.monotonic() + probe.get("initialDelaySeconds", 0)
+        name = self._container["name"]
+        failures = 0
+        due = time.monotonic() + probe.get("initialDelaySeconds", 0)
         ports = {port.get("name"): port["containerPort"] for port in self._container.get("ports") or []}
         target = probe["httpGet"]
         target = target | {"port": ports.get(target["port"], target["port"])}

@@ -82,7 +82,8 @@ def parse_pod(text: str, path: str, hostname: str, time: str) -> HostPod:
         raise PodError(f"couldn't parse as pod: {' '.join(str(error).split())}") from None
     if not isinstance(manifest, dict) or manifest.get("kind") != "Pod":
         raise PodError("couldn't parse as pod: Object 'Kind' is missing or not Pod")
-    metadata, spec = manifest.get("metadata") or {}, DEFAULTS | (manifest.get("spec") or {})
+    metadata = manifest.get("metadata") or {}
+    spec = DEFAULTS | (manifest.get("spec") or {})
     if not metadata.get("name") or not spec.get("containers"):
         raise PodError("invalid pod: metadata.name and spec.containers are required")
     _refuse_unsupported(spec)

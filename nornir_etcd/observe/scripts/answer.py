@@ -48,12 +48,14 @@ class HostOutput(dict[str, CommandOutput]):
 def split(text: str, token: str) -> HostOutput:
     """Return the complete parts. Scans the text only once, because a host may print any number of markers."""
     outputs = HostOutput()
-    begun, stdout = "", ""
+    begun = ""
+    stdout = ""
     for piece in text.split(f"\n{token} ")[1:]:
         marker, _, content = piece.partition("\n")
         word, _, name = marker.partition(" ")
         if word == "begin":
-            begun, stdout = name, content
+            begun = name
+            stdout = content
         elif (end := re.fullmatch(_END, name)) and end[1] == begun:
             outputs[begun] = CommandOutput(int(end[2]), stdout, content.strip())
     return outputs

@@ -14,8 +14,26 @@ from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 TOOLS = (
-    *("cat", "chmod", "date", "dd", "flock", "grep", "id", "ln", "ls", "mkdir", "mv", "od"),
-    *("readlink", "rm", "rmdir", "sha256sum", "sleep", "stat", "timeout", "uname"),
+    "cat",
+    "chmod",
+    "date",
+    "dd",
+    "flock",
+    "grep",
+    "id",
+    "ln",
+    "ls",
+    "mkdir",
+    "mv",
+    "od",
+    "readlink",
+    "rm",
+    "rmdir",
+    "sha256sum",
+    "sleep",
+    "stat",
+    "timeout",
+    "uname",
 )
 """The programs that the scripts on a host use. The runtime adds its own."""
 
@@ -113,7 +131,8 @@ def clock_offset(first: str, last: str, times: tuple[float, float]) -> Maybe[Clo
         last: output of date at the end of the query.
         times: start and end of the query, in seconds since the epoch by the controller's clock.
     """
-    begun, ended = clock_bounds(first), clock_bounds(last)
+    begun = clock_bounds(first)
+    ended = clock_bounds(last)
     if begun is None or ended is None:
         return Unknown(f"date printed no time: {(last if begun else first).strip()[:40]!r}")
     return ClockOffset(low=ended[0] - times[1], high=begun[1] - times[0])
@@ -166,7 +185,8 @@ def _mounts(text: str) -> dict[str, bool]:
 
 def _volumes(text: str, paths: Layout, mounts: Mapping[str, bool]) -> dict[str, Volume]:
     """Return the volume of each of etcd's folders: from a line for each, and the tables of `df -Pk` and `df -Pi`."""
-    lines, count = _lines(text), len(paths.volumes)
+    lines = _lines(text)
+    count = len(paths.volumes)
     folders = [match for line in lines[:count] if (match := re.fullmatch(_FOLDER, line))]
     spaces, inodes = (
         [match for line in lines[begin : begin + count] if (match := re.fullmatch(_FREE, line))]
@@ -191,7 +211,8 @@ def _probe_result(text: str, peer: str) -> Maybe[Literal["open", "refused", "sil
     probe = re.search(rf"^{re.escape(peer)}\|(\d{{1,3}})\|(.*(?:\n(?!\S*\|\d+\|).*)*)", text, re.MULTILINE)
     if probe is None:
         return Unknown(text.strip()[:80] or "the probe printed nothing")
-    code, error = int(probe[1]), probe[2].strip()
+    code = int(probe[1])
+    error = probe[2].strip()
     if code == 0:
         return "open"
     if "refused" in error.lower():

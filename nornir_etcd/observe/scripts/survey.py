@@ -69,7 +69,8 @@ class Survey(NamedTuple):
 
     def script(self) -> str:
         """Return the script (POSIX sh) that reads a host."""
-        paths, runtime = self.paths, self.runtime
+        paths = self.paths
+        runtime = self.runtime
         functions = load_scripts(
             "observe/scripts/packages.sh",
             "observe/scripts/service.sh",
@@ -110,12 +111,15 @@ class Survey(NamedTuple):
             stdout: the script's stdout.
             times: start and end of the query, in seconds since the epoch by the controller's clock.
         """
-        paths, runtime, peers = self.paths, self.runtime, self.peers
+        paths = self.paths
+        runtime = self.runtime
+        peers = self.peers
         output = split(stdout.decode(errors="replace"), self.token)
         if not {"uid", "clock", "ended" if self.host_details else "images"} <= output.keys():
             return HostObservation(host=host, error=Unknown(f"{host}: the observing command broke off"))
         text_parts = {path: output[f"text:{path}"] for path in (*paths.texts, paths.unit)}
-        files, texts = _files(output, paths), {path: part.stdout for path, part in text_parts.items() if not part.code}
+        files = _files(output, paths)
+        texts = {path: part.stdout for path, part in text_parts.items() if not part.code}
         uid = output["uid"].stdout.strip()
         sockets = _listeners(output)
         process = None
@@ -190,7 +194,8 @@ def _files(output: HostOutput, paths: Layout) -> dict[str, FileState]:
     stat = {row[5]: row for row in rows if len(row) == 6}  # noqa: PLR2004 - the fields of the format
     absent = set(re.findall(_ABSENT, output["stat"].stderr))
     sums = {path: digest for digest, path in _pairs(output, "sums", "  ")}
-    links, entering = dict(_pairs(output, "links", "|")), _entering(output)
+    links = dict(_pairs(output, "links", "|"))
+    entering = _entering(output)
     states: dict[str, FileState] = {}
     for path in paths.observed:
         state = None

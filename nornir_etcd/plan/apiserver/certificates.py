@@ -55,7 +55,8 @@ def plan_apiserver_files(member: MemberState, content: StoreContent, *, new: boo
         content: content of the controller's folder.
         new: whether a new certificate is issued first.
     """
-    paths, pair = member.paths, content.apiservers.get(member.name)
+    paths = member.paths
+    pair = content.apiservers.get(member.name)
     by_path = apiserver_file_differences(paths, pair, member.host) if pair is not None else {}
     differences = [f"{path} {text}" for path, text in by_path.items()]
     if new:
@@ -67,7 +68,9 @@ def plan_apiserver_files(member: MemberState, content: StoreContent, *, new: boo
 
 def apiservers(state: ClusterState, content: StoreContent, scope: Collection[str]) -> ApiServers:
     """Return the steps that make API servers use the currently trusted CAs, if their manifests differ."""
-    hosts, restarts, unready = [], [], []
+    hosts = []
+    restarts = []
+    unready = []
     for member in state.members:
         apiserver = apiserver_on(member)
         if isinstance(apiserver, Unknown):

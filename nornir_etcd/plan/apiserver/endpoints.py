@@ -175,7 +175,8 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
     """Yield a line for every API server on the hosts: its endpoints, their owners and the expected endpoints."""
     ownership = endpoint_owners(state.cluster, (state.live,) if state.live else (), state.observation.hosts)
     for member in state.members:
-        apiserver, client = apiserver_on(member), f"client: {member.name}: kube-apiserver"
+        apiserver = apiserver_on(member)
+        client = f"client: {member.name}: kube-apiserver"
         if isinstance(apiserver, Unknown):
             yield f"{client}: {apiserver.reason}"
         if not isinstance(apiserver, ApiServer):
@@ -187,7 +188,8 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
             continue
         if stale := stale_client(member, apiserver.etcd_servers, ownership):
             command = "apiservers" if gets_all(member) else "members apply --update-apiserver"
-            diff, remedy = servers_diff(state, stale), f"run `nornir-etcd {command}`"
+            diff = servers_diff(state, stale)
+            remedy = f"run `nornir-etcd {command}`"
             if isinstance(diff, Unknown):
                 remedy = f"set it by hand, since {diff.reason}"
             expected = f"expected --{FLAG}={','.join(stale.expected)}"
@@ -219,7 +221,8 @@ def servers_diff(state: ClusterState, stale: StaleClient) -> Maybe[str]:
     """Return the diff of an API server's manifest, or why it cannot be changed."""
     member = state.member(stale.host)
     path = member.paths.apiserver_manifest
-    kind, text = member.host.files.get(path, FileState("absent")).kind, member.host.texts.get(path, "")
+    kind = member.host.files.get(path, FileState("absent")).kind
+    text = member.host.texts.get(path, "")
     if kind != "file":
         return Unknown(f"{path}: expected a file, found {kind}")
     try:

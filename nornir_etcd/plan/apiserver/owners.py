@@ -108,7 +108,8 @@ def place_of(url: str) -> Place | None:
     """Return an --etcd-servers endpoint in a comparable form; None if it is invalid. Without a scheme, it uses TLS."""
     try:
         parts = urlsplit(url if "://" in url else f"https://{url}")
-        host, port = (parts.hostname or "").rstrip("."), parts.port
+        host = (parts.hostname or "").rstrip(".")
+        port = parts.port
     except ValueError:
         return None
     if not host or port is None or parts.path not in {"", "/"}:

@@ -39,7 +39,8 @@ def _left_alone(desired: Desired, state: ClusterState) -> Iterator[str]:
     """Yield which API servers keep their endpoints, and why."""
     by_host = reliance.endpoints_by_host(state)
     for member in state.on(desired.scope):
-        subject, present = f"{member.name}: the API server is left alone", by_host.get(member.name)
+        subject = f"{member.name}: the API server is left alone"
+        present = by_host.get(member.name)
         if isinstance(apiserver := reliance.apiserver_on(member), Unknown):
             yield f"{subject}: {apiserver.reason}"
         elif present and not endpoints.gets_all(member, requested=True):
@@ -71,8 +72,10 @@ def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -
 
     They are written if the operator asks for it. A list that is there already follows the members.
     """
-    config, is_requested = desired.kubeadm_config, desired.keeps_servers_in_kubeadm
-    is_kubeadms, diff = state.members[0].settings.etcd_preset == "kubeadm", ""
+    config = desired.kubeadm_config
+    is_requested = desired.keeps_servers_in_kubeadm
+    is_kubeadms = state.members[0].settings.etcd_preset == "kubeadm"
+    diff = ""
     problem = config.reason if isinstance(config, Unknown) else ""
     is_listed = isinstance(config, str) and _lists_members(config, state)
     will_vote = planned.again or all(member.entry in state.voters for member in state.members)

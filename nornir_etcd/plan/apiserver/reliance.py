@@ -15,7 +15,8 @@ from nornir_etcd.plan.apiserver.owners import Sorted, by_owner, endpoint_owners,
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
 
-ENDED_FIRST, LEFT_RUNNING = 20, 70
+ENDED_FIRST = 20
+LEFT_RUNNING = 70
 """Seconds without an answer from such an API server when its member restarts: if it is ended first, and as with
 `kubeadm upgrade`. docs/restarts.md has the measurements."""
 
@@ -114,10 +115,12 @@ def _changeable(state: ClusterState) -> dict[str, list[Sorted]]:
 
 def is_returning(member: MemberState, state: ClusterState) -> bool:
     """Whether the API server on a member's host is not ready, but may be soon: it runs, or its manifest is new."""
-    host, manifest = member.host, member.host.files.get(member.paths.apiserver_manifest)
+    host = member.host
+    manifest = member.host.files.get(member.paths.apiserver_manifest)
     if not isinstance(host.apiserver, ApiServerState) or member.name in state.observation.possible_apiservers:
         return False
-    container, is_new = host.apiserver.container, manifest is not None and host.clock - manifest.mtime < KUBELET_DELAY
+    container = host.apiserver.container
+    is_new = manifest is not None and host.clock - manifest.mtime < KUBELET_DELAY
     return is_new or (container is not None and container.running)
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from nornir_etcd.exceptions import argument
-from nornir_etcd.model.manifest import but_for_trust, starts_alike
+from nornir_etcd.model.manifest import starts_alike, without_ca_fingerprint
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.pki.certificate import CertificateInfo, describe
 from nornir_etcd.pki.trust import CLUSTER
@@ -46,8 +46,9 @@ def rotation_refusals(desired: Desired, state: ClusterState, content: StoreConte
         yield no_quorum(state, HEALTHY_FIRST)
         return
     for member in state.members:
-        expected, text = desired.manifests[member.name], member.manifest
-        if text is not None and not starts_alike(but_for_trust(text), but_for_trust(expected)):
+        expected = desired.manifests[member.name]
+        text = member.manifest
+        if text is not None and not starts_alike(without_ca_fingerprint(text), without_ca_fingerprint(expected)):
             fault = f"{member.paths.manifest}: differs in more than the CA"
             yield f"{member.name}: {fault}; run `nornir-etcd deploy` first"
 
@@ -108,7 +109,9 @@ def _waits(desired: Desired, content: StoreContent, clients: ApiServers) -> str:
 
     If API servers run on the hosts and are ready, there is no need to wait for other clients: they are etcd's clients.
     """
-    phase, rotation, signer = content.trust.phase, desired.rotation, _signer(content)
+    phase = content.trust.phase
+    rotation = desired.rotation
+    signer = _signer(content)
     if phase == "settled":
         age = (desired.now - signer.not_before).total_seconds() / 3600
         if content.trust.signer == CLUSTER or rotation.force or age >= HOURS_APART:

@@ -109,8 +109,10 @@ class ExistingCertificate(NamedTuple):
     @property
     def request(self) -> LeafRequest:
         """How long a new one is valid, and the names that it needs besides those of `like`."""
-        copy, info = self.of_owner, describe(self.like.pem)
-        member, settings = copy.member, copy.member.settings
+        copy = self.of_owner
+        info = describe(self.like.pem)
+        member = copy.member
+        settings = copy.member.settings
         days = valid_days(info, describe(self.ca), by_kubeadm=settings.etcd_preset == "kubeadm")
         if "etcd_cert_days" in member.set_variables:
             days = settings.etcd_cert_days
@@ -128,7 +130,8 @@ class ExistingCertificate(NamedTuple):
             return ""
         if copy.info is None:
             return f"{copy.path} is absent"
-        renewed, key = describe(self.pair.certificate), copy.member.host.files.get(copy.key)
+        renewed = describe(self.pair.certificate)
+        key = copy.member.host.files.get(copy.key)
         if renewed.fingerprint == copy.info.fingerprint:
             is_its_key = key is None or key.sha256 in {"", hashlib.sha256(self.pair.key).hexdigest()}
             return "" if is_its_key else f"{copy.key} is not the key of its certificate"
@@ -144,10 +147,13 @@ class ExistingCertificate(NamedTuple):
         infos = [copy.info for copy in staying if copy.info is not None]
         if len(staying) < len(self.copies) and self.pair is not None and self.pair.certificate is not None:
             infos.append(describe(self.pair.certificate))
-        first, ca, request = min(infos, key=lambda info: info.not_after), describe(self.ca), self.request
+        first = min(infos, key=lambda info: info.not_after)
+        ca = describe(self.ca)
+        request = self.request
         if lacking := [name for name in (*request.dns_names, *request.ip_addresses) if not first.names(name)]:
             return f"lacks the name{'s' if len(lacking) > 1 else ''} {', '.join(lacking)}"
-        until, days = expiry(ca.not_after, request, now=now), renewal.days(self.copies[0].member.settings)
+        until = expiry(ca.not_after, request, now=now)
+        days = renewal.days(self.copies[0].member.settings)
         if reason := due_by_date(first, until, now=now, renew_days=days):
             return with_shortfall(reason, ca, request, now=now)
         return ASKED_FOR if renewal.force else ""
@@ -186,7 +192,8 @@ def _missing(
     """Yield the certificates that new hosts still need. Those that other hosts have are added to their `copies`."""
     for member in filter(is_new, state.members):
         for path, like in _expected(member, state).items():
-            name, copy = _name(path, member, state), Copy(member, path, b"")
+            name = _name(path, member, state)
+            copy = Copy(member, path, b"")
             if name in copies:
                 is_needed = copy.serves or name.endswith(member.name) or name in store.leaves
                 if is_needed and all(present.member != member for present in copies[name]):
@@ -202,7 +209,8 @@ def _expected(member: MemberState, state: ClusterState) -> dict[str, Copy | None
     models: dict[str, Copy | None] = dict.fromkeys(member.paths.pairs)
     for sibling in state.members:
         for path in () if is_new(sibling) else sibling.paths.pairs:
-            copy, target = Copy.of(sibling, path), own_path(path, sibling_names(sibling, member))
+            copy = Copy.of(sibling, path)
+            target = own_path(path, sibling_names(sibling, member))
             if models.get(target) is None and _signer(copy) and (target in models or target != path):
                 models[target] = copy
     if member.host.apiserver is None:
@@ -253,7 +261,8 @@ def _stem(path: str) -> str:
 
 def _signer(copy: Copy) -> bytes:
     """Return which of the CAs that its host's etcd trusts has signed a certificate, as PEM; empty if none has."""
-    paths, texts = copy.member.paths, copy.member.host.texts
+    paths = copy.member.paths
+    texts = copy.member.host.texts
     bundle = "".join(texts.get(path, "") for path in (paths.trusted_ca, paths.peer_trusted_ca))
     try:
         return next(iter(trust_anchors(copy.pem, bundle.encode())), b"")

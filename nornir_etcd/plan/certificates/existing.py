@@ -48,7 +48,8 @@ def plan_existing(desired: Desired, state: ClusterState, store: StoreContent) ->
         )
         remedy = "correct the paths, or set etcd_preset to cfssl to build a new cluster"
         return CertificatePlan(refusals=(f"{state.name}: {preset}, found no etcd on its hosts; {remedy}",))
-    certificates, notes = existing_certificates(state, store), []
+    certificates = existing_certificates(state, store)
+    notes = []
     due: dict[str, str] = {}  # the reason, by name
     for certificate in certificates:
         reason = certificate.due(desired.now, desired.renewal)
@@ -98,7 +99,8 @@ def missing_cas(member: MemberState, state: ClusterState) -> dict[str, str]:
         return {}
     texts: dict[str, str] = {}
     for sibling in state.members:
-        theirs, paths = sibling.paths, member.paths
+        theirs = sibling.paths
+        paths = member.paths
         for path, other in ((paths.trusted_ca, theirs.trusted_ca), (paths.peer_trusted_ca, theirs.peer_trusted_ca)):
             if member.host.lacks(path) and (text := sibling.host.texts.get(other)):
                 texts.setdefault(path, text)
@@ -149,14 +151,18 @@ def _client_due(desired: Desired, state: ClusterState, store: StoreContent) -> s
         return None  # it is a copy of another client's
     if store.client.certificate is None or store.client.key is None:
         return "missing"
-    info, until, renewal = describe(store.client.certificate), describe(store.ca.certificate).not_after, desired.renewal
+    info = describe(store.client.certificate)
+    until = describe(store.ca.certificate).not_after
+    renewal = desired.renewal
     days = renewal.days(state.members[0].settings)
     return due_by_date(info, until, now=desired.now, renew_days=days, force=renewal.force)
 
 
 def _cannot_sign(due: Sequence[ExistingCertificate], state: ClusterState, store: StoreContent) -> str:
     """Return why certificates that are due cannot be issued here, and what to do; empty if they can."""
-    ca, first, name = store.ca, due[0], describe(due[0].ca).subject
+    ca = store.ca
+    first = due[0]
+    name = describe(due[0].ca).subject
     remedy = BY_KUBESPRAY if is_kubesprays(state.members[0]) else BY_HAND
     if state.members[0].settings.etcd_preset == "kubeadm":
         remedy = BY_KUBEADM

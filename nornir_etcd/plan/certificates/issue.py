@@ -40,14 +40,17 @@ class _Signer(NamedTuple):
         if self.ca_pem is None:
             return "a new CA"
         certificate, key = (pair.certificate, pair.key) if pair else (None, None)
-        now, days, force = self.now, self.renewal.days(member.settings), self.renewal.force
+        now = self.now
+        days = self.renewal.days(member.settings)
+        force = self.renewal.force
         reason = due(certificate, key, ca_pem=self.ca_pem, request=request, now=now, renew_days=days, force=force)
         return with_shortfall(reason, describe(self.ca_pem), request, now=now) if reason else None
 
 
 def leaf_request(member: Member) -> LeafRequest:
     """Return the expected certificate of a member."""
-    settings, sans = member.settings, (*member.settings.etcd_extra_sans, *member.sources)
+    settings = member.settings
+    sans = (*member.settings.etcd_extra_sans, *member.sources)
     return member_request(member.name, member.address, sans, settings.etcd_cert_days, settings.etcd_key_type)
 
 
@@ -72,7 +75,9 @@ def plan_certificates(
     if not state.cluster.managed:
         return plan_existing(desired, state, store)
     refusals = (*_ca_refusals(state, store), *_address_refusals(state, desired.scope - moving))
-    issue, place, clients = list[Step](), list[Step](), list[Step]()
+    issue = list[Step]()
+    place = list[Step]()
+    clients = list[Step]()
     new_ca = ca_to_make(state, store)
     signer = _Signer(None if new_ca else store.ca.certificate, desired.now, desired.renewal)
     if new_ca == "cluster" and not refusals:
@@ -125,7 +130,9 @@ def _in_use(state: ClusterState, store: StoreContent) -> bool:
 
 def certificate_differences(member: MemberState, store: StoreContent) -> list[str]:
     """Return a short description of each difference between the certificate files here and on the host."""
-    host, paths, leaf = member.host, member.paths, store.leaves.get(member.name)
+    host = member.host
+    paths = member.paths
+    leaf = store.leaves.get(member.name)
     contents = {paths.trusted_ca: store.trusted}
     if leaf is not None:
         contents |= {paths.certificate: leaf.certificate, paths.key: leaf.key}
@@ -156,7 +163,8 @@ def without_key(member: MemberState, store: StoreContent) -> bytes | None:
     The rest stays, because others use it. None if the file stays as it is: only its owner can read it, or the
     controller does not have that key, so this may be the only copy.
     """
-    text, file = member.host.texts.get(member.paths.ca, "").encode(), member.host.files.get(member.paths.ca)
+    text = member.host.texts.get(member.paths.ca, "").encode()
+    file = member.host.files.get(member.paths.ca)
     private_keys = keys.blocks(text)
     if not private_keys or file is None or not file.is_open or not all(_has_key(store, key) for key in private_keys):
         return None
@@ -201,10 +209,12 @@ def _foreign_ca(member: MemberState, store: StoreContent, trusting: Collection[s
 
     If all hosts have another CA, somebody is replacing it. If `others` have the controller's, one file was overwritten.
     """
-    paths, folder = member.paths, member.settings.generate_certs_dir
+    paths = member.paths
+    folder = member.settings.generate_certs_dir
     general = [paths.ca] if member.settings.etcd_ca == "cluster" else []
     for path in filter(member.host.has, (*general, f"{paths.etcd}/{CA}")):
-        text, is_general = member.host.texts.get(path, ""), path == paths.ca
+        text = member.host.texts.get(path, "")
+        is_general = path == paths.ca
         if not store.known:
             remedy = "copy the cluster's ca.pem and ca-key.pem there"
             return f"{member.name}: {path}: the host has a CA and {folder} has none; {remedy}"
@@ -227,7 +237,8 @@ def _address_refusals(state: ClusterState, scope: frozenset[str]) -> Iterator[st
     differs.
     """
     for member in state.on(scope):
-        entry, request = state.owner_of_data(member), leaf_request(member)
+        entry = state.owner_of_data(member)
+        request = leaf_request(member)
         for host in [endpoint.host for endpoint in map(place_of, entry.peer_urls if entry else ()) if endpoint]:
             if not covers(request.dns_names, request.ip_addresses, host):
                 names = f"for {member.address} and not for {host}, its address in the live member list"

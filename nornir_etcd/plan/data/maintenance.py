@@ -25,7 +25,7 @@ from nornir_etcd.plan.gate.voters import lost_quorum
 from nornir_etcd.plan.members.leaders import leader_steps
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
 from nornir_etcd.plan.step import Plan, Step
-from nornir_etcd.plan.wellness import ailment
+from nornir_etcd.plan.wellness import health_problem
 from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
 
@@ -48,7 +48,7 @@ def _plan(desired: Desired, state: ClusterState) -> Plan:
         return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
     statuses = {member.name: member.status for member in state.members if member.status}
     planned = (_plan_full if space.nospace_alarms(state) else _plan_due)(desired, state, statuses)
-    if (planned.steps or planned.refusals) and (problem := ailment(state)):
+    if (planned.steps or planned.refusals) and (problem := health_problem(state)):
         return Plan(refusals=(f"{state.name}: not maintained: {problem}; {SEE}",), final=True)
     return planned
 
@@ -169,12 +169,14 @@ def _defragmentation(state: ClusterState, reasons: dict[str, str], revision: int
     """
     steps = []
     for member in sorted(state.on(reasons), key=lambda member: member.name == state.leader):
-        is_leader, others = member.name == state.leader, state.healthy - {member.name}
+        is_leader = member.name == state.leader
+        others = state.healthy - {member.name}
         action = Action.DEFRAGMENT_OFFLINE if _must_stop(member) else Action.DEFRAGMENT
         if is_leader and others:
             steps.append(move_leader_first(member.name, others, action))
         reason = f"{reasons[member.name]} ({'the leader, last' if is_leader else 'a follower'})"
-        margin, compacted = str(margin_without(member, state)), revision or compacted_revision(state)
+        margin = str(margin_without(member, state))
+        compacted = revision or compacted_revision(state)
         step = Step(member.name, action, reason, disruptive=True, margin=margin, revision=compacted)
         if action is Action.DEFRAGMENT_OFFLINE:
             step = replace(step, reason=f"{reason}; it is stopped meanwhile, since its release could damage data")
@@ -223,7 +225,7 @@ def _before_stops(steps: list[Step], desired: Desired, state: ClusterState) -> l
 
 def step_refusal(step: Step, state: ClusterState, desired: Desired) -> str:
     """Return why a new, deep observation does not allow a step of this plan; empty if it does."""
-    if problem := ailment(state):
+    if problem := health_problem(state):
         return f"{step.host}: {step.action} was not started: {problem}; {SEE}"
     if step.action in DEFRAGMENTS and (why := _obstacle(state.member(step.host), state, desired)):
         return f"{step.host}: not defragmented; {why}"

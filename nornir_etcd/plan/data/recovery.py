@@ -127,7 +127,8 @@ def _plan_new_cluster(desired: Desired, state: ClusterState, source: SourceDisk 
 
 def _rebuild(desired: Desired, state: ClusterState, source: SourceDisk, before: Waves) -> Plan:
     """Stop everything, and rebuild the cluster from the newest disk."""
-    member, readable = source.member, [host for host in state.members if host.host.error is None]
+    member = source.member
+    readable = [host for host in state.members if host.host.error is None]
     first = [*before, *stopping(readable, "the recovery", "no two members may form a quorum later")]
     first = [wave for wave in first if wave]
     method = "its log is replayed on a copy, which is restored"
@@ -171,7 +172,8 @@ def _plan_completion(desired: Desired, state: ClusterState, store: StoreContent)
     """Plan the steps after the new cluster has started: the other hosts join, and then their API servers start."""
     readable = [member for member in state.members if member.host.error is None]
     scope = frozenset(member.name for member in readable)
-    new, rebuilt = joins(state) & scope, rebuilt_member(state)
+    new = joins(state) & scope
+    rebuilt = rebuilt_member(state)
     if rebuilt is not None:
         lost = [member for member in readable if member.entry is None and member.has_data]
         kept = [member for member in readable if member is not rebuilt and member.host.has(member.paths.stopped)]
@@ -206,7 +208,8 @@ def _uncommitted(state: ClusterState, member: MemberState) -> tuple[LogEntry, ..
 
 def _refusals(desired: Desired, state: ClusterState) -> Iterator[str]:
     """Yield why the cluster must not be rebuilt, one line each."""
-    lost, name = desired.recovery.lost, state.name
+    lost = desired.recovery.lost
+    name = state.name
     source = source_of(state, desired.recovery)
     # A voter may look like a learner that never started: the database of a killed member is older than its log.
     voters = source.disk.members if source else ()
@@ -241,7 +244,8 @@ def _voter_refusals(state: ClusterState, lost: frozenset[str], voters: Sequence[
 
 
 def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[str]:
-    data, host = member.host.data, member.host
+    data = member.host.data
+    host = member.host
     if host.error is not None:
         if member.name not in lost:
             remedy = f"start the host, or pass {argument('lost')} {member.name} if its disk is gone for good"
@@ -260,7 +264,8 @@ def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[str]
 
 def _consequence(desired: Desired, state: ClusterState, source: SourceDisk) -> str:
     """Return what the operator confirms."""
-    log, lost = source.disk.log, desired.recovery.lost
+    log = source.disk.log
+    lost = desired.recovery.lost
     gone = [member.name for member in state.members if member.name in lost or not member.has_data]
     missing = f"a write that only {' and '.join(gone)} had is lost" if gone else "nothing is known to be lost"
     if log.damage:
@@ -275,7 +280,8 @@ def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
     """Yield what each disk has, which one is the newest, and the writes beyond its commit index."""
     newest = source_of(state, recovery)
     for source in _sources(state, recovery):
-        member, log = source.member, source.disk.log
+        member = source.member
+        log = source.disk.log
         line = f"{member.name}: term {log.term}, index {log.index}, committed up to {log.commit}"
         line += f", written {age_of(timedelta(seconds=member.host.clock - source.disk.written_at))} ago"
         if newest is not None and member.name == newest.member.name:

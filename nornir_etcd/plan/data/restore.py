@@ -101,7 +101,8 @@ def plan_restore(desired: Desired, state: ClusterState, store: StoreContent) -> 
 
 def _plan_data(desired: Desired, state: ClusterState, restoration: Restoration, before: Waves) -> Plan:
     """Return the plan, with all that happens to the cluster. The steps in `before` prepare the hosts."""
-    members, notes = state.members, tuple(_notes(desired, state, restoration))
+    members = state.members
+    notes = tuple(_notes(desired, state, restoration))
     if refusals := tuple(_refusals(state, restoration)):
         return Plan(refusals=refusals, notes=notes)
     in_place = _in_place(state, restoration.token)
@@ -207,8 +208,10 @@ def _serves(state: ClusterState) -> bool:
 
 def _refusals(state: ClusterState, restoration: Restoration) -> Iterator[str]:
     """Yield why the cluster cannot be restored, one line each."""
-    settings, name = state.members[0].settings, f"{state.name}: {restoration.name}"
-    manifest, version = restoration.manifest, parse_version(settings.etcd_version)
+    settings = state.members[0].settings
+    name = f"{state.name}: {restoration.name}"
+    manifest = restoration.manifest
+    version = parse_version(settings.etcd_version)
     if manifest is not None and parse_version(manifest.etcd_version).line != version.line:
         minor = ".".join(map(str, parse_version(manifest.etcd_version).line))
         fault = f"expected etcd_version {minor}, which wrote the data, found {settings.etcd_version}"
@@ -226,7 +229,9 @@ def _refusals(state: ClusterState, restoration: Restoration) -> Iterator[str]:
 
 
 def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[str]:
-    data, apiserver, at = member.data, member.host.apiserver, f"{member.name}: {member.settings.etcd_data_dir}"
+    data = member.data
+    apiserver = member.host.apiserver
+    at = f"{member.name}: {member.settings.etcd_data_dir}"
     if isinstance(data, Unknown):
         yield f"{at} could not be read: {data.reason}; nothing is changed while its state is unclear"
     elif data.state == "other" and not {"member"} >= {name.partition("/")[0] for name in data.content}:
@@ -243,7 +248,8 @@ def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[st
     is_restored = restoration.token in progress.restored_tokens(member)
     if is_restored or isinstance(volumes, Unknown) or member.paths.data not in volumes:
         return
-    free, needed = volumes[member.paths.data].free, restoration.size + LOG_BYTES
+    free = volumes[member.paths.data].free
+    needed = restoration.size + LOG_BYTES
     if free < needed:
         mib = 1024 * 1024
         remedy = room_remedy(member, "make room", needed - free)
@@ -252,7 +258,9 @@ def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[st
 
 def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> Iterator[str]:
     """Yield what the operator should know before the restore."""
-    name, manifest, version = restoration.name, restoration.manifest, state.members[0].settings.etcd_version
+    name = restoration.name
+    manifest = restoration.manifest
+    version = state.members[0].settings.etcd_version
     if manifest is None:
         yield f"{name}: no manifest is used, so nothing checks which cluster it belongs to, and how old it is"
         if not restoration.checksum:

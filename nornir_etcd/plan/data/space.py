@@ -60,7 +60,8 @@ def warning_limit(member: MemberState, state: ClusterState) -> float:
 
 def is_fragmented(member: MemberState, status: MemberStatus, state: ClusterState) -> bool:
     """Whether defragmenting a member pays: much of its file is free, or some is and the file is near the quota."""
-    settings, free = member.settings, status.db_size - status.db_size_in_use
+    settings = member.settings
+    free = status.db_size - status.db_size_in_use
     percent = 100 * free / max(1, status.db_size)
     if status.db_size > warning_limit(member, state) and percent > LEAST_FREE_PERCENT:
         return True

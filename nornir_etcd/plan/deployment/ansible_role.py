@@ -57,7 +57,8 @@ def role_members(state: ClusterState) -> list[MemberState]:
 
 def present_layout(member: MemberState) -> Layout:
     """Return the current paths of the member's files: the role's paths, until it has our manifest."""
-    paths, flags = member.paths, _flags(member)
+    paths = member.paths
+    flags = _flags(member)
     if not flags:
         return paths
     return paths._replace(
@@ -100,7 +101,8 @@ def role_notes(state: ClusterState, manifests: Mapping[str, str]) -> tuple[str, 
     roles = role_members(state)
     if not roles:
         return ()
-    paths, shared = roles[0].paths, _sharing_certificate(roles)
+    paths = roles[0].paths
+    shared = _sharing_certificate(roles)
     files = "and still started with its files"
     if len(shared) > 1:
         files = f"with one certificate and key for {', '.join(shared)}: a stolen key impersonates every member"
@@ -134,7 +136,8 @@ def _changed(present: str, expected: str) -> Iterator[str]:
     """Yield the changes of flags and image, each with its reason."""
     if (image := image_of(present)) != image_of(expected):
         yield f"image: {image} becomes {image_of(expected)} (etcd_image)"
-    old, new = _comparable_flags(present), _comparable_flags(expected)
+    old = _comparable_flags(present)
+    new = _comparable_flags(expected)
     for name, value in new.items():
         if name not in FILES and old.get(name) != value:
             reason = f" ({REASONS[name]})" if name in REASONS else ""
@@ -161,7 +164,8 @@ def _sharing_certificate(roles: Iterable[MemberState]) -> list[str]:
     """Return the hosts whose members serve the same certificate, or have it at the role's path."""
     hosts: dict[str, list[str]] = defaultdict(list)
     for member in roles:
-        file, served = member.host.files.get(next(iter(member.paths.links))), member.endpoint.served_client
+        file = member.host.files.get(next(iter(member.paths.links)))
+        served = member.endpoint.served_client
         if not isinstance(served, Unknown):
             hosts[hashlib.sha256(served).hexdigest()].append(member.name)
         elif file is not None and file.kind == "file" and file.sha256:

@@ -63,7 +63,8 @@ def move_reason(member: MemberState) -> str:
 
 def undo_move(state: ClusterState, host: str) -> Step | str:
     """Return the step that moves a failed member back to its former form, or why that is not done."""
-    member, again = state.member(host), "run the same command again"
+    member = state.member(host)
+    again = "run the same command again"
     if member.host.error is not None:
         return f"not moved back, since the host does not answer: {member.host.error.reason}; {again}"
     if not move_has_begun(member):

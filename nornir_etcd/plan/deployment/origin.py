@@ -128,7 +128,9 @@ def _text(member: MemberState) -> str:
 
     Empty if the manifest or unit is ours, the Ansible role's, missing, or the one that the inventory describes.
     """
-    path, text, certificate = member.starting_file, member.present, member.flag("cert-file")
+    path = member.starting_file
+    text = member.present
+    certificate = member.flag("cert-file")
     if member.form.can_start and (not text or (not member.paths.foreign and (trusted_ca(text) or is_roles(member)))):
         return ""
     if isinstance(member.written_flags, Unknown) and not member.hidden_by:
@@ -230,7 +232,8 @@ def unclaimed(member: MemberState) -> Fault | None:
 
 def _address(member: MemberState) -> str:
     """Return that etcd cannot use the inventory's address on this host; empty if that is uncertain."""
-    host, status = member.host, member.status
+    host = member.host
+    status = member.status
     listeners = () if isinstance(host.listeners, Unknown) else host.listeners
     # The kernel may allow etcd to listen on an address that does not exist yet (ip_nonlocal_bind).
     if host.has_address is False and all(listener.address != member.address for listener in listeners):

@@ -36,8 +36,10 @@ def tool_notes(members: Sequence[MemberState], desired: Desired) -> tuple[str, .
     """
     if not members or isinstance(members[0].written_flags, Unknown):
         return ()
-    first, text = members[0], desired.manifests[members[0].name]
-    old, new = command_flags(first.present or ""), command_flags(text)
+    first = members[0]
+    text = desired.manifests[members[0].name]
+    old = command_flags(first.present or "")
+    new = command_flags(text)
     flags = {name: new.get(name, "") for name in {**old, **new} if new.get(name) != old.get(name)}
     if first.settings.etcd_preset == "kubeadm":
         updates_config = "version" in desired.allowed and desired.kubeadm_config is not None
@@ -94,7 +96,8 @@ def former_files(member: MemberState) -> tuple[str, ...]:
     A control plane host of kubeadm needs the CA's key to renew its client certificate. An API server, kubespray's
     clients on the host and another etcd there keep theirs.
     """
-    host, paths = member.host, member.paths
+    host = member.host
+    paths = member.paths
     apiserver = host.apiserver.manifest if isinstance(host.apiserver, ApiServerState) else host.apiserver
     if host.beside or isinstance(apiserver, Unknown):
         return ()
@@ -142,10 +145,12 @@ def _of_kubespray(member: MemberState, flags: Mapping[str, str], text: str) -> I
 
 def with_kubeadm_config(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     """Return the plan with a last step that writes the version into kubeadm's configuration, if that was asked for."""
-    config, member = desired.kubeadm_config, state.members[0]
+    config = desired.kubeadm_config
+    member = state.members[0]
     if config is None or "version" not in desired.allowed:
         return planned
-    tag, option = member.settings.etcd_version, f"{state.name}: {argument('update_kubeadm_config')}"
+    tag = member.settings.etcd_version
+    option = f"{state.name}: {argument('update_kubeadm_config')}"
     if member.settings.etcd_preset != "kubeadm":
         return Plan(refusals=(f"{option}: expected a cluster of kubeadm, found another; leave it out",))
     if isinstance(config, Unknown):

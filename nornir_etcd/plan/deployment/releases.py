@@ -53,7 +53,8 @@ def with_present_releases(state: ClusterState, *, upgrades: bool) -> Cluster:
     """
     members = []
     for member, present in zip(state.cluster.members, state.members, strict=True):
-        settings, (name, _, tag) = member.settings, image_of(present.present or "").rpartition(":")
+        settings = member.settings
+        (name, _, tag) = image_of(present.present or "").rpartition(":")
         is_open = upgrades or not (state.cluster.managed or "etcd_version" in member.given)
         is_other = version_or_none(tag) not in {None, parse_version(settings.etcd_version)}
         if is_open and is_other and not has_older_program(present):
@@ -65,7 +66,8 @@ def with_present_releases(state: ClusterState, *, upgrades: bool) -> Cluster:
 
 def has_older_program(member: MemberState) -> bool:
     """Whether another tool has put an older release on a member's disk than the one that still runs."""
-    running, on_disk = version_or_none(member.other_release), version_or_none(release_of(member.manifest or ""))
+    running = version_or_none(member.other_release)
+    on_disk = version_or_none(release_of(member.manifest or ""))
     return running is not None and (on_disk is None or on_disk < running)
 
 
@@ -97,7 +99,8 @@ def downgrade_refusal(state: ClusterState) -> str:
 
 
 def _downgrade_fault(state: ClusterState) -> Fault | None:
-    expected, newest = state.members[0].settings.etcd_version, newest_release(state)
+    expected = state.members[0].settings.etcd_version
+    newest = newest_release(state)
     if newest is None or newest <= parse_version(expected):
         return None
     remedy = f"set etcd_version to {tag_of(state, newest)} in the inventory"
@@ -133,7 +136,8 @@ def _version_faults(state: ClusterState) -> dict[str, Fault]:
     """Return the faults by host, or the only one by the cluster's name."""
     if older := _downgrade_fault(state):
         return {state.name: older}
-    expected, newest = expected_release(state), newest_release(state)
+    expected = expected_release(state)
+    newest = newest_release(state)
     remedy = f"run `nornir-etcd upgrade --to {state.members[0].settings.etcd_version}`"
     if newest and newest < expected and state.life != "live":
         later = "run `nornir-etcd upgrade` when the members run"

@@ -36,10 +36,13 @@ def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tup
     alone: list[tuple[Step, ...]] = []
     refusals: list[str | None] = []
     for member in state.on(diffs.keys() - state.healthy):
-        diff, refused = diffs[member.name], runtime_refusal(member)
-        action, reason = Action.START_MEMBER, "the member has never started"
+        diff = diffs[member.name]
+        refused = runtime_refusal(member)
+        action = Action.START_MEMBER
+        reason = "the member has never started"
         if member.is_moving:
-            action, reason = Action.MOVE_MEMBER, moves.move_reason(member)
+            action = Action.MOVE_MEMBER
+            reason = moves.move_reason(member)
         elif member.has_data:
             reason = "the member is down and its manifest differs" if diff else "its service is stopped"
         step = Step(member.name, action, reason, diff=diff)
@@ -122,7 +125,9 @@ def rolling(
     by_then = replace(state, healthy=state.healthy | diffs.keys())
     for member in sorted(state.on(diffs.keys() & state.healthy), key=lambda member: member.name == state.leader):
         refusals.append(stop_refusal(member, by_then, accept_downtime=desired.accept_downtime))
-        role, diff, member_action = "a follower", diffs[member.name], action
+        role = "a follower"
+        diff = diffs[member.name]
+        member_action = action
         if member.name == state.leader:
             role = "the leader, restarted last"
             if candidates := by_then.healthy - {member.name}:
@@ -132,7 +137,8 @@ def rolling(
             is_newer = (version_or_none(present_version(member)) or ()) > parse_version(member.settings.etcd_version)
             reason = f"{'downgrade ' if is_newer else ''}to {member.settings.etcd_version}"
         elif member.is_moving:
-            reason, member_action = moves.move_reason(member), Action.MOVE_MEMBER
+            reason = moves.move_reason(member)
+            member_action = Action.MOVE_MEMBER
         elif is_roles(member):
             reason = "replaces the Ansible role's manifest"
         margin = str(margin_without(member, by_then))

@@ -59,7 +59,8 @@ def moved_members(state: ClusterState) -> list[str]:
 
 def _moved_entry(member: MemberState, state: ClusterState) -> MemberInfo | None:
     """Return the live member whose data is on the host, if the inventory has no host at its address."""
-    entry, peer_urls = state.owner_of_data(member), {member.peer_url for member in state.members}
+    entry = state.owner_of_data(member)
+    peer_urls = {member.peer_url for member in state.members}
     return entry if entry is not None and not peer_urls & set(entry.peer_urls) else None
 
 
@@ -112,7 +113,8 @@ def _list_refusals(state: ClusterState, new: frozenset[str]) -> Iterator[str]:
 
 def data_faults(member: MemberState, state: ClusterState) -> Iterator[Fault]:
     """Yield why etcd must not start from a host's data directory: the data is foreign, doubtful or lost."""
-    data, directory = member.host.data, member.settings.etcd_data_dir
+    data = member.host.data
+    directory = member.settings.etcd_data_dir
     if elsewhere := data_elsewhere(member) or log_elsewhere(member):
         yield elsewhere
     elif isinstance(data, Unknown):
@@ -121,7 +123,8 @@ def data_faults(member: MemberState, state: ClusterState) -> Iterator[Fault]:
         why = "its first start was interrupted, or its log is lost"
         remedy = "see the container's log, then run the same command again"
         if member.entry is not None and not never_started(member.entry):  # a kubelet restarts it for ever
-            why, remedy = "it has lost its data", returning(member.name)
+            why = "it has lost its data"
+            remedy = returning(member.name)
         yield Fault(f"{directory}: expected member/wal, found only member/snap: {why}", remedy)
     elif data.state == "other":
         remedy = "find out what needs it, and empty the directory or set etcd_data_dir to another one"
@@ -168,7 +171,8 @@ def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState)
         yield from filter(None, [_doubtful_data(member, data, state)])
     elif (data.cluster_id, data.node_id) != (state.cluster_id, entry.id if entry else None):
         expected = f"member {hexadecimal(entry.id)} of" if entry else "none, since it is no member of"
-        owner, remedy = state.owner_of_data(member), MOVE_AWAY
+        owner = state.owner_of_data(member)
+        remedy = MOVE_AWAY
         if owner is not None and not any(other.entry == owner for other in state.on(state.healthy)):
             remedy = f"member {owner.label} may need it: {MIXED_UP}"
         yield _foreign(member, data, f"{expected} cluster {hexadecimal(state.cluster_id)}", remedy)
@@ -226,7 +230,8 @@ def _disagreement(member: MemberState, disks: Mapping[str, DataDirectory], state
 
 def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Fault]:
     """Refuse to start a member that has lost its data. Only a bootstrap leaves a prepared directory."""
-    absent, entry = f"{member.settings.etcd_data_dir} is absent or empty", member.entry
+    absent = f"{member.settings.etcd_data_dir} is absent or empty"
+    entry = member.entry
     lost = "it lost its data and must not start again under its old ID"
     # An entry without client URLs does not prove that the member has never voted, but the guard directory does.
     if entry is not None and not (member.is_prepared and never_started(entry)):
@@ -267,6 +272,7 @@ def _user(manifest: str) -> tuple[int, bool]:
     """Return the user ID for etcd in a manifest, and whether that user can read the files of all users."""
     content = pod(manifest)
     etcd = container(content, "etcd")
-    user, capabilities = user_of(content["spec"], etcd), (etcd.get("securityContext") or {}).get("capabilities") or {}
+    user = user_of(content["spec"], etcd)
+    capabilities = (etcd.get("securityContext") or {}).get("capabilities") or {}
     keeps_all = {"ALL", "DAC_OVERRIDE"}.isdisjoint(capabilities.get("drop") or [])
     return user, user == 0 and (keeps_all or "DAC_OVERRIDE" in (capabilities.get("add") or []))

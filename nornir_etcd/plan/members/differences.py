@@ -197,13 +197,15 @@ def _by_data(
             remedy = "find out which host runs etcd with them, and move the copy on the other one away"
             differences.refuse(host.name, f"{both}; {remedy}")
         elif data.node_id in by_id:
-            holders[data.node_id], with_data[host.name] = host.name, by_id[data.node_id]
+            holders[data.node_id] = host.name
+            with_data[host.name] = by_id[data.node_id]
     return with_data
 
 
 def _with_data(host: MemberState, entry: LiveMember, differences: Differences) -> None:
     """Evaluate a member whose data is on its own host."""
-    has_moved, member = host.peer_url not in entry.peer_urls, f"member {hexadecimal(entry.id)}"
+    has_moved = host.peer_url not in entry.peer_urls
+    member = f"member {hexadecimal(entry.id)}"
     if has_moved and entry.runs and host.host.is_idle:
         copy = f"the data of {member}, which runs at {', '.join(entry.peer_urls)}"
         fault = f"holds {copy}, and no etcd runs here: it is a copy; move it away"
@@ -235,7 +237,8 @@ def _settle(host: MemberState, entry: LiveMember, purpose: Purpose) -> Change:
 
 def _leaves(host: MemberState, entry: LiveMember | None, cluster_id: int, differences: Differences) -> None:
     """Evaluate a host that must no longer be a member."""
-    data, has_files = host.data, host.has_manifest or (not host.paths.foreign and host.host.has(host.paths.etcd))
+    data = host.data
+    has_files = host.has_manifest or (not host.paths.foreign and host.host.has(host.paths.etcd))
     if entry is not None:
         clears = not isinstance(data, Unknown)
         differences.changes.append(_remove(entry, "remove", host.name)._replace(clears=clears))
@@ -322,7 +325,8 @@ def _remove(entry: LiveMember, purpose: Purpose, name: str) -> Change:
 
 def _unfit(host: MemberState) -> str:
     """Return why a member must not start on a host; empty if its data directory is missing or empty."""
-    data, expected = host.data, "expected an empty data directory"
+    data = host.data
+    expected = "expected an empty data directory"
     if isinstance(data, Unknown):
         return f"{expected}, found that it could not be read: {data.reason}; not adding the member"
     return f"{expected}, found {contents(data)}; {MOVE_AWAY}" if data.state in {"member", "other"} else ""
@@ -330,8 +334,10 @@ def _unfit(host: MemberState) -> str:
 
 def _without_data(host: MemberState, entry: LiveMember, differences: Differences) -> None:
     """Evaluate a member, identified by its peer URL, whose data is not on its host."""
-    member, remedy = f"member {hexadecimal(entry.id)}", "set etcd_data_dir to the directory with its data"
-    data, has_started = host.data, not never_started(entry)
+    member = f"member {hexadecimal(entry.id)}"
+    remedy = "set etcd_data_dir to the directory with its data"
+    data = host.data
+    has_started = not never_started(entry)
     if isinstance(data, Unknown) and entry.healthy:
         if entry.is_learner:
             differences.changes.append(_resume(host, entry))

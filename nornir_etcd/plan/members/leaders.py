@@ -29,7 +29,8 @@ def spread(candidates: Mapping[str, list[str]], machines: Mapping[str, Hashable]
             best = min(candidates[first], key=lambda host: load[machines[host]], default=leader)
             if load[machines[best]] + 1 < load[machines[leader]]:
                 load.update({machines[leader]: -1, machines[best]: 1})
-                leaders[first], is_settled = best, False
+                leaders[first] = best
+                is_settled = False
     return list(leaders.values())
 
 

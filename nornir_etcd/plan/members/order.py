@@ -89,7 +89,8 @@ class Stage(NamedTuple):
 
 def in_safe_order(changes: Sequence[Change]) -> tuple[tuple[Change, ...], tuple[Change, ...]]:
     """Return the changes in the safest order, and those that cannot be ordered because they wait for each other."""
-    pending, in_order = list(changes), []
+    pending = list(changes)
+    in_order = []
     while ready := [change for change in pending if not _waits(change, pending)]:
         first = min(ready, key=lambda change: (_rank(change), _unlocks(change, pending)))
         pending.remove(first)
@@ -180,12 +181,14 @@ def steps_of(stage: Stage, leader: int) -> Iterator[Step]:
         stage: a stage in the sequence.
         leader: the leader's member ID; 0 if unknown.
     """
-    change, action = stage.change, stage.action
+    change = stage.change
+    action = stage.action
     has_moved_leader = action == Action.READDRESS_MEMBER and change.kind == "update"
     if stage.stops and change.id == leader and not has_moved_leader:
         reason = "the leader is stopped next: another member takes over, which avoids an election"
         yield Step(change.name, Action.MOVE_LEADER, reason, member_id=change.id)
-    reason, margin = f"{change.purpose}{_about(change, action)}", str(stage.least)
+    reason = f"{change.purpose}{_about(change, action)}"
+    margin = str(stage.least)
     yield Step(change.name, action, reason, stage.stops, margin, member_id=change.id, peer_url=change.peer_url)
     if action == Action.PROMOTE_MEMBER:
         yield Step(change.name, Action.AWAIT_MEMBER, "it votes from now on")

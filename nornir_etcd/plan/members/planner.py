@@ -89,7 +89,8 @@ def _at_new_addresses(desired: Desired, state: ClusterState, store: StoreContent
     if not moving or any(member.host.error is not None or is_blind(member.endpoint) for member in staying):
         return Plan(refusals=(no_quorum(state, REMEDY),))
     if not staying and len(moving) > 1:
-        (former, *_), first = lost_addresses(moving[0]), moving[0].name
+        (former, *_) = lost_addresses(moving[0])
+        first = moving[0].name
         command = f"`ip address add {former} dev INTERFACE`, also in the inventory"
         fault = "all hosts have other addresses, so no member finds another"
         return Plan(refusals=(f"{state.name}: {fault}; give {first} its former address back ({command})",))

@@ -113,7 +113,8 @@ def judge_upgrade(desired: Desired, state: ClusterState, begun: Collection[str] 
     versions = releases.running_releases(state)
     for name in [name for name in begun if isinstance(versions[name], Unknown)]:
         del versions[name]
-    expected, available = releases.expected_release(state), sorted(releases.tags(state))
+    expected = releases.expected_release(state)
+    available = sorted(releases.tags(state))
     return judge_change(versions, expected, facts(state, desired.manifests), available)
 
 
@@ -141,7 +142,9 @@ def _runs_another_image(member: MemberState) -> bool:
 
     If a kubelet does not apply a new manifest, for example because it is stopped, it also leaves such a container.
     """
-    container, images, expected = member.host.container, member.host.images, member.settings.etcd_image
+    container = member.host.container
+    images = member.host.images
+    expected = member.settings.etcd_image
     if container is None or not container.running or isinstance(images, Unknown) or expected not in images:
         return False
     return images[expected] != container.image_id
@@ -201,7 +204,8 @@ def _finish(member: MemberState, state: ClusterState, diff: str | None) -> Step:
 
 def _nothing_to_do(state: ClusterState) -> tuple[str, ...]:
     """Return what to report if there is nothing to do."""
-    expected, lagging = state.members[0].settings.etcd_version, []
+    expected = state.members[0].settings.etcd_version
+    lagging = []
     for member in state.members:
         if not has_arrived(member, state):
             version = f"runs {member.status.version}" if member.status else "does not report its version"

@@ -174,7 +174,8 @@ def _floors(change: VersionChange) -> Iterator[str]:
         below = [name for name, version in change.running.items() if version.line < change.expected.line]
         lower = change.by_version(below)
     elif change.kind == "downgrade-minor":
-        lower, verb = {change.expected: "etcd_version"}, "choose"
+        lower = {change.expected: "etcd_version"}
+        verb = "choose"
     for version, names in lower.items():
         if missed := versions.missed_floors(version):
             least = missed[-1].least
@@ -220,7 +221,8 @@ def _present(change: VersionChange) -> Iterator[str]:
             yield _advise(f"{names}: data", "members that are known to hold the same", actual, remedy)
         newest = _newest(version, change.available)
         if newest and change.kind == "minor" and version.line < change.expected.line:
-            actual, remedy = f"{version}; {newest} {_NOT_LOOKED_UP}", f"upgrade to {newest} or later first"
+            actual = f"{version}; {newest} {_NOT_LOOKED_UP}"
+            remedy = f"upgrade to {newest} or later first"
             yield _advise(names, "the newest patch before the next minor", actual, remedy)
 
 
@@ -253,7 +255,8 @@ def _v2(change: VersionChange) -> Iterator[str]:
     """
     unchecked: dict[str, list[str]] = defaultdict(list)
     for name in change.into_v3_only:
-        clean, flags = change.facts.v2_clean.get(name, NOT_READ), change.facts.present_flags.get(name, NOT_READ)
+        clean = change.facts.v2_clean.get(name, NOT_READ)
+        flags = change.facts.present_flags.get(name, NOT_READ)
         remedy = _PUT_TOOL
         if clean is True:
             continue
@@ -269,7 +272,8 @@ def _v2(change: VersionChange) -> Iterator[str]:
             continue
         yield _refuse(f"{name}: v2 store", "no custom data, on which 3.6 does not start", actual, remedy)
     for reason, names in unchecked.items():
-        actual, remedy = f"the v2 API off now, and no check ({reason})", "if it was ever on, 3.6 may not start"
+        actual = f"the v2 API off now, and no check ({reason})"
+        remedy = "if it was ever on, 3.6 may not start"
         subject = f"{', '.join(names)}: v2 store"
         yield _advise(subject, "a check that finds no custom data", actual, f"{remedy}: {_PUT_TOOL}")
 
@@ -301,7 +305,8 @@ def _downgrade(change: VersionChange) -> Iterator[str]:
 
 def _protocol(change: VersionChange) -> Iterator[str]:
     """Old binaries need the old protocol and storage. An upgrade requires the cluster to have the previous version."""
-    cluster, expected = change.facts.cluster_version, change.expected
+    cluster = change.facts.cluster_version
+    expected = change.expected
     if change.kind == "rollback":
         reported = {"cluster version": cluster}
         reported |= {f"{name}: storage version": version for name, version in change.facts.storage.items()}

@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping
 
 from nornir_etcd.etcd.urls import normal_url, urls_in
 from nornir_etcd.etcd.versions import Version, version_or_none
-from nornir_etcd.model.manifest import but_for_trust, command_flags, image_of, manifest_diff, starts_alike
+from nornir_etcd.model.manifest import command_flags, image_of, manifest_diff, starts_alike, without_ca_fingerprint
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
@@ -27,8 +27,10 @@ def undo_manifest(state: ClusterState, manifests: Mapping[str, str], host: str) 
     member = state.member(host)
     if stays := _left_alone(member, state, manifests[host]):
         return stays
-    paths, former, present = member.paths, member.former_manifest or "", member.manifest or ""
-    if but_for_trust(former) == but_for_trust(present):
+    paths = member.paths
+    former = member.former_manifest or ""
+    present = member.manifest or ""
+    if without_ca_fingerprint(former) == without_ca_fingerprint(present):
         return "not rolled back, since only the trusted CAs differ in its manifest; see its log"
     # A manifest that was replaced more than a day ago belongs to an earlier change.
     recent = member.was_replaced and member.host.clock - member.written <= OF_THIS_UPGRADE.total_seconds()
@@ -36,13 +38,15 @@ def undo_manifest(state: ClusterState, manifests: Mapping[str, str], host: str) 
         why = f"{paths.former} holds no usable manifest that was replaced within the last day"
         return f"not rolled back, since {why}; see the container and its log"
     # One of several members may serve others, even if it does not answer the controller. A single member serves nobody.
-    refused, margin = _outdated(member, state), ""
+    refused = _outdated(member, state)
+    margin = ""
     if len(state.members) > 1:
         margin = str(margin_without(member, state))
         refused = refused or stop_refusal(member, state)
     if refused:
         return f"not rolled back: {refused}"
-    to, from_ = _release_in(former), _release_in(present)
+    to = _release_in(former)
+    from_ = _release_in(present)
     failed = f"{from_} did not come up: back to {to}, from" if to != from_ else "it did not come up: back to"
     diff = manifest_diff(present, former, paths.manifest)
     return Step(host, Action.ROLL_BACK_MEMBER, f"{failed} {paths.former}", margin=margin, diff=diff)
@@ -54,7 +58,7 @@ def by_hand(state: ClusterState, hosts: Collection[str]) -> str:
         member
         for member in state.on(hosts)
         if image_of(member.former_manifest or "")
-        and but_for_trust(member.former_manifest or "") != but_for_trust(member.manifest or "")
+        and without_ca_fingerprint(member.former_manifest or "") != without_ca_fingerprint(member.manifest or "")
     ]
     if not members or any(_outdated(member, state) for member in members):
         return ""
@@ -71,7 +75,7 @@ def _left_alone(member: MemberState, state: ClusterState, expected: str) -> str:
     if image_of(member.manifest or "") != image_of(expected):
         return f"nothing to roll back: {member.paths.manifest} does not have the new image"
     if has_arrived(member, state):
-        if not starts_alike(but_for_trust(member.manifest or ""), but_for_trust(expected)):
+        if not starts_alike(without_ca_fingerprint(member.manifest or ""), without_ca_fingerprint(expected)):
             return "nothing to roll back: its files were not replaced, and it still answers"
         return f"not rolled back, since it now answers as expected; {again}"
     return ""
@@ -86,13 +90,15 @@ def _differs(former: str, present: str) -> bool:
 
 def _outdated(member: MemberState, state: ClusterState) -> str:
     """Return why a member can no longer start with its previous manifest; empty if it can."""
-    former, entry = member.former_manifest or "", member.entry
+    former = member.former_manifest or ""
+    entry = member.entry
     url = command_flags(former).get("initial-advertise-peer-urls", "")
     if entry is not None and url and not set(map(normal_url, urls_in(url))) & set(entry.peer_urls):
         return f"the member is now at {', '.join(entry.peer_urls)}, and the former manifest has {url}"
     if member.has_other_data(former):
         return f"its data is in {member.paths.data}, and the former manifest starts etcd on other data"
-    from_, to = _release_in(member.manifest or ""), _release_in(former)
+    from_ = _release_in(member.manifest or "")
+    to = _release_in(former)
     if from_ is None or to is None:
         return ""  # it has the same image: see _differs
     return may_go_back(from_, to, still_on_old=_keeps_protocol(state, to)) or ""

@@ -10,7 +10,9 @@ from nornir_etcd.etcd.prefixes import USUAL, Prefixes
 from nornir_etcd.etcd.resources import kubectl_name
 from nornir_etcd.report.usage.model import OTHER, KeyUsage, ResourceUsage, Share, UsageReport
 
-RESOURCES, NAMESPACES, KEYS = 50, 20, 20
+RESOURCES = 50
+NAMESPACES = 20
+KEYS = 20
 """How many are listed."""
 MOST_NAMESPACES = 10_000
 """Namespaces whose sums over all resources are exact: as many as Kubernetes supports."""
@@ -86,12 +88,18 @@ class Tally:
 
     def __init__(self, keys: Iterable[StoredKey], prefixes: Prefixes | None = None) -> None:
         self._prefixes = prefixes or Prefixes()
-        self._total, self._namespaces, self._helm = _Sum(), _Sum(), _Sum()
+        self._total = _Sum()
+        self._namespaces = _Sum()
+        self._helm = _Sum()
         self._largest: list[tuple[int, StoredKey]] = []
         self._most_revised: list[tuple[int, StoredKey]] = []
-        folder, place, sums, helm = None, place_of(b""), _Sum(), None
+        folder = None
+        place = place_of(b"")
+        sums = _Sum()
+        helm = None
         prefix = b""
-        least_size, least_revisions = 0, 1
+        least_size = 0
+        least_revisions = 1
         for stored in keys:
             key, size, revisions, _ = stored
             if (its_folder := key[: key.rfind(b"/") + 1]) != folder:

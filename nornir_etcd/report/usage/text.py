@@ -11,7 +11,8 @@ from nornir_etcd.report.usage.advice import FIRST, LARGE
 from nornir_etcd.report.usage.clients import MANY_LEASES, MANY_WATCHERS, lease_text
 from nornir_etcd.report.usage.model import KeyUsage, MemberUsage, Share, UsageReport
 
-ROWS, KEY_ROWS = 10, 5
+ROWS = 10
+KEY_ROWS = 5
 """Rows of a short table."""
 FIGURES = (
     "keys",
@@ -64,7 +65,8 @@ def usage_sentence(usage: UsageReport) -> str:
 
 def usage_facts(usage: UsageReport) -> Iterator[str]:
     """Yield what was counted, how it has grown, and what could not be seen."""
-    total, in_use = usage.total, f", {size(usage.db_size_in_use)} in use" if usage.db_size_in_use else ""
+    total = usage.total
+    in_use = f", {size(usage.db_size_in_use)} in use" if usage.db_size_in_use else ""
     compacted = f"compacted at {usage.compact_revision}" if usage.compact_revision else "never compacted"
     yield (
         f"{total.key_count:,} {'key takes' if total.key_count == 1 else 'keys take'} {size(total.size)} in a "
@@ -153,7 +155,8 @@ def former(part: Share | KeyUsage, usage: UsageReport) -> str:
 
 def growth(share: Share) -> str:
     """Return what was added: +1.20 MiB, +300 keys. Empty if nothing was, or if it is unknown."""
-    added_size, added_keys = share.added_size or 0, share.added_keys or 0
+    added_size = share.added_size or 0
+    added_keys = share.added_keys or 0
     parts = [f"{'-' if added_size < 0 else '+'}{size(abs(added_size))}"] if added_size else []
     return ", ".join([*parts, f"{added_keys:+,} key{'s' * (abs(added_keys) > 1)}"] if added_keys else parts)
 

@@ -7,9 +7,13 @@ from nornir_etcd.report.figures import size
 from nornir_etcd.report.usage.model import OTHER, Share, UsageReport
 from nornir_etcd.report.usage.text import growth, percent
 
-WIDTH, HEIGHT = 1200, 520
+WIDTH = 1200
+HEIGHT = 520
 COLOURS = 9
-LINE, LETTER, MARGIN, GAP = 17, 7.4, 7, 2
+LINE = 17
+LETTER = 7.4
+MARGIN = 7
+GAP = 2
 """Height of a line, average width of a letter, space before a text, and around a resource."""
 HEADING = 26
 LEAST_LETTERS = 6
@@ -52,11 +56,15 @@ def squarified(sizes: Sequence[int], box: Box) -> list[Box]:
     boxes: list[Box] = []
     while rest := sizes[len(boxes) :]:
         x, y, width, height = box
-        long, short, count = max(width, height), min(width, height), 1
+        long = max(width, height)
+        short = min(width, height)
+        count = 1
         shape = long / short / sum(rest)
         while count < len(rest) and _worst(rest[: count + 1], shape) <= _worst(rest[:count], shape):
             count += 1
-        thickness, left, start = long * sum(rest[:count]) / sum(rest), long * sum(rest[count:]) / sum(rest), 0.0
+        thickness = long * sum(rest[:count]) / sum(rest)
+        left = long * sum(rest[count:]) / sum(rest)
+        start = 0.0
         for part in rest[:count]:
             length = short * part / sum(rest[:count])
             boxes.append(
@@ -113,7 +121,8 @@ def _size(share: Share, usage: UsageReport) -> str:
 
 def _fitted(lines: Sequence[str], box: Box) -> list[str]:
     """Return the lines that fit into a box. The first one is shortened if needed; a figure is not."""
-    letters, rows = int((box.width - 1.5 * MARGIN) / LETTER), int((box.height - MARGIN) / LINE)
+    letters = int((box.width - 1.5 * MARGIN) / LETTER)
+    rows = int((box.height - MARGIN) / LINE)
     first = lines[0] if len(lines[0]) <= letters else f"{lines[0][: letters - 1]}…"
     if letters < min(LEAST_LETTERS, len(lines[0])) or rows < 1:
         return []

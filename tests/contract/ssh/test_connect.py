@@ -40,7 +40,8 @@ SECRET = f"PASS-{MARK}"
 
 
 def test_one_handshake_serves_many_commands_and_threads(sshd: Server, config: Config) -> None:
-    host, results = sshd.host(), []
+    host = sshd.host()
+    results = []
 
     def work(number: int) -> None:
         results.append(run_script(host, config, f"sleep 0.1; echo {number}", deadline=20, purpose="a test").stdout)
@@ -132,10 +133,8 @@ def test_one_of_several_keys_in_known_hosts_is_enough(
     """Also if it is of a type that sessions would not ask for first."""
     run("ssh-keygen", "-q", "-t", "rsa", "-N", "", "-f", tmp_path / "rsa")
     sshd = start_sshd(f"HostKey {tmp_path / 'rsa'}")
-    name, (former, rsa) = (
-        f"[127.0.0.1]:{sshd.port}",
-        [(tmp_path / one).read_text() for one in (f"{sshd.folder.name}/user.pub", "rsa.pub")],
-    )
+    name = f"[127.0.0.1]:{sshd.port}"
+    (former, rsa) = [(tmp_path / one).read_text() for one in (f"{sshd.folder.name}/user.pub", "rsa.pub")]
     (sshd.folder / "known_hosts").write_text(f"{name} {rsa}")
     connect(sshd.host(), config)
     own = (sshd.folder / "host.pub").read_text()
@@ -144,7 +143,8 @@ def test_one_of_several_keys_in_known_hosts_is_enough(
 
 
 def test_a_revoked_key_is_refused_and_a_certificate_authority_is_named(sshd: Server, config: Config) -> None:
-    known_hosts, own = sshd.folder / "known_hosts", (sshd.folder / "host.pub").read_text()
+    known_hosts = sshd.folder / "known_hosts"
+    own = (sshd.folder / "host.pub").read_text()
     line = known_hosts.read_text()
     known_hosts.write_text(f"{line}@revoked * {own}")
     for strict in (True, False):
@@ -275,19 +275,22 @@ def test_an_ipv6_host_behind_a_jump_host_is_reached(start_sshd: Callable[..., Se
     port = free_port()
     jump = start_sshd()
     sshd = start_sshd(f"ListenAddress [::1]:{port}")
-    known_hosts, ssh_config = sshd.folder / "known_hosts", sshd.folder / "ssh_config"
+    known_hosts = sshd.folder / "known_hosts"
+    ssh_config = sshd.folder / "ssh_config"
     known_hosts.write_text(f"[::1]:{port} {(sshd.folder / 'host.pub').read_text()}")
     hop = f"Port {jump.port}\n  IdentityFile {jump.folder}/user\n  UserKnownHostsFile {jump.folder}/known_hosts"
     ssh_config.write_text(f"Host 127.0.0.1\n  {hop}\nHost ::1\n  ProxyCommand {of_jump('127.0.0.1')} -F {ssh_config}\n")
     host = sshd.host(ssh_config_file=str(ssh_config))
-    host.hostname, host.port = "::1", port
+    host.hostname = "::1"
+    host.port = port
     connect(host, config)
     assert (jump.handshakes, sshd.handshakes) == (1, 1)
     host.close_connections()
 
 
 def test_key_and_host_key_name_of_the_ssh_config_are_used(sshd: Server, config: Config) -> None:
-    ssh_config, known_hosts = sshd.folder / "ssh_config", sshd.folder / "known_hosts"
+    ssh_config = sshd.folder / "ssh_config"
+    known_hosts = sshd.folder / "known_hosts"
     (sshd.folder / "nonsense").write_text("nonsense")
     ssh_config.write_text(
         f"Host member\n  HostName 127.0.0.1\n  HostKeyAlias member-1\n"

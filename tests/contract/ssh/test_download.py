@@ -37,7 +37,8 @@ def host(sshd: Server) -> Iterator[Host]:
 def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> RemoteFile:
     """A file of several chunks, whose name a shell would take apart."""
     monkeypatch.setattr(transfer, "DOWNLOAD_CHUNK", CHUNK)
-    path, content = tmp_path / "a 'file' $HOME", os.urandom(2 * CHUNK + 5)
+    path = tmp_path / "a 'file' $HOME"
+    content = os.urandom(2 * CHUNK + 5)
     path.write_bytes(content)
     return RemoteFile(str(path), len(content), hashlib.sha256(content).hexdigest())
 

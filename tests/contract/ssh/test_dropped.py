@@ -46,7 +46,8 @@ def through(jump: Server, host: Host, user: str = "user", options: str = "") -> 
 
 
 def test_a_connection_that_a_busy_sshd_drops_is_tried_again(start_sshd: Callable[..., Server], config: Config) -> None:
-    jump, sshd = start_sshd("MaxStartups 1"), start_sshd("MaxStartups 1")
+    jump = start_sshd("MaxStartups 1")
+    sshd = start_sshd("MaxStartups 1")
     for host in (sshd.host(), through(jump, sshd.host())):
         with busy(sshd, 0.7):
             connect(host, config)

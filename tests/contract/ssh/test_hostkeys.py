@@ -105,7 +105,8 @@ def test_trusted_keys_open_the_next_session(three_keys: Server, config: Config, 
     assert three_keys.fingerprint("host") in done.stdout
     assert len(path.read_text().splitlines()) == 3
     connect(three_keys.host(), config).disconnect()
-    again, before = trust(tmp_path), path.read_text()
+    again = trust(tmp_path)
+    before = path.read_text()
     assert (again.returncode, again.stdout.count("known ("), path.read_text()) == (0, 3, before)
 
 

@@ -72,13 +72,15 @@ def test_a_shell_without_a_prompt_leaves_the_session_to_scripts(
 @pytest.mark.parametrize("by", ["address", "proxy"])
 def test_files_go_over_a_connection_with_the_same_check(sshd: Server, config: Config, tmp_path: Path, by: str) -> None:
     """A host key is known by its alias alone, so that a connection without our look-up would be refused."""
-    known_hosts, ssh_config = sshd.folder / "known_hosts", sshd.folder / "ssh_config"
+    known_hosts = sshd.folder / "known_hosts"
+    ssh_config = sshd.folder / "ssh_config"
     known_hosts.write_text(known_hosts.read_text().replace(f"[127.0.0.1]:{sshd.port}", "member-1"))
     jump = f"-i {sshd.folder}/user -p {sshd.port} -o HostKeyAlias=member-1 -o UserKnownHostsFile={known_hosts}"
     proxy = f"  ProxyCommand ssh -F none {jump} -W 127.0.0.1:{sshd.port} 127.0.0.1\n" if by == "proxy" else ""
     ssh_config.write_text(f"Host *\n  HostKeyAlias member-1\n{proxy}")
     host = sshd.host(ssh_config_file=str(ssh_config))
-    source, target = tmp_path / "source", tmp_path / "target"
+    source = tmp_path / "source"
+    target = tmp_path / "target"
     source.write_text("content\n")
     connect(host, config)
     with nornir_with(host, config) as nornir:

@@ -55,7 +55,8 @@ def _descriptors() -> int:
 @contextmanager
 def tunnelled(host: Host, config: Config) -> Iterator[Tunnel]:
     """A tunnel of a host; afterwards every thread, socket and folder of it is gone."""
-    threads, descriptors = threading.active_count(), _descriptors()
+    threads = threading.active_count()
+    descriptors = _descriptors()
     tunnel = open_tunnel(host, config)
     try:
         yield tunnel
@@ -106,7 +107,8 @@ def test_an_open_a_refusing_and_a_filtered_port_are_distinguished(
 def test_nornirs_connection_etcd_goes_through_the_session_of_its_host(
     sshd: Server, config: Config, cluster: EtcdCluster
 ) -> None:
-    host, node = sshd.host(), cluster.nodes[0]
+    host = sshd.host()
+    node = cluster.nodes[0]
     host.data = {"etcd_via": "ssh", "etcd_address": node.address}
     host.connection_options["etcd"] = ConnectionOptions(extras=cluster.extras(node))
     ConnectionPluginRegister.auto_register()
@@ -176,7 +178,8 @@ def test_many_calls_at_once_run_over_one_session_beside_a_script_and_beyond_max_
 ) -> None:
     """MaxSessions limits shells and commands: one runs here all the time, and none more would be let in."""
     sshd = start_sshd("MaxSessions 1")
-    host, node = sshd.host(), cluster.nodes[0]
+    host = sshd.host()
+    node = cluster.nodes[0]
     with tunnelled(host, config) as tunnel:
         connect(host, config)
         with ThreadPoolExecutor(max_workers=33) as pool:

@@ -36,7 +36,8 @@ class Files:
 
     def __init__(self, command: str, texts: Mapping[str, str], *mounts: str) -> None:
         self.mounts = mounts
-        self.command, self.texts = command, texts
+        self.command = command
+        self.texts = texts
         self.listed: list[str] = []
 
     def run(self, _name: str, script: str, _purpose: str) -> Rows:

@@ -124,7 +124,8 @@ def test_other_peer_urls_are_refused(url: str) -> None:
 
 
 def test_equal_names_of_hosts_are_replaced() -> None:
-    one, other = found(1), found(2)
+    one = found(1)
+    other = found(2)
     both = [
         item._replace(name="", host=item.host and item.host._replace(hostname="localhost")) for item in (one, other)
     ]
@@ -137,7 +138,8 @@ def test_equal_names_of_hosts_are_replaced() -> None:
 
 def test_what_the_workspace_leaves_out_is_named() -> None:
     """kubespray's second etcd for events, a host without SSH, and an upgrade that was not completed."""
-    one, other = found(1), found(2)
+    one = found(1)
+    other = found(2)
     assert one.host is not None
     assert other.host is not None
     events = EtcdProcess({"name": "etcd1-events", "listen-client-urls": "https://10.0.0.1:2383"})
@@ -157,7 +159,8 @@ def test_what_the_workspace_leaves_out_is_named() -> None:
 
 
 def test_data_that_its_tool_does_not_know_is_noted() -> None:
-    one, other = found(1, **{"data-dir": "/data/etcd"}), found(2, **{"data-dir": ""})
+    one = found(1, **{"data-dir": "/data/etcd"})
+    other = found(2, **{"data-dir": ""})
     members = {"node1": one, "node2": other}
     kubeadm = Origin("kubeadm", "its annotation", "kubeadm", "manifest")
     first, second = adoption_notes("prod", members, kubeadm, inventory(*members.values()), ca_key=True)
@@ -169,7 +172,8 @@ def test_data_that_its_tool_does_not_know_is_noted() -> None:
 def test_the_cas_of_kubeadm_stay_in_their_folder_if_etcds_files_were_moved() -> None:
     one = found(1, **{"cert-file": "/data/tls/server.crt", "key-file": "/data/tls/server.key"})
     assert one.host is not None
-    pki, flag = "/etc/kubernetes/pki", "--etcd-certfile=/etc/kubernetes/pki/apiserver-etcd-client.crt"
+    pki = "/etc/kubernetes/pki"
+    flag = "--etcd-certfile=/etc/kubernetes/pki/apiserver-etcd-client.crt"
     container = f"{{name: kube-apiserver, command: [kube-apiserver, {flag}]}}"
     host = one.host._replace(texts={APISERVER: f"kind: Pod\nspec: {{containers: [{container}]}}\n"})
     kubeadm = Origin("kubeadm", "its annotation", "kubeadm", "manifest")

@@ -111,14 +111,17 @@ def node(request: pytest.FixtureRequest, tmp_path: Path) -> Node:
     name = request.param
     if shutil.which(name) is None:
         pytest.skip(f"{name} is not installed")
-    root, tools = tmp_path / "root", tmp_path / "tools"
+    root = tmp_path / "root"
+    tools = tmp_path / "tools"
     for folder in (root / "var", root / "kube", tools):
         folder.mkdir(parents=True)
-    command, path = [name, "-c"], os.environ["PATH"]
+    command = [name, "-c"]
+    path = os.environ["PATH"]
     if name == "busybox":  # its own mv, ls, readlink
         for applet in APPLETS:
             (tools / applet).symlink_to(str(shutil.which("busybox")))
-        command, path = [str(shutil.which("busybox")), "sh", "-c"], str(tools)
+        command = [str(shutil.which("busybox")), "sh", "-c"]
+        path = str(tools)
     if name == "zsh":
         (tools / "sh").symlink_to(str(shutil.which("zsh")))
         command = [str(tools / "sh"), "-c"]

@@ -30,7 +30,8 @@ def text_of(cluster: Cluster, trusted: bytes | None, start: FirstStart | None = 
 def test_a_planned_text_gets_the_new_ca_and_the_members_that_it_joins(
     mode: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cluster, ca = make_cluster(etcd_deploy_mode=mode), authority().pem
+    cluster = make_cluster(etcd_deploy_mode=mode)
+    ca = authority().pem
     store = SimpleNamespace(read=lambda: SimpleNamespace(trusted=ca))
     monkeypatch.setattr(write, "store_of", lambda _cluster: store)
     member = MemberState.of(cluster.members[0], HostObservation("master-1"))
@@ -46,8 +47,10 @@ def test_a_restart_is_required_only_if_the_manifest_was_replaced(
 ) -> None:
     """A manifest that somebody has only touched starts no other container."""
     world = deployed()
-    world[1].former, world[1].former_age = "another manifest", former_age
-    world[1].manifest_age, world[1].late = 100.0, -50.0
+    world[1].former = "another manifest"
+    world[1].former_age = former_age
+    world[1].manifest_age = 100.0
+    world[1].late = -50.0
     required = []
     monkeypatch.setattr(await_member, "await_member", lambda *_, restarted: required.append(restarted))
     task = SimpleNamespace(host=SimpleNamespace(name="master-1"))

@@ -27,7 +27,8 @@ def run(root: Path, *words: str) -> None:
 @pytest.mark.parametrize("had_data", [True, False])
 def test_a_member_only_starts_again_with_its_former_data(tmp_path: Path, had_data: bool) -> None:
     """Members that start empty with a manifest for a new cluster could elect one, and the data would be gone."""
-    manifest, kept = tmp_path / "etcd.yaml", tmp_path / "etcd.yaml.stopped"
+    manifest = tmp_path / "etcd.yaml"
+    kept = tmp_path / "etcd.yaml.stopped"
     kept.touch()
     for name in ("member.restored-1", *(["member"] if had_data else [])):
         (tmp_path / name / "wal").mkdir(parents=True)

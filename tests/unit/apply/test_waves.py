@@ -89,7 +89,8 @@ def test_an_interrupt_ends_a_backup_but_no_other_transfer() -> None:
 
 
 def test_a_learner_that_is_taken_back_keeps_its_data_whatever_is_purged(monkeypatch: pytest.MonkeyPatch) -> None:
-    world, purged = deployed(3), []
+    world = deployed(3)
+    purged = []
     step = Step("master-3", Action.SET_DATA_ASIDE, "it did not start")
 
     def on_hosts(chosen: Context, steps: list[Step], _: object, applied: Applied) -> None:
@@ -111,7 +112,8 @@ def test_a_learner_that_is_taken_back_keeps_its_data_whatever_is_purged(monkeypa
 def test_after_an_interrupt_no_wave_starts_unless_no_member_would_run(
     action: Action, done: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    world, worked_on = deployed(3), list[str]()
+    world = deployed(3)
+    worked_on = list[str]()
 
     def on_hosts(_: Context, steps: list[Step], __: object, applied: Applied) -> None:
         worked_on.extend(step.host for step in steps)
@@ -132,7 +134,8 @@ def test_after_an_interrupt_no_wave_starts_unless_no_member_would_run(
 def test_a_new_host_gets_image_and_files_side_by_side_and_starts_only_with_both(
     failing: Action | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    world, both = World(3), threading.Barrier(2, timeout=20)
+    world = World(3)
+    both = threading.Barrier(2, timeout=20)
 
     def on_hosts(_: Context, steps: list[Step], __: object, applied: Applied) -> None:
         if steps[0].action is not Action.START_MEMBER:

@@ -205,7 +205,8 @@ def test_without_a_key_the_archive_alone_is_verified(store: FolderStore, tmp_pat
 
 
 def test_a_key_that_does_not_fit_is_named_before_the_archive_is_read(store: FolderStore, tmp_path: Path) -> None:
-    public, other = key_file(tmp_path / "key"), key_file(tmp_path / "other")
+    public = key_file(tmp_path / "key")
+    other = key_file(tmp_path / "other")
     saved = stored(store, [public])
     shutil.rmtree(tmp_path / "backups")
     (tmp_path / "text").write_text("hello", encoding="utf-8")

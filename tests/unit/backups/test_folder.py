@@ -72,7 +72,8 @@ def test_the_next_run_removes_what_a_killed_one_left_but_not_what_may_still_grow
     folder = tmp_path / "a/backups/east"
     with store.writing("east/running") as running:
         running.write(b"one")
-        killed, new = folder / ".killed.incomplete", folder / ".new.incomplete"
+        killed = folder / ".killed.incomplete"
+        new = folder / ".new.incomplete"
         for path in (killed, new):
             path.touch()
         before = new.stat().st_mtime - 60

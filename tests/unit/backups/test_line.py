@@ -70,7 +70,8 @@ def test_backups_of_earlier_releases_are_judged_by_id_and_revision(later: Manife
 
 
 def test_only_a_recorded_restore_explains_another_id_and_only_once(tmp_path: Path) -> None:
-    store, restored = store_with(tmp_path, recorded(0, 50)), running("cd", BUMP)
+    store = store_with(tmp_path, recorded(0, 50))
+    restored = running("cd", BUMP)
     history = history_of(store, "east")
     assert history.breaks_for(restored) == (Break(after=FIRST, reason="the cluster ID changed from ab to cd"),)
     save_start(store, "east", history.start("cd", ()))

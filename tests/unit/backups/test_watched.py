@@ -54,7 +54,8 @@ def test_a_slow_folder_may_take_longer_than_the_limit_in_all(store: WatchedFolde
                 pipe.write(b"part")
 
     threading.Thread(target=write, daemon=True).start()
-    began, parts = time.monotonic(), []
+    began = time.monotonic()
+    parts = []
     with store.reading("east/pipe") as file:
         while part := file.read(4):
             parts.append(part)

@@ -55,7 +55,8 @@ def details(world: World, number: int, **changes: object) -> None:
 
 
 def _down(world: World, number: int) -> None:
-    world[number].error, world[number].up = Unknown(f"master-{number}: no route to host"), False
+    world[number].error = Unknown(f"master-{number}: no route to host")
+    world[number].up = False
 
 
 def _without_ssh(world: World, number: int) -> None:
@@ -63,7 +64,8 @@ def _without_ssh(world: World, number: int) -> None:
 
 
 def _stopped(world: World, number: int) -> None:
-    world[number].manifest, world[number].up = None, False
+    world[number].manifest = None
+    world[number].up = False
 
 
 def _crashed(world: World, number: int) -> None:

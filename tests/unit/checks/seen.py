@@ -19,8 +19,11 @@ if TYPE_CHECKING:
     from nornir_etcd.report.model import Finding
     from tests.unit.builders import World
 
-OK, ADVICE, WARNING = Severity.OK, Severity.ADVICE, Severity.WARNING
-CRITICAL, UNKNOWN = Severity.CRITICAL, Severity.UNKNOWN
+OK = Severity.OK
+ADVICE = Severity.ADVICE
+WARNING = Severity.WARNING
+CRITICAL = Severity.CRITICAL
+UNKNOWN = Severity.UNKNOWN
 DEAD = Unknown("master-3: no route to host")
 
 

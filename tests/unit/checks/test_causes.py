@@ -88,7 +88,8 @@ def test_a_certificate_that_is_still_valid_explains_no_member_that_does_not_answ
 
 def test_a_removed_member_is_one_problem_also_while_its_container_is_there() -> None:
     world = deployed()
-    world.unlisted, world[1].up = frozenset({"master-1"}), False
+    world.unlisted = frozenset({"master-1"})
+    world[1].up = False
     refused = world.observe().endpoints["master-1"]
     world[1].up = True  # for a moment: the kubelet starts it again and again
     endpoint(world, "master-1", **refused._asdict())
@@ -96,11 +97,14 @@ def test_a_removed_member_is_one_problem_also_while_its_container_is_there() -> 
 
 
 def test_a_member_whose_host_has_another_address_is_one_problem() -> None:
-    world, own = deployed(), "192.0.2.13"
-    node, former = world[3], "198.51.100.3"
+    world = deployed()
+    own = "192.0.2.13"
+    node = world[3]
+    former = "198.51.100.3"
     assert node.member.address == own
     world.entries["master-3"] = replace(world.entry(node), peer_urls=(f"https://{former}:2380",))
-    node.manifest, node.up = (node.manifest or "").replace(own, former), False
+    node.manifest = (node.manifest or "").replace(own, former)
+    node.up = False
     seen = world.observe()
     rejected = {world[number].member.address: "not accepted from this address" for number in (1, 2)}
     addresses = frozenset({own, "127.0.0.1"})

@@ -106,7 +106,8 @@ def test_findings_come_in_a_fixed_order() -> None:
 
 def test_a_dead_host_is_found_in_all_that_hangs_on_it() -> None:
     world = deployed()
-    world[3].error, world[3].up = DEAD, False
+    world[3].error = DEAD
+    world[3].up = False
     assert bad(world) == {
         **{(code, "master-3"): UNKNOWN for code in HOST_CODES},
         **{(code, "example"): UNKNOWN for code in (*HOSTS_CODES, *TOGETHER_CODES, "version.skew")},
@@ -211,7 +212,8 @@ def _spoil_member(world: World, name: str, number: int) -> None:
 def _spoil(world: World, name: str) -> None:
     """Leave nothing right on a host; its container has restarted too often, from an image of its own."""
     assert world.seen is not None
-    seen, paths = world.seen.hosts[name], layout(world.nodes[name].member.settings)
+    seen = world.seen.hosts[name]
+    paths = layout(world.nodes[name].member.settings)
     assert not isinstance(seen.host_details, Unknown)
     assert not isinstance(seen.host_details.volumes, Unknown)
     image = world.nodes[name].member.settings.etcd_image
@@ -255,7 +257,8 @@ def test_what_was_wrong_is_never_ok_for_want_of_an_answer(blank: set[tuple[int, 
     before = findings(world)
     seen = ClusterObservation(0, dict(world.seen.hosts), dict(world.seen.endpoints))
     for number, name in blank:
-        key, unread = f"master-{number}", {name: DEAD}
+        key = f"master-{number}"
+        unread = {name: DEAD}
         around = seen.hosts[key].host_details
         if name in HOST_MAPS:
             seen.hosts[key] = replace(seen.hosts[key], **{name: {}})  # type: ignore[arg-type]  # by name

@@ -32,7 +32,8 @@ def hashed(*hashes: Maybe[HashKv]) -> World:
     return world
 
 
-A, B = HashKv(0xA, 7, 3), HashKv(0xB, 7, 3)
+A = HashKv(0xA, 7, 3)
+B = HashKv(0xB, 7, 3)
 
 
 @pytest.mark.parametrize(
@@ -218,7 +219,8 @@ def test_data_that_an_interrupted_restore_needs_is_not_called_foreign() -> None:
     world = deployed()
     for node in world.nodes.values():
         assert isinstance(node.data, DataDirectory)
-        node.up, node.manifest = False, None
+        node.up = False
+        node.manifest = None
         node.data = node.data._replace(cluster_id=5, replaced=("20260102T030405Z-ab-1",))
     for code in ("member.data", "manifest.drift"):
         one = found(world, code)

@@ -93,7 +93,8 @@ def test_a_text_that_restarts_nothing_is_no_drift_and_no_step(old: str, new: str
 @pytest.mark.parametrize("listed", [True, False])
 def test_for_a_host_without_a_manifest_the_remedy_names_the_runbook_that_writes_it(*, listed: bool) -> None:
     world = deployed()
-    world[3].manifest, world[3].up = None, False
+    world[3].manifest = None
+    world[3].up = False
     world.unlisted = frozenset() if listed else frozenset({"master-3"})
     one = findings(world)["manifest.drift", "master-3"]
     assert one.severity is CRITICAL

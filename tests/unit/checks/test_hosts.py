@@ -102,14 +102,16 @@ def test_a_slow_sudo_is_named() -> None:
 
 
 def test_copies_that_kubeadm_has_left_are_deleted_only_while_the_member_is_healthy() -> None:
-    world, folder = deployed(), "/etc/kubernetes/tmp/kubeadm-backup-etcd-2026-01-02-03-04-05"
+    world = deployed()
+    folder = "/etc/kubernetes/tmp/kubeadm-backup-etcd-2026-01-02-03-04-05"
     around(world, "master-1", leftovers={folder: 700 * MIB})
     one = findings(world)["host.leftovers", "master-1"]
     assert (one.severity, "700 MiB in one copy" in one.message) == (WARNING, True)
     assert one.remedy == (
         f"run `nornir-etcd backup create`, which saves the data; then on master-1, run `rm -r {folder}`"
     )
-    world[1].up, world.seen = False, None
+    world[1].up = False
+    world.seen = None
     around(world, "master-1", leftovers={folder: 700 * MIB})
     assert findings(world)["host.leftovers", "master-1"].remedy.startswith("keep them until the cluster is healthy")
 
@@ -244,7 +246,8 @@ def test_what_the_controller_did_not_see_itself_is_not_its_connection(
 
 def test_the_connections_of_a_dead_host_are_unknown_with_its_reason() -> None:
     world = deployed()
-    world[3].error, world[3].up = DEAD, False
+    world[3].error = DEAD
+    world[3].up = False
     found = {(link.source, link.target): link for link in mesh(world.cluster, world.observe())}
     assert (found["master-3", "master-1"].state, found["master-3", "master-1"].reason) == ("unknown", DEAD.reason)
     assert found["master-1", "master-3"].state == "silent"

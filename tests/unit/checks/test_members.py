@@ -144,7 +144,8 @@ def test_a_round_trip_is_held_against_heartbeat_and_election_timeout(
     heartbeat: int, election: int, milliseconds: int, severity: Severity
 ) -> None:
     world = deployed(etcd_heartbeat_interval=heartbeat, etcd_election_timeout=election)
-    short, long = Median(0.0001, 500), Median(milliseconds / 1000, 500)
+    short = Median(0.0001, 500)
+    long = Median(milliseconds / 1000, 500)
     metrics(world, "master-1", peer_round_trip={peer(world, 2): short, peer(world, 3): long})
     one = found(world, "member.round_trip")
     assert one.severity is severity

@@ -72,7 +72,8 @@ def test_two_spellings_of_one_address_are_the_same_client_url() -> None:
     world = deployed(etcd_version="3.5.16-0")
     member = replace(world[1].member, address="2001:db8::1")
     world.cluster = replace(world.cluster, members=(member, *world.cluster.members[1:]))
-    urls, peers = ("https://[2001:0db8:0::1]:2379",), (member.peer_url,)
+    urls = ("https://[2001:0db8:0::1]:2379",)
+    peers = (member.peer_url,)
     world.entries["master-1"] = replace(world.entry(world[1]), client_urls=urls, peer_urls=peers)
     assert findings(world)["member.client_urls", "master-1"].severity is OK
 
@@ -270,7 +271,8 @@ def test_a_member_with_another_address_in_the_inventory_is_moved_and_not_unexpec
 
 
 def test_a_member_that_two_endpoints_lead_to_is_healthy_if_one_of_them_answers() -> None:
-    state, unasked = undeclared().state, EndpointObservation(client_port=True, blind=SILENT)
+    state = undeclared().state
+    unasked = EndpointObservation(client_port=True, blind=SILENT)
     twin = replace(state.members[2], name="another address", endpoint=unasked)
     for members in ((*state.members, twin), (twin, *state.members)):
         seen = ClusterFacts(replace(state, members=members), {}, NOW)
@@ -280,7 +282,8 @@ def test_a_member_that_two_endpoints_lead_to_is_healthy_if_one_of_them_answers()
 @pytest.mark.parametrize(("outdated", "severity"), [(["master-1"], OK), (["master-1", "master-2"], CRITICAL)])
 def test_a_member_that_starts_after_the_list_was_read_has_started(outdated: list[str], severity: Severity) -> None:
     world = deployed()
-    listed, starting = world.observe().endpoints["master-1"].members, world.entry(world[2])
+    listed = world.observe().endpoints["master-1"].members
+    starting = world.entry(world[2])
     entries = tuple(replace(info, client_urls=()) if info == starting else info for info in listed.members)
     for name in outdated:
         endpoint(world, name, members=listed._replace(members=entries))

@@ -73,7 +73,8 @@ class Ground:
         observation = self.world.observe()
         for name, host_details in self.hosts.items():
             host = replace(observation.hosts[name], host_details=host_details)
-            containers, listeners = self.containers.get(name, host.containers), self.listeners.get(name, host.listeners)
+            containers = self.containers.get(name, host.containers)
+            listeners = self.listeners.get(name, host.listeners)
             observation.hosts[name] = replace(host, containers=containers, listeners=listeners)
         planned = self.world.plan(allowed=allowed)
         desired = Desired(self.world.cluster, self.world.expected, self.world.names, allowed, NOW)
@@ -350,7 +351,8 @@ def test_a_peer_that_is_refused_while_it_serves_the_controller_is_cut_off() -> N
 def test_a_host_that_is_dead_keeps_nobody_from_work_on_the_others() -> None:
     ground = Ground(deployed(5))
     differ(ground.world[1])
-    ground.world[5].error, ground.world[5].up = DEAD, False
+    ground.world[5].error = DEAD
+    ground.world[5].up = False
     for name in ground.hosts:
         probes = {f"192.0.2.{10 + number}": "open" for number in (1, 2, 3, 4)} | {"192.0.2.15": "silent"}
         ground.change(name, peers=probes)

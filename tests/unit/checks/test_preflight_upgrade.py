@@ -86,7 +86,8 @@ def test_data_that_differ_always_block_an_upgrade(begun: tuple[str, ...]) -> Non
 
 def test_different_data_stops_an_upgrade_that_has_begun() -> None:
     world = deployed()
-    world[3].hash, world[3].version = HashKv(1, 7, 3), "3.5.30"
+    world[3].hash = HashKv(1, 7, 3)
+    world[3].version = "3.5.30"
     assert codes(world, started=True) == {("cluster.hash", "example")}
 
 

@@ -82,7 +82,8 @@ def test_verify_reports_why_a_member_without_its_data_does_not_come_back(lost: D
     world = deployed(1 if whose == "the only one" else 3)
     affected = list(world.nodes.values()) if whose == "all of three" else [world[1]]
     for node in affected:
-        node.data, node.up = lost, False
+        node.data = lost
+        node.up = False
     for node in affected:
         one = findings(world)["member.data", node.name]
         assert one.severity is CRITICAL
@@ -122,7 +123,9 @@ def test_data_that_cannot_be_identified_are_unknown_and_others_critical(data: ob
 
 def test_a_member_that_is_prepared_and_has_not_started_is_critical() -> None:
     world = deployed()
-    world[2].data, world[2].up, world[2].published = GUARD, False, False
+    world[2].data = GUARD
+    world[2].up = False
+    world[2].published = False
     found = findings(world)
     assert found["member.data", "master-2"].message == "there is no data: prepared for the first start"
     assert found["member.data", "master-2"].severity is CRITICAL

@@ -28,14 +28,17 @@ LIMITED = [pair for pair in product(get_args(Tls), repeat=2) if pair != ("mutual
 def facts_of(*ports: tuple[str, str], listed_scheme: str = "") -> ClusterFacts:
     """Return a healthy cluster whose members have these kinds of TLS for clients and peers, and no needless files."""
     world = deployed()
-    facts, observation = evidence(world), world.observe()
-    members, urls = [], {}
+    facts = evidence(world)
+    observation = world.observe()
+    members = []
+    urls = {}
     for member, (client, peer) in zip(world.cluster.members, ports, strict=True):
         variables = {"etcd_preset": "found", "etcd_client_tls": client, "etcd_peer_tls": peer}
         members.append(replace(member, settings=member.settings.model_copy(update=variables)))
         urls[member.peer_url] = member.peer_url.replace("https", listed_scheme or members[-1].peer_url.split(":")[0])
     for member in members:
-        endpoint, host = observation.endpoints[member.name], observation.hosts[member.name]
+        endpoint = observation.endpoints[member.name]
+        host = observation.hosts[member.name]
         listed = endpoint.members
         entries = tuple(replace(info, peer_urls=(urls[info.peer_urls[0]],)) for info in listed.members)  # type: ignore[union-attr]  # it answers
         observation.endpoints[member.name] = endpoint._replace(

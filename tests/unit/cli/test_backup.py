@@ -24,7 +24,8 @@ inventory:
 logging: {enabled: false}
 """
 HOSTS = "node-1: {hostname: 127.0.0.1, port: 1, groups: [etcd], data: {deploy_name: east, etcd_address: 192.0.2.11}}\n"
-FIRST, SECOND = "20260102T030405Z", "20260102T040405Z"
+FIRST = "20260102T030405Z"
+SECOND = "20260102T040405Z"
 LAST: tuple[str, ...] = ("--set", "etcd_backup_keep_last=1", "--set", "etcd_backup_keep_hourly=0")
 LAST += ("--set", "etcd_backup_keep_daily=0", "--set", "etcd_backup_keep_weekly=0")
 

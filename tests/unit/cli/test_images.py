@@ -26,7 +26,8 @@ node-1: {hostname: 127.0.0.1, port: 1, groups: [etcd], data: {etcd_address: 192.
 node-2: {hostname: 127.0.0.1, port: 1, groups: [etcd], data: {etcd_address: 192.0.2.12}}
 node-3: {hostname: 127.0.0.1, port: 1, groups: [etcd], data: {etcd_address: 192.0.2.13, registry: "127.0.0.1:1"}}
 """
-FIRST, SECOND = "registry.ikubeops.local/ikubeops/etcd:3.5.16-0", "127.0.0.1:1/ikubeops/etcd:3.5.16-0"
+FIRST = "registry.ikubeops.local/ikubeops/etcd:3.5.16-0"
+SECOND = "127.0.0.1:1/ikubeops/etcd:3.5.16-0"
 
 
 @pytest.fixture

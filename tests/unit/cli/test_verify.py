@@ -271,7 +271,8 @@ ONLY_CHANGES = ("--only-changes", "last.json", "--output", "etcd.prom")
 
 @pytest.mark.costly
 def test_only_changes_are_printed_while_exit_code_and_metrics_show_the_present(workspace: Path) -> None:
-    good, bad = samples.second_deploy(), samples.findings_of_each_severity()
+    good = samples.second_deploy()
+    bad = samples.findings_of_each_severity()
     assert faked(workspace, good, *ONLY_CHANGES) == Done(0, "", "")
     first = faked(workspace, bad, *ONLY_CHANGES)
     assert (first.code, first.out.splitlines()[0]) == (1, bad.headline)

@@ -16,7 +16,8 @@ from nornir_etcd.ssh.script import load_scripts
 from tests.effort import examples
 
 AT = datetime(2026, 12, 25, 18, 22, 37, tzinfo=timezone.utc)
-LOST, REACHED = "peer became inactive (message send to peer failed)", "peer became active"
+LOST = "peer became inactive (message send to peer failed)"
+REACHED = "peer became active"
 
 
 def line(message: str, second: int = 37, **fields: str) -> str:

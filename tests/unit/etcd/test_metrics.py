@@ -295,7 +295,8 @@ def test_a_scrape_continues_only_an_earlier_one_of_its_own_process() -> None:
 
 
 def test_a_scrape_that_a_saved_report_has_kept_measures_like_the_original() -> None:
-    first, last = counted(100, 0)._replace(at=10), counted(150, 50)._replace(at=70)
+    first = counted(100, 0)._replace(at=10)
+    last = counted(150, 50)._replace(at=70)
     saved = MemberReport(name="a", address="", ssh="ok", disk_counters=disk_counters(first)).model_dump_json()
     kept = scrapes_in([MemberReport.model_validate_json(saved)])["a"]
     assert kept.at == 10

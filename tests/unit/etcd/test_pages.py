@@ -17,7 +17,8 @@ PARTS = st.sampled_from([b"\0", b"\xff", b"\xfe", b"a", b"/registry/", b"/regist
 
 def read(keys: list[bytes], size: int) -> list[tuple[list[bytes], int]]:
     """Return the keys of each page, and how many etcd counts for it."""
-    answers, page = [], Page()
+    answers = []
+    page = Page()
     for _ in range(20_000):
         first = bisect_left(keys, page.key)
         end = len(keys) if page.range_end == NO_END else bisect_left(keys, page.range_end)

@@ -4,7 +4,8 @@ import pytest
 
 from nornir_etcd.etcd.transport import tls_in
 
-HTTP, HTTPS = "http://10.0.0.1:2379", "https://10.0.0.1:2379"
+HTTP = "http://10.0.0.1:2379"
+HTTPS = "https://10.0.0.1:2379"
 FILES = {"cert-file": "a.crt", "trusted-ca-file": "ca.crt"}
 
 

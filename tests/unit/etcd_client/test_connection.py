@@ -158,7 +158,8 @@ def test_an_encrypted_key_is_reported(extras: dict[str, Any], tmp_path: Path) ->
 
 
 def test_a_key_that_only_cfssl_reads_is_reported(extras: dict[str, Any], tmp_path: Path) -> None:
-    path, key = tmp_path / "cfssl.pem", ed25519.Ed25519PrivateKey.generate()
+    path = tmp_path / "cfssl.pem"
+    key = ed25519.Ed25519PrivateKey.generate()
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     path.write_bytes(pem.replace(b" PRIVATE", b" Ed25519 PRIVATE"))
     with pytest.raises(PkiError, match="found cfssl's own format; remove the word Ed25519"):
@@ -167,7 +168,9 @@ def test_a_key_that_only_cfssl_reads_is_reported(extras: dict[str, Any], tmp_pat
 
 @pytest.mark.parametrize("which", ["cacert", "cert"])
 def test_a_certificate_with_an_unknown_key_is_reported(extras: dict[str, Any], tmp_path: Path, which: str) -> None:
-    openssl, path, key = need("openssl", "openssl"), tmp_path / "odd.pem", tmp_path / "odd-key.pem"
+    openssl = need("openssl", "openssl")
+    path = tmp_path / "odd.pem"
+    key = tmp_path / "odd-key.pem"
     words = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime239v1 -nodes -subj /CN=odd"
     run(openssl, *words.split(), "-keyout", str(key), "-out", str(path), cwd=tmp_path)
     with pytest.raises(PkiError, match=rf"^m1: file {path}: expected a supported type of key"):

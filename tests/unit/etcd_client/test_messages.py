@@ -115,7 +115,9 @@ def test_a_transaction_is_what_etcd3_reads() -> None:
         failure=[{"request_range": {"key": b"k"}}],
     )
     read = etcdrpc.TxnRequest.FromString(ours.SerializeToString())
-    (compare,), (put,), (get,) = read.compare, read.success, read.failure
+    (compare,) = read.compare
+    (put,) = read.success
+    (get,) = read.failure
     assert (compare.result, compare.target, compare.key) == (etcdrpc.Compare.EQUAL, etcdrpc.Compare.MOD, b"k")
     assert (compare.WhichOneof("target_union"), compare.mod_revision) == ("mod_revision", 7)
     assert (put.request_put.key, put.request_put.value, put.request_put.lease) == (b"k", b"v", 2**62)

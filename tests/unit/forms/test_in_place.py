@@ -110,7 +110,8 @@ def test_a_version_without_more_gets_the_form_of_the_images_tags() -> None:
 
 
 def test_the_release_of_the_newest_member_is_expected_on_all() -> None:
-    behind, ahead = member(KUBEADM), member(KUBEADM.replace("3.5.21", "3.5.30"))
+    behind = member(KUBEADM)
+    ahead = member(KUBEADM.replace("3.5.21", "3.5.30"))
     assert as_found(behind, KUBEADM, newest_tag([behind, ahead])).etcd_version == "3.5.30-0"
     assert as_found(ahead, ahead.present, newest_tag([behind])).etcd_version == "3.5.30-0"
 

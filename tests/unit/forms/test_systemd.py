@@ -30,7 +30,8 @@ def rendered(template: str = TEMPLATE, **data: object) -> str:
 
 @pytest.mark.parametrize("version", ["3.4.30-0", "3.5.16-0", "3.6.5-0"])
 def test_a_service_has_the_flags_of_a_static_pod(version: str) -> None:
-    text, pod = rendered(etcd_version=version), manifests(etcd_version=version)["master-1"]
+    text = rendered(etcd_version=version)
+    pod = manifests(etcd_version=version)["master-1"]
     assert command_flags(text) == command_flags(pod)
     assert (image_of(text), trusted_ca(text)) == (image_of(pod), trusted_ca(pod))
     assert unit.parts(text)[PROGRAM] == f"etcd Version: {version.partition('-')[0]}\n"
@@ -54,7 +55,8 @@ def test_a_template_without_a_safeguard_is_refused(line: str) -> None:
 
 
 def test_the_files_of_a_text_are_the_unit_alone() -> None:
-    text, paths = rendered(), layout(make_cluster(etcd_deploy_mode="systemd").members[0].settings)
+    text = rendered()
+    paths = layout(make_cluster(etcd_deploy_mode="systemd").members[0].settings)
     (part,) = paths.form.files(text)
     assert (part.path, part.mode) == (UNIT, 0o644)
     assert text == f"### {UNIT}\n{part.content}### {PROGRAM}\netcd Version: 3.5.16\n"

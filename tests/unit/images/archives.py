@@ -28,7 +28,8 @@ def pack(path: Path, files: Mapping[str, bytes], links: Mapping[str, str] | None
     with tarfile.open(path, "w") as tar:
         for name, target in (links or {}).items():
             entry = tarfile.TarInfo(name)
-            entry.type, entry.linkname = tarfile.SYMTYPE, target
+            entry.type = tarfile.SYMTYPE
+            entry.linkname = target
             tar.addfile(entry)
         for name, content in files.items():
             entry = tarfile.TarInfo(name)
@@ -42,7 +43,8 @@ def layer(content: bytes) -> bytes:
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as tar:
         entry = tarfile.TarInfo("usr/local/bin/etcd")
-        entry.size, entry.mode = len(content), 0o755
+        entry.size = len(content)
+        entry.mode = 0o755
         tar.addfile(entry, io.BytesIO(content))
     return packed.getvalue()
 

@@ -19,7 +19,8 @@ from tests.unit.images.archives import NAME, blob_files, layout_files, make, pac
 if TYPE_CHECKING:
     from pathlib import Path
 
-AMD, ARM = "linux/amd64", "linux/arm64"
+AMD = "linux/amd64"
+ARM = "linux/arm64"
 OF_ONE_FOLDER = settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
 """The folder is the test's, and each example writes the same files in it anew."""
 
@@ -69,7 +70,8 @@ def test_both_forms_at_once_as_docker_writes_them_since_25_are_one_image(tmp_pat
 
 
 def test_an_image_of_several_platforms_keeps_the_index_that_lists_them(tmp_path: Path) -> None:
-    amd, arm = make(), make("arm64")
+    amd = make()
+    arm = make("arm64")
     image = only(pack(tmp_path / "a.tar", layout_files(amd, arm)))
     assert [build.platform for build in image.builds] == [AMD, ARM]
     assert [one["digest"] for one in json.loads(image.index)["manifests"]] == [build.digest for build in image.builds]

@@ -44,7 +44,8 @@ def test_a_reference_is_taken_apart_and_put_together_again(text: str, parts: tup
 
 
 def test_an_image_of_the_whole_name_is_preferred_to_one_of_another_registry(tmp_path: Path) -> None:
-    ours, theirs = make(contents=[b"ours"]), make(contents=[b"theirs"])
+    ours = make(contents=[b"ours"])
+    theirs = make(contents=[b"theirs"])
     found = choose(WANTED, [image(tmp_path, theirs), image(tmp_path, ours, WANTED.tagged)])
     assert [build.config for build in found.builds] == [ours.id]
     assert choose(WANTED, [image(tmp_path, theirs)]).builds[0].config == theirs.id

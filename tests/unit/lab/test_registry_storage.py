@@ -57,7 +57,8 @@ def test_packages_without_a_c_library_are_refused(tmp_path: Path) -> None:
 
 
 def test_a_layer_depends_on_its_files_content_alone(tmp_path: Path) -> None:
-    first, second = tmp_path / "first", tmp_path / "second"
+    first = tmp_path / "first"
+    second = tmp_path / "second"
     first.write_text("x")
     second.write_text("x")
     second.chmod(0o600)
@@ -82,7 +83,8 @@ def test_the_registry_finds_manifest_config_and_layer_by_their_digests(tmp_path:
 
     current = top / "repositories/ikubeops/etcd/_manifests/tags/3.5.16-0/current/link"
     manifest = json.loads(blob(current.read_text()))
-    config, packed = json.loads(blob(manifest["config"]["digest"])), blob(manifest["layers"][0]["digest"])
+    config = json.loads(blob(manifest["config"]["digest"]))
+    packed = blob(manifest["layers"][0]["digest"])
     assert config["rootfs"]["diff_ids"] == [f"sha256:{hashlib.sha256(packed).hexdigest()}"]
     assert config["config"] == {"Env": ["PATH=/usr/local/bin"], "Cmd": ["etcd"]}
 

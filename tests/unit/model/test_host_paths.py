@@ -8,7 +8,8 @@ import yaml
 from nornir_etcd.model.host_paths import host_flags, mounts_of
 from nornir_etcd.texts.unit import joined
 
-UNIT, SCRIPT = "/etc/systemd/system/etcd.service", "/usr/local/bin/etcd"
+UNIT = "/etc/systemd/system/etcd.service"
+SCRIPT = "/usr/local/bin/etcd"
 
 
 def pod(*mounts: dict[str, object], flags: tuple[str, ...] = ("--data-dir=/var/lib/etcd",)) -> str:

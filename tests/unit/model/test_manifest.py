@@ -66,7 +66,8 @@ def pod_of(of: Cluster, **how: Any) -> dict[str, Any]:
 
 def test_the_pod_is_what_kubeadm_writes_or_better() -> None:
     pod = pod_of(cluster())
-    spec, container = pod["spec"], pod["spec"]["containers"][0]
+    spec = pod["spec"]
+    container = pod["spec"]["containers"][0]
     assert (pod["apiVersion"], pod["kind"]) == ("v1", "Pod")
     assert pod["metadata"] == {
         "name": "etcd",
@@ -378,7 +379,8 @@ def test_a_flag_and_its_value_may_be_separate_arguments() -> None:
 
 
 def test_a_diff_shows_a_new_file_a_changed_setting_and_nothing() -> None:
-    old, new = text_of(cluster()), text_of(cluster(etcd_snapshot_count=5000))
+    old = text_of(cluster())
+    new = text_of(cluster(etcd_snapshot_count=5000))
     path = "/etc/kubernetes/manifests/etcd.yaml"
     assert manifest_diff(old, old, path) == ""
     changed = manifest_diff(old, new, path)

@@ -123,7 +123,8 @@ def test_a_preset_that_is_none_is_one_line() -> None:
 
 def test_the_names_of_an_api_servers_files_are_chosen_apart_from_etcds() -> None:
     pki = "/etc/kubernetes/pki"
-    mixed, theirs = paths(etcd_apiserver_preset="kubeadm"), paths(etcd_preset="kubeadm")
+    mixed = paths(etcd_apiserver_preset="kubeadm")
+    theirs = paths(etcd_preset="kubeadm")
     for one in (mixed, theirs):
         assert one.apiserver_certificate == f"{pki}/apiserver-etcd-client.crt"
         assert one.apiserver_key == f"{pki}/apiserver-etcd-client.key"

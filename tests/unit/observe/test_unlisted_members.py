@@ -23,7 +23,8 @@ PEER = ("https://192.0.2.99:2380",)
 
 
 def test_many_are_asked_by_a_few_threads(monkeypatch: pytest.MonkeyPatch) -> None:
-    threads, answer = set[int](), EndpointObservation(client_port=True)
+    threads = set[int]()
+    answer = EndpointObservation(client_port=True)
 
     def answered(*_: object) -> EndpointObservation:  # nobody listens at a hundred addresses here
         threads.add(threading.get_ident())

@@ -141,7 +141,8 @@ def test_two_members_shake_hands_with_each_other(
     for context in (server_context, client_context):
         context.verify_flags |= ssl.VERIFY_X509_STRICT
         context.load_cert_chain(tmp_path / "leaf.pem")
-    to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
+    to_server = ssl.MemoryBIO()
+    to_client = ssl.MemoryBIO()
     server = server_context.wrap_bio(to_server, to_client, server_side=True)
     client = client_context.wrap_bio(to_client, to_server, server_hostname=address)
     for _ in range(4):
@@ -165,7 +166,8 @@ def test_a_leaf_is_dated_back_and_lives_for_the_days_asked_for(authority: Author
 
 def test_a_leaf_never_outlives_its_ca_and_the_shorter_validity_is_reported(now: datetime) -> None:
     authority = make_authority("short", days=10, now=now)
-    ca, request = certificates.describe(authority.pem), client_request("c")
+    ca = certificates.describe(authority.pem)
+    request = client_request("c")
     info = certificates.describe(issue(authority, request, now=now).certificate_pem)
     assert info.not_after == ca.not_after
     assert info.not_before >= ca.not_before

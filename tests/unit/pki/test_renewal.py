@@ -23,7 +23,8 @@ class Asked:
     """One leaf, one CA; a test changes what it is about."""
 
     def __init__(self, leaf: Leaf, authority: Authority, now: datetime) -> None:
-        self.leaf, self.now = leaf, now
+        self.leaf = leaf
+        self.now = now
         self.ca_pem: bytes | None = authority.pem
 
     def __call__(

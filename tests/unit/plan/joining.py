@@ -194,7 +194,8 @@ class World(builders.World):
 
     def _answer(self, node: Node) -> EndpointObservation:
         assert isinstance(node.data, DataDirectory)
-        info, number = self.info(node), node.data.node_id
+        info = self.info(node)
+        number = node.data.node_id
         leader = self.info(self.nodes[self.leader]) if self.leader and self.connected(node) else None
         learner = info is not None and info.is_learner
         status = MemberStatus(
@@ -261,7 +262,9 @@ class World(builders.World):
             return  # of an ID that was removed: "the member has been permanently removed from the cluster"
         if fails == "when it has published" and info.name:
             return  # it has published at a former start, and ends as it did then
-        node.up, node.image, node.trusts = True, image_of(node.manifest), node.placed[1]
+        node.up = True
+        node.image = image_of(node.manifest)
+        node.trusts = node.placed[1]
         self.listens[node.name] = flags["initial-advertise-peer-urls"]
         if publish:
             self.publish(node)
@@ -276,7 +279,8 @@ class World(builders.World):
 
     def publish(self, node: Node) -> None:
         """Let a member write its name and client URLs into the list, which takes a quorum."""
-        info, fails = self.info(node), self.fails.get(node.name, "")
+        info = self.info(node)
+        fails = self.fails.get(node.name, "")
         if fails == "before it has published":
             node.up = False
         if info is not None and self.connected(node) and self.has_quorum:
@@ -288,7 +292,8 @@ class World(builders.World):
         if node.manifest is None:
             node.up = False
         elif not node.up or node.late < 0:
-            node.late, node.restarts = 0.0, node.restarts + 1
+            node.late = 0.0
+            node.restarts = node.restarts + 1
             self.start(node, publish=publish)
 
     def pass_on(self, seconds: float = SECONDS) -> None:
@@ -358,7 +363,8 @@ class World(builders.World):
         return next(info for info in self.live_list() if step.peer_url in info.peer_urls)
 
     def _promote(self, step: Step) -> None:
-        info, node = self._entry(step), self.nodes[step.host]
+        info = self._entry(step)
+        node = self.nodes[step.host]
         assert info.is_learner
         assert info.name, "it has not started"
         self.pass_on()  # the task asks again until it is in sync
@@ -398,7 +404,8 @@ class World(builders.World):
     def _place(self, step: Step) -> None:
         node = self.nodes[step.host]
         assert self.store.trusted is not None
-        node.placed, node.ca = (self.store.leaves[node.name], self.store.trusted), node.ca or self.store.trusted
+        node.placed = (self.store.leaves[node.name], self.store.trusted)
+        node.ca = node.ca or self.store.trusted
 
     def _prepare(self, step: Step) -> None:
         node = self.nodes[step.host]
@@ -421,7 +428,9 @@ class World(builders.World):
         kept = MemberState.of(node.member, self._host(node)).kept_first_start or start
         text = rendered(self.asked, node.name, self.store.trusted, kept)
         if node.manifest != text:
-            node.manifest, node.manifest_age, node.late = text, 0.0, -5.0
+            node.manifest = text
+            node.manifest_age = 0.0
+            node.late = -5.0
 
     def _join(self, step: Step) -> None:
         self.act(self.nodes[step.host], publish=False)
@@ -489,7 +498,8 @@ class _Walk:
     """One run."""
 
     def __init__(self, world: World, kill: Kill | None) -> None:
-        self.world, self.kill = world, kill
+        self.world = world
+        self.kill = kill
         self.parts = 0
         self.begun = False
 
@@ -508,7 +518,8 @@ class _Walk:
         for part in world.parts(step):
             if self.kill is not None and self.parts == self.kill.after:
                 self._end(self.kill)
-            self.begun, self.parts = True, self.parts + 1
+            self.begun = True
+            self.parts = self.parts + 1
             part()
             world.assert_kept()
             world.pass_on()

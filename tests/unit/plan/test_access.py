@@ -8,7 +8,7 @@ import pytest
 
 from nornir_etcd.etcd_client.access import refusal_in
 from nornir_etcd.etcd_client.errors import explain_rpc_error
-from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.desired import Difference
@@ -22,13 +22,16 @@ from tests.unit.checks.seen import CRITICAL, endpoint, findings
 if TYPE_CHECKING:
     from tests.unit.builders import World
 
-NO_USER, BUSY, TLS = Refusal("no user", "nornir-etcd"), Refusal("busy"), Refusal("tls", error="it has expired")
-REFUSALS = [NO_USER, Refusal("no role", "reader"), Refusal("no name", ""), BUSY]
+NO_USER = Denial("no user", "nornir-etcd")
+BUSY = Denial("busy")
+TLS = Denial("tls", error="it has expired")
+REFUSALS = [NO_USER, Denial("no role", "reader"), Denial("no name", ""), BUSY]
 
 
-def refusing(refusal: Refusal, stopped: int = 0) -> World:
+def refusing(refusal: Denial, stopped: int = 0) -> World:
     """Return a cluster whose running members refuse their status. Only users are checked after a quorum's answer."""
-    world, reason = deployed(), Unknown(str(refusal.fault))
+    world = deployed()
+    reason = Unknown(str(refusal.fault))
     for number in range(4 - stopped, 4):
         world[number].up = False
     for name in world.running:
@@ -45,7 +48,7 @@ def state_of(world: World) -> ClusterState:
 
 @pytest.mark.parametrize("stopped", [0, 1])
 @pytest.mark.parametrize("refusal", REFUSALS)
-def test_every_change_but_of_certificates_is_refused_with_the_cause(refusal: Refusal, stopped: int) -> None:
+def test_every_change_but_of_certificates_is_refused_with_the_cause(refusal: Denial, stopped: int) -> None:
     state = state_of(refusing(refusal, stopped))
     for change in get_args(Difference):
         expected = "" if change == "certificates" else f"example: {refusal.fault}"
@@ -57,7 +60,7 @@ def test_every_change_but_of_certificates_is_refused_with_the_cause(refusal: Ref
 
 @pytest.mark.parametrize("stopped", [0, 1])
 @pytest.mark.parametrize("refusal", [*REFUSALS, TLS])
-def test_members_that_refuse_have_not_lost_their_quorum(refusal: Refusal, stopped: int) -> None:
+def test_members_that_refuse_have_not_lost_their_quorum(refusal: Denial, stopped: int) -> None:
     found = findings(refusing(refusal, stopped))
     assert found["cluster.quorum", "example"].severity is not CRITICAL
     assert not [one for one in found.values() if "recover" in one.remedy]
@@ -71,7 +74,7 @@ def test_refused_handshakes_keep_the_data_and_let_deploy_renew_the_certificates(
 
 
 @pytest.mark.parametrize("refusal", [NO_USER, BUSY, TLS])
-def test_a_cluster_that_is_really_down_can_still_be_started(refusal: Refusal) -> None:
+def test_a_cluster_that_is_really_down_can_still_be_started(refusal: Denial) -> None:
     """No user can be created without a quorum."""
     world = refusing(refusal, stopped=2)
     assert not access_refusal(state_of(world), {"manifests"}, Plan())
@@ -80,7 +83,8 @@ def test_a_cluster_that_is_really_down_can_still_be_started(refusal: Refusal) ->
 
 def test_no_repair_begins_that_only_root_could_finish() -> None:
     """Older releases give their status to anyone."""
-    world, members = deployed(), frozenset({"members"})
+    world = deployed()
+    members = frozenset({"members"})
     world[3].up = False
     world[3].data = ABSENT
     endpoint(world, "master-1", refusal=NO_USER)
@@ -94,11 +98,11 @@ def test_no_repair_begins_that_only_root_could_finish() -> None:
     ("code", "text", "refusal"),
     [
         ("RESOURCE_EXHAUSTED", "etcdserver: too many requests", BUSY),
-        ("INVALID_ARGUMENT", "etcdserver: user name is empty", Refusal("no name")),
+        ("INVALID_ARGUMENT", "etcdserver: user name is empty", Denial("no name")),
         ("UNAVAILABLE", "etcdserver: no leader", None),
         ("UNAVAILABLE", "missing selected ALPN property", None),
         ("DEADLINE_EXCEEDED", "Deadline Exceeded", None),
     ],
 )
-def test_only_errors_about_the_client_or_the_load_are_refusals(code: str, text: str, refusal: Refusal | None) -> None:
+def test_only_errors_about_the_client_or_the_load_are_refusals(code: str, text: str, refusal: Denial | None) -> None:
     assert refusal_in(explain_rpc_error(code, text, endpoint="192.0.2.11:2379", timeout=1), None) == refusal

@@ -184,7 +184,8 @@ def test_a_member_at_a_new_address_leaves_its_old_one() -> None:
     (found,) = stale_clients(cluster_state(world.cluster, observation))
     assert (found.leaving, found.expected) == ((BALANCER,), (M1, M2, M3))
     # After the change, with what was known before it.
-    before, after = live_list(observation), live_list(deployed().observe())
+    before = live_list(observation)
+    after = live_list(deployed().observe())
     assert before is not None
     assert after is not None
     known = endpoint_owners(world.cluster, (after, before), observation.hosts)
@@ -203,7 +204,10 @@ def test_a_member_at_a_new_address_keeps_a_url_that_it_still_advertises() -> Non
 def test_a_member_that_is_to_come_is_missing() -> None:
     world = deployed(3)
     node = world[3]
-    node.data, node.manifest, node.up, node.published = EMPTY, None, False, False
+    node.data = EMPTY
+    node.manifest = None
+    node.up = False
+    node.published = False
     world.unlisted = frozenset({"master-3"})
     found = stale(world, M1, M2)
     assert found is not None

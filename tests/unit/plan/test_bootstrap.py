@@ -95,7 +95,8 @@ def test_a_bootstrap_killed_while_it_started_is_completed_and_prepares_nothing_a
     world.carry_out(planned, waves=5)
     for number in range(1, written + 1):
         node = world[number]
-        node.manifest, node.manifest_age = world.expected[node.name], 10.0
+        node.manifest = world.expected[node.name]
+        node.manifest_age = 10.0
         if begun:  # its WAL is there, with those of as many others as were started
             world.start(node)
     again = world.plan()
@@ -136,7 +137,8 @@ def test_no_guard_is_made_beside_a_quorum_that_lives() -> None:
     """Its entry may lack client URLs and the member have voted all the same: only the guard shows that it has not."""
     world = deployed()
     world[3].up = world[3].published = False
-    world[3].data, world[3].manifest = EMPTY, None
+    world[3].data = EMPTY
+    world[3].manifest = None
     assert "master-3: /var/lib/etcd is absent or empty, but master-3 (" in world.refusals()
 
 

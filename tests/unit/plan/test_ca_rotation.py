@@ -59,7 +59,8 @@ def next_plan(world: World, said: Rotation = ALL) -> Plan:
 
 def nobody_is_refused(world: World, step: Step) -> None:
     """Every member takes every other's certificate and the controller's, and the controller takes theirs."""
-    trusted, client = world.store.trusted, world.store.client.certificate
+    trusted = world.store.trusted
+    client = world.store.client.certificate
     assert trusted is not None
     assert client is not None
     for node in world.nodes.values():
@@ -194,7 +195,8 @@ def test_deploy_in_the_middle_of_a_rotation_goes_no_phase_further() -> None:
 def test_no_phase_begins_while_a_container_is_older_than_its_manifest() -> None:
     world = rotating()
     complete(world, Rotation())
-    world[2].manifest_age, world[2].late = 100.0, -50.0
+    world[2].manifest_age = 100.0
+    world[2].late = -50.0
     (refused,) = next_plan(world).refusals
     assert refused.startswith("master-2: the container is older than its manifest")
 
@@ -202,14 +204,17 @@ def test_no_phase_begins_while_a_container_is_older_than_its_manifest() -> None:
 def test_a_manifest_that_was_only_touched_stops_no_rotation() -> None:
     world = rotating()
     complete(world, Rotation())
-    world[2].former_age, world[2].manifest_age, world[2].late = 5000.0, 100.0, -50.0
+    world[2].former_age = 5000.0
+    world[2].manifest_age = 100.0
+    world[2].late = -50.0
     assert not next_plan(world).refusals
 
 
 def test_a_member_that_its_kubelet_is_about_to_restart_is_waited_for() -> None:
     world = rotating()
     complete(world, Rotation())
-    world[2].manifest_age, world[2].late = 10.0, -50.0
+    world[2].manifest_age = 10.0
+    world[2].late = -50.0
     planned = next_plan(world)
     assert [step.id for step in planned.steps] == ["master-2/await-restart"]
 
@@ -304,8 +309,10 @@ def test_api_servers_get_certificates_and_both_cas_before_new_certificates_are_s
         step: [i for i, one in enumerate(steps) if one.endswith(step)]
         for step in {one.rpartition("/")[2] for one in steps}
     }
-    both, drop = at["replace-apiserver"][:3], at["replace-apiserver"][3:]
-    (switch,), (retire,) = at["switch-signer"], at["retire-ca"]
+    both = at["replace-apiserver"][:3]
+    drop = at["replace-apiserver"][3:]
+    (switch,) = at["switch-signer"]
+    (retire,) = at["retire-ca"]
     assert len(drop) == 3
     assert max(both) < switch < retire < min(drop)
     assert max(at["replace-manifest"][:3]) < min(both), "members first"

@@ -91,7 +91,8 @@ def test_a_leaf_with_more_days_left_stays() -> None:
 def test_a_further_name_or_another_key_reissues_every_leaf() -> None:
     for expected in (World(etcd_extra_sans='["etcd.example"]'), World(etcd_key_type="rsa-2048")):
         world = deployed()
-        world.cluster, world.expected = expected.cluster, expected.expected
+        world.cluster = expected.cluster
+        world.expected = expected.expected
         leaves = [step.reason for step in world.plan().steps if step.action == "issue-certificate"]
         assert len(leaves) == 3
         assert all("lacks the name etcd.example" in reason or "its key is" in reason for reason in leaves)
@@ -178,7 +179,8 @@ def test_a_ca_that_differs_in_white_space_alone_is_the_same_and_stays_as_it_is()
 def test_a_ca_that_is_there_is_never_rewritten() -> None:
     world = deployed()
     kept = authority().pem + b"\n"
-    world[2].ca, world[2].placed = kept, None
+    world[2].ca = kept
+    world[2].placed = None
     (step,) = world.plan().steps
     assert step.id == "master-2/place-files"
     assert f"{layout(world[2].member.settings).ca} is absent" not in step.reason
@@ -284,7 +286,8 @@ def test_expired_certificates_are_renewed_side_by_side_if_no_quorum_answers() ->
     for node in world.nodes.values():
         old = pair(authority(), leaf_request(node.member), NOW - timedelta(days=400))
         world.store = world.store._replace(leaves=world.store.leaves | {node.name: old})
-        node.placed, node.up = (old, authority().pem), False
+        node.placed = (old, authority().pem)
+        node.up = False
     planned = world.plan(allowed=CERTS)
     assert [[step.action for step in wave] for wave in planned.waves] == [
         ["issue-certificate"] * 3,
@@ -313,7 +316,8 @@ def test_a_certificate_without_the_address_at_which_peers_see_a_member_is_refuse
 def test_a_host_that_is_down_does_not_keep_the_others_from_new_certificates(allowed: frozenset[Difference]) -> None:
     world = deployed()
     world.store = world.store._replace(leaves=world.store.leaves | dict.fromkeys(world.names, Pair()))
-    world[3].error, world[3].up = Unknown("master-3: no route to host"), False
+    world[3].error = Unknown("master-3: no route to host")
+    world[3].up = False
     down, others = world.plan(allowed=allowed).refusals
     command = "certs renew" if allowed == CERTS else "deploy"
     assert "no route" in down
@@ -324,7 +328,8 @@ def test_a_host_that_is_down_does_not_keep_the_others_from_new_certificates(allo
 
 def test_the_command_for_the_others_has_the_options_of_the_refused_one() -> None:
     world = deployed()
-    world[3].error, world[3].up = Unknown("master-3: no route to host"), False
+    world[3].error = Unknown("master-3: no route to host")
+    world[3].up = False
     renewal = Renewal(within=60, force=True)
     *_, others = world.plan(allowed=CERTS, renewal=renewal).refusals
     assert "`nornir-etcd certs renew --hosts master-1,master-2 --within 60 --force`" in others
@@ -332,7 +337,8 @@ def test_the_command_for_the_others_has_the_options_of_the_refused_one() -> None
 
 def test_a_command_for_the_others_is_only_named_if_it_works_and_changes_something() -> None:
     world = deployed()
-    world[3].error, world[3].up = Unknown("master-3: no route to host"), False
+    world[3].error = Unknown("master-3: no route to host")
+    world[3].up = False
     assert world.plan(allowed=CERTS).refusals == ("master-3: no route to host",)
     differ(world[1])  # its restart would cost the quorum
     assert world.plan().refusals == ("master-3: no route to host",)

@@ -21,7 +21,9 @@ if TYPE_CHECKING:
     from nornir_etcd.unknown import Maybe
     from tests.unit.builders import World
 
-A, B, C = HashKv(0xA, 7, 3), HashKv(0xB, 7, 3), HashKv(0xC, 7, 3)
+A = HashKv(0xA, 7, 3)
+B = HashKv(0xB, 7, 3)
+C = HashKv(0xC, 7, 3)
 CRC = '{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch"}'
 NO_SPACE = '{"level":"fatal","msg":"failed to create WAL","error":"no space left on device"}'
 

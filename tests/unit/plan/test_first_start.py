@@ -18,7 +18,8 @@ from tests.unit.checks.seen import OK, WARNING, findings
 
 def expected(world: World, size: int, **data: object) -> dict[str, str]:
     """Return the manifests that an inventory of another size wants of the hosts of this world."""
-    seen, cluster = world.observe(), make_cluster(size, **data)
+    seen = world.observe()
+    cluster = make_cluster(size, **data)
     return {
         member.name: render(
             member,
@@ -80,7 +81,8 @@ def test_a_member_that_joined_stays_marked_as_joined() -> None:
 @pytest.mark.parametrize("data", [ABSENT, EMPTY, GUARD, DataDirectory("other"), Unknown("no answer")])
 def test_a_first_start_that_is_still_to_come_is_the_inventorys(data: Maybe[DataDirectory]) -> None:
     world = deployed()
-    member, host = world.cluster.members[0], world.observe().hosts["master-1"]
+    member = world.cluster.members[0]
+    host = world.observe().hosts["master-1"]
     assert MemberState.of(member, host).kept_first_start is not None
     assert MemberState.of(member, replace(host, data=data)).kept_first_start is None
 

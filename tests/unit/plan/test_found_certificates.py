@@ -83,7 +83,8 @@ def test_what_another_tool_has_renewed_since_stays() -> None:
     found.issue()
     found.place()
     newer = kubeadms(age=-1)
-    found.files["node2"], found.ca = newer.files["node2"], newer.ca
+    found.files["node2"] = newer.files["node2"]
+    found.ca = newer.ca
     assert not [step for step in ids(found) if "node2" in step]
 
 

@@ -27,7 +27,8 @@ if TYPE_CHECKING:
 def change(**data: object) -> tuple[MemberState, Desired]:
     """A member with kubespray's service, and what these variables change."""
     one = member(KUBESPRAY, etcd_preset="found", etcd_deploy_mode="systemd", **data)
-    cluster, names = Cluster("example", (one,)), frozenset({one.name})
+    cluster = Cluster("example", (one,))
+    names = frozenset({one.name})
     return one, Desired(cluster, {one.name: kept(one)}, names, frozenset({"version"}), NOW)
 
 

@@ -99,7 +99,8 @@ def test_only_releases_that_keep_their_data_defragment_while_they_run(version: s
 
 @pytest.mark.parametrize("size", [1, 2])
 def test_a_member_that_the_quorum_needs_only_pauses_if_that_is_allowed(size: int) -> None:
-    world, full = cluster(1000, 300, size=size), cluster(QUOTA, 300, size=size, alarm=True)
+    world = cluster(1000, 300, size=size)
+    full = cluster(QUOTA, 300, size=size, alarm=True)
     assert (ids(world), ids(full)) == ([], [])
     assert "accept" in planned(world).notes[0]
     assert "accept" in planned(full).refusals[0]
@@ -147,7 +148,8 @@ def unwell(name: str) -> World:
     elif name == "master-3 cannot be read over SSH":
         world[3].error = Unknown("no route")
     elif name == "master-3 is about to restart":
-        world[3].manifest_age, world[3].late = 1.0, -5.0
+        world[3].manifest_age = 1.0
+        world[3].late = -5.0
     elif name == "the members have different data":
         world[3].hash = HashKv(1, 7, 3)
     elif name == "etcd has raised a CORRUPT alarm":
@@ -178,7 +180,8 @@ def test_a_cluster_that_is_not_well_is_not_changed_even_with_a_quorum_to_spare(p
 
 
 def test_a_member_that_only_the_controller_cannot_ask_is_not_called_unhealthy() -> None:
-    world, blind = cluster(1000, 300), Unknown("certificate refused")
+    world = cluster(1000, 300)
+    blind = Unknown("certificate refused")
     endpoint(world, "master-3", status=blind, read_seconds=blind, blind=blind)
     assert planned(world).refusals[0].startswith("example: not maintained: master-3 cannot be asked from here; ")
 

@@ -18,10 +18,13 @@ from tests.unit.builders import NOW, World, deployed
 if TYPE_CHECKING:
     from nornir_etcd.model.observation import HostObservation
 
-UNIT, PROGRAM = "/etc/systemd/system/etcd.service", "/usr/local/bin/etcd"
+UNIT = "/etc/systemd/system/etcd.service"
+PROGRAM = "/usr/local/bin/etcd"
 POD = "/etc/kubernetes/manifests/etcd.yaml"
-UNIT_MOVING, UNIT_FORMER = "/etc/systemd/etcd.service.moving", "/etc/systemd/etcd.service.former"
-FILE, NONE = FileState("file", 0o600, "0:0", mtime=NOW.timestamp() - 5), FileState("absent")
+UNIT_MOVING = "/etc/systemd/etcd.service.moving"
+UNIT_FORMER = "/etc/systemd/etcd.service.former"
+FILE = FileState("file", 0o600, "0:0", mtime=NOW.timestamp() - 5)
+NONE = FileState("absent")
 
 
 def service(manifest: str, **more: str) -> str:
@@ -52,7 +55,8 @@ def served_by_services(*numbers: int, **flags: str) -> World:
 def interrupted(world: World, name: str, *, placed: bool) -> None:
     """Leave a host as a controller does that was killed after the service had stopped, or the manifest was placed."""
     assert world.seen is not None
-    host, manifest = world.seen.hosts[name], world.expected[name]
+    host = world.seen.hosts[name]
+    manifest = world.expected[name]
     files = host.files | {UNIT: NONE, UNIT_MOVING: FILE, UNIT_FORMER: FILE, POD: FILE if placed else NONE}
     texts = {path: text for path, text in host.texts.items() if path not in {UNIT, POD}}
     texts |= {UNIT_FORMER: service(manifest)} | ({POD: manifest} if placed else {})

@@ -110,7 +110,8 @@ def test_a_static_pod_needs_its_kubelet(details: dict[str, object], cause: str) 
 
 def test_a_static_pod_needs_the_image_that_runs_without_a_registry() -> None:
     world = old()
-    seen, paths = world.seen.hosts["master-1"], world.state.member("master-1").paths
+    seen = world.seen.hosts["master-1"]
+    paths = world.state.member("master-1").paths
     host(world, "master-1", images={})
     assert "no longer has the image" in obstacle(world, None)
     host(world, "master-1", images=dict.fromkeys(seen.images, "sha256:other"))
@@ -132,7 +133,8 @@ def test_a_manifest_that_is_newer_than_its_container_must_have_the_flags_that_ru
 
 def test_a_ca_that_was_replaced_on_the_disk_would_shut_the_member_out() -> None:
     world = old()
-    seen, paths = world.seen.hosts["master-1"], world.state.member("master-1").paths
+    seen = world.seen.hosts["master-1"]
+    paths = world.state.member("master-1").paths
     other = more_authorities()[0].pem.decode()
     for text, cause in ((other, "no CA in "), ("garbage", "no readable certificate")):
         host(world, "master-1", texts=seen.texts | {paths.peer_trusted_ca: text})
@@ -155,7 +157,8 @@ def test_a_ca_that_was_replaced_on_the_disk_would_shut_the_member_out() -> None:
     ],
 )
 def test_what_systemd_shows_keeps_a_service_running(line: str, cause: str) -> None:
-    world, fine = old(etcd_deploy_mode="systemd"), f"{SERVICE}tool /usr/bin/etcdutl"
+    world = old(etcd_deploy_mode="systemd")
+    fine = f"{SERVICE}tool /usr/bin/etcdutl"
     assert obstacle(world, fine) == ""
     assert cause in obstacle(world, f"{line}\n{fine}")
 
@@ -171,7 +174,8 @@ def test_a_service_gets_a_missing_tool_only_from_the_programs_that_the_inventory
 @pytest.mark.parametrize("size", [1, 3])
 def test_a_member_that_a_run_has_stopped_is_started_first_even_without_a_quorum(size: int) -> None:
     world = deployed(size, etcd_version="3.5.16-0")
-    world[1].up, world[1].manifest = False, None
+    world[1].up = False
+    world[1].manifest = None
     world[1].files = MARK | {"/etc/kubernetes/etcd.yaml.out": FileState("file")}
     assert (ids(world), planned(world).again) == (["master-1/finish-defragmentation"], True)
     for code in ("container.down", "manifest.drift"):
@@ -181,5 +185,7 @@ def test_a_member_that_a_run_has_stopped_is_started_first_even_without_a_quorum(
 
 def test_a_member_that_people_have_stopped_stays_stopped() -> None:
     world = deployed(etcd_version="3.5.16-0")
-    world[1].up, world[1].manifest, world[1].files = False, None, MARK
+    world[1].up = False
+    world[1].manifest = None
+    world[1].files = MARK
     assert ids(world) == []

@@ -21,7 +21,9 @@ from tests.unit.simulation.truth import KUBEADM
 if TYPE_CHECKING:
     from nornir_etcd.plan.desired import Difference
 
-UNIT, DOCKER, SESSION = "0::/system.slice/etcd.service", f"0::/docker/{'d' * 64}", "0::/user.slice/session-3.scope"
+UNIT = "0::/system.slice/etcd.service"
+DOCKER = f"0::/docker/{'d' * 64}"
+SESSION = "0::/user.slice/session-3.scope"
 
 
 def seen(world: World, **changes: object) -> World:

@@ -196,7 +196,8 @@ def test_the_database_is_used_if_all_logs_are_damaged(size: int) -> None:
 
 def rebuilt(world: World) -> Node:
     """Put the rebuilt data of master-1 in its place."""
-    node, token = world[1], "recover-1-4-31"
+    node = world[1]
+    token = "recover-1-4-31"  # noqa: S105 - names a cluster, and is no secret
     own = member_id([node.member.peer_url], token)
     node.data = DataDirectory("member", own, cluster_id([own]), ("member",), replaced=(token,))
     for one in world.nodes.values():
@@ -220,7 +221,9 @@ def test_once_the_new_cluster_answers_old_data_is_put_aside_and_its_last_writes_
     node = rebuilt(world)
     data = node.data
     assert isinstance(data, DataDirectory)
-    node.manifest, node.up, node.published = world.expected[node.name], True, True
+    node.manifest = world.expected[node.name]
+    node.up = True
+    node.published = True
     world._ids = (world.cluster, (data.cluster_id, {**world.ids[1], node.name: data.node_id}))
     world.unlisted = world.names - {node.name}
     found = planned(world, {1: disk(world, 4, 31)}, again=again)

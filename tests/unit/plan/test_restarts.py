@@ -115,7 +115,8 @@ def test_an_api_server_is_not_ended_a_third_time_during_its_back_off(ages: tuple
 def test_a_manifest_that_is_still_out_is_put_back_before_anything_else_but_not_during_a_restore() -> None:
     world = deployed()
     differ(world[2])
-    world[1].manifest, world[1].up = None, False
+    world[1].manifest = None
+    world[1].up = False
     world[1].files = {"/etc/kubernetes/etcd.yaml.out": FileState("file")}
     plan = world.plan()
     assert ([step.id for step in plan.steps], plan.again) == (["master-1/put-manifest-back"], True)
@@ -137,7 +138,8 @@ def changed(plan: Plan) -> list[str]:
 @pytest.mark.parametrize(("setting", "is_suggested"), [("ask", True), ("keep", False)])
 def test_a_deploy_changes_no_endpoints_unasked(setting: str, *, is_suggested: bool) -> None:
     world = differing(etcd_apiserver_endpoints=setting)
-    plan, state = world.plan(), state_of(world)
+    plan = world.plan()
+    state = state_of(world)
     assert changed(plan) == []
     notice = "the API servers on master-1, master-2 stop when their own member does, for about 20 s in each "
     assert stopping_apiservers(plan, state).startswith(notice) == is_suggested
@@ -224,7 +226,8 @@ def test_a_host_may_stop_exactly_if_the_others_are_a_quorum(size: int, down: set
 
 
 def test_no_host_may_stop_beside_corrupt_data_or_a_member_that_is_about_to_restart() -> None:
-    corrupt, restarting = deployed(), deployed()
+    corrupt = deployed()
+    restarting = deployed()
     corrupt.alarms = (Alarm(1, "CORRUPT"),)
     restarting.write(restarting[2])
     remedy = "run `nornir-etcd members apply` first, which repairs the corrupt member"

@@ -65,16 +65,19 @@ def carry_out(world: World, step: Step, token: str) -> None:
     if not step.host:
         return
     node = world.nodes[step.host]
-    paths, data = layout(node.member.settings), node.data
+    paths = layout(node.member.settings)
+    data = node.data
     assert isinstance(data, DataDirectory)
     if step.action is Action.RESTORE_DATA:
         node.data = data._replace(restored=(token,))
     elif step.action is Action.STOP_APISERVER:
-        node.apiserver, node.files[paths.apiserver_stopped] = None, KEPT
+        node.apiserver = None
+        node.files[paths.apiserver_stopped] = KEPT
     elif step.action is Action.STOP_MEMBER:
         if not data.replaced:
             node.files[paths.stopped] = KEPT
-        node.manifest, node.up = None, False
+        node.manifest = None
+        node.up = False
     elif step.action is Action.REPLACE_DATA:
         assert not world.running, "a member runs"
         cluster_id, ids = bootstrap_ids(world.cluster, token)
@@ -86,11 +89,15 @@ def carry_out(world: World, step: Step, token: str) -> None:
             ids_of[0]
         }
         world._ids = (world.cluster, ids_of)
-        node.manifest, node.up, node.published = world.expected[node.name], True, True
+        node.manifest = world.expected[node.name]
+        node.up = True
+        node.published = True
     elif step.action is Action.START_APISERVER:
-        node.apiserver, node.files[paths.apiserver_stopped] = API, ABSENT
+        node.apiserver = API
+        node.files[paths.apiserver_stopped] = ABSENT
     elif step.action is Action.KEEP_FORMER_DATA:
-        node.data, node.files[paths.stopped] = data._replace(replaced=()), ABSENT
+        node.data = data._replace(replaced=())
+        node.files[paths.stopped] = ABSENT
 
 
 def actions(found: Plan) -> list[str]:

@@ -103,14 +103,16 @@ def test_unhealthy_members_of_a_cluster_that_lives_are_restarted_one_by_one() ->
 def test_members_that_have_never_started_join_a_live_bootstrap_side_by_side() -> None:
     world = deployed(5)
     for number in (4, 5):
-        world[number].data, world[number].manifest = GUARD, None
+        world[number].data = GUARD
+        world[number].manifest = None
         world[number].up = world[number].published = False
     assert waves(world) == [["master-4/start-member", "master-5/start-member"]]
 
 
 def test_a_roll_that_was_killed_resumes_after_the_member_that_is_still_starting() -> None:
     world = differing(3, 2, 3)
-    world[1].up, world[1].manifest_age = False, 5.0
+    world[1].up = False
+    world[1].manifest_age = 5.0
     assert waves(world) == [["master-1/await-member"], ["master-3/replace-manifest"], ["master-2/replace-manifest"]]
     world.carry_out(world.plan())
     assert not world.plan().steps

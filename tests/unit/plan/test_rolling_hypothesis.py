@@ -39,7 +39,8 @@ def built(members: list[Shape], leader: int) -> World:
     world.leads = f"master-{1 + leader % len(members)}"
     for number, shape in enumerate(members, start=1):
         node = world[number]
-        node.up, node.manifest_age = shape.up, shape.age
+        node.up = shape.up
+        node.manifest_age = shape.age
         if shape.differs:
             differ(node)
     return world

@@ -21,12 +21,15 @@ SMALL = st.integers(0, 5)
 def test_clusters_at_risk_stay_within_the_limit_and_all_start_unless_too_many_are_bad(
     rollout: Rollout, outcomes: list[str], random: Random
 ) -> None:
-    waiting, running, tally = list(outcomes), [], Tally()
+    waiting = list(outcomes)
+    running = []
+    tally = Tally()
     for _ in range(len(outcomes) + 1):
         count = rollout.startable(tally._replace(running=len(running)), AT_ONCE)
         too_many = rollout.max_failures is not None and len(tally.bad) > rollout.max_failures
         assert not count or not (too_many or (rollout.batch and running))
-        running, waiting = running + waiting[:count], waiting[count:]
+        running = running + waiting[:count]
+        waiting = waiting[count:]
         assert len(running) <= (rollout.batch or AT_ONCE)
         if tally.changed < rollout.canary:
             assert tally.changed + len(running) <= rollout.canary

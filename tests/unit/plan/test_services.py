@@ -15,7 +15,8 @@ from nornir_etcd.workspace import templates
 from tests.unit.builders import authority, make_cluster
 
 NOW = 1_800_000_000.0
-UNIT, FORMER = "/etc/systemd/system/etcd.service", "/etc/systemd/etcd.service.former"
+UNIT = "/etc/systemd/system/etcd.service"
+FORMER = "/etc/systemd/etcd.service.former"
 
 
 def seen(started: float | None, state: str = "RUNNING", *, former: str = "", written: float = 100) -> MemberState:

@@ -87,7 +87,9 @@ def mesh(names: list[str], **states: tuple[str, str]) -> list[Link]:
 
 def begun(steps: list[StepReport]) -> list[StepReport]:
     """Return the steps with the times at which they were begun: those of one action side by side."""
-    at, after, made = samples.STARTED, "", []
+    at = samples.STARTED
+    after = ""
+    made = []
     for one in steps:
         if after and one.action != after:
             at += timedelta(seconds=0.4 if after != "pull-image" else 1.9)

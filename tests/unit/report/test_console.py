@@ -98,7 +98,8 @@ def test_text_of_a_host_forges_no_line() -> None:
 
 
 def test_findings_that_are_ok_are_counted_and_shown_only_on_request() -> None:
-    brief, full = drawn(samples.second_deploy()), drawn(samples.second_deploy(), verbose=True)
+    brief = drawn(samples.second_deploy())
+    full = drawn(samples.second_deploy(), verbose=True)
     assert "answers a linearizable read" not in brief
     assert "31 ok" in brief
     assert full.count("answers a linearizable read") == 1
@@ -165,7 +166,8 @@ def test_what_is_waived_comes_last_with_reason_and_day() -> None:
 
 
 def test_the_connections_between_members_and_the_certificates_are_shown_on_request() -> None:
-    brief, full = drawn(samples.deep_verify(), 400), drawn(samples.deep_verify(), 400, verbose=True)
+    brief = drawn(samples.deep_verify(), 400)
+    full = drawn(samples.deep_verify(), 400, verbose=True)
     assert "peer port of" not in brief
     assert "served on" not in brief
     lines = [line.split() for line in full.splitlines()]
@@ -286,7 +288,8 @@ def test_a_dry_run_shows_every_diff_and_every_reason() -> None:
 
 
 def test_a_deploy_shows_diffs_and_every_reason_only_on_request() -> None:
-    brief, full = drawn(samples.healthy_deploy(), 400), drawn(samples.healthy_deploy(), 400, verbose=True)
+    brief = drawn(samples.healthy_deploy(), 400)
+    full = drawn(samples.healthy_deploy(), 400, verbose=True)
     assert "+kind: Pod" not in brief
     assert "a new certificate; and 5 more (-v)" in brief
     assert "+kind: Pod" in full

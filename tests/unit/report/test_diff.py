@@ -17,7 +17,10 @@ from tests.unit.report import samples
 if TYPE_CHECKING:
     from pathlib import Path
 
-OK, WARNING, CRITICAL, UNKNOWN = Severity.OK, Severity.WARNING, Severity.CRITICAL, Severity.UNKNOWN
+OK = Severity.OK
+WARNING = Severity.WARNING
+CRITICAL = Severity.CRITICAL
+UNKNOWN = Severity.UNKNOWN
 EVERY = pytest.mark.parametrize("sample", samples.SAMPLES.values(), ids=samples.SAMPLES)
 
 
@@ -216,7 +219,8 @@ def test_other_figures_a_new_leader_and_advice_are_no_news() -> None:
 
 
 def test_news_begin_with_the_headline_also_when_all_is_well_again() -> None:
-    good, bad = cluster(*found(OK, "valid")), cluster(*found(WARNING, "expires"))
+    good = cluster(*found(OK, "valid"))
+    bad = cluster(*found(WARNING, "expires"))
     assert (news(None, good), news(None, bad)[0]) == ([], "WARNING example: master-1: expires")
     assert news(bad, good) == [
         "OK example: 0 of 0 members healthy",

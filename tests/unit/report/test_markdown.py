@@ -26,7 +26,8 @@ def cells(line: str) -> list[str]:
 def tables(markdown: str) -> list[list[list[str]]]:
     """Return every table, outside of blocks of code."""
     found: list[list[list[str]]] = []
-    inside, fence = False, ""
+    inside = False
+    fence = ""
     for line in markdown.splitlines():
         if fence or line.startswith("```"):
             start = re.match("`+", line)

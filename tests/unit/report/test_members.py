@@ -132,7 +132,8 @@ def test_the_image_is_identified_by_its_tag_else_by_its_digest(images: object, t
 
 def test_of_what_was_not_read_the_row_is_blank() -> None:
     world = deployed()
-    world[1].error, world[1].up = DEAD, False
+    world[1].error = DEAD
+    world[1].up = False
     found = row(world)
     assert found == MemberReport(name="master-1", address="192.0.2.11", ssh=DEAD.reason, healthy=False)
     bare = deployed()

@@ -146,7 +146,9 @@ def test_a_link_stays_one(tmp_path: Path) -> None:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can make a link another user's")
 def test_no_link_of_another_user_is_followed(tmp_path: Path) -> None:
-    ours, folder, link = tmp_path / "ours.json", tmp_path / "folder", tmp_path / "report.json"
+    ours = tmp_path / "ours.json"
+    folder = tmp_path / "folder"
+    link = tmp_path / "report.json"
     ours.write_text("ours", encoding="utf-8")
     folder.symlink_to(tmp_path)
     link.symlink_to(ours)
@@ -161,7 +163,8 @@ def test_no_link_of_another_user_is_followed(tmp_path: Path) -> None:
 
 
 def test_a_device_is_written_to_and_not_replaced(tmp_path: Path) -> None:
-    null, full = null_device(tmp_path), full_device(tmp_path)
+    null = null_device(tmp_path)
+    full = full_device(tmp_path)
     check_outputs([null, full])
     assert list(write_outputs([null, full], samples.refused())) == [f"output: {full}: No space left on device"]
     assert null.is_char_device()

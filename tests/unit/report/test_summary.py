@@ -14,7 +14,10 @@ from nornir_etcd.report.model import ClusterReport, Outcome, Report, Severity, S
 from nornir_etcd.report.summary import summary_line
 from tests.unit.report import samples
 
-OK, WARNING, CRITICAL, UNKNOWN = Severity.OK, Severity.WARNING, Severity.CRITICAL, Severity.UNKNOWN
+OK = Severity.OK
+WARNING = Severity.WARNING
+CRITICAL = Severity.CRITICAL
+UNKNOWN = Severity.UNKNOWN
 
 
 def run(*found: Severity, outcome: Outcome = Outcome.CHECKED, **rest: Any) -> Report:

@@ -37,7 +37,8 @@ def test_a_table_has_a_row_for_each_part_and_only_plain_values(sample: samples.M
 @EVERY
 @pytest.mark.parametrize("name", TABLES)
 def test_rich_and_print_show_a_table_and_no_text_controls_the_terminal(sample: samples.Maker, name: str) -> None:
-    table, screen = sample().table(name), io.StringIO()
+    table = sample().table(name)
+    screen = io.StringIO()
     Console(file=screen, width=2000, color_system=None).print(table)
     for text in (screen.getvalue(), str(table)):
         assert "\x1b" not in text
@@ -46,7 +47,8 @@ def test_rich_and_print_show_a_table_and_no_text_controls_the_terminal(sample: s
 
 
 def test_csv_takes_a_table() -> None:
-    table, text = samples.second_deploy().table("members"), io.StringIO()
+    table = samples.second_deploy().table("members")
+    text = io.StringIO()
     csv.DictWriter(text, table.columns).writerows(table)
     assert text.getvalue().startswith("example,master-1,10.88.0.11,ok,False,")
 

@@ -19,7 +19,8 @@ from nornir_etcd.run.isolation import isolated
 def nr(tmp_path: Any, monkeypatch: pytest.MonkeyPatch) -> Nornir:
     """Nornir with a member at which nothing answers."""
     monkeypatch.chdir(tmp_path)
-    etcd, defaults = Group("etcd"), Defaults()
+    etcd = Group("etcd")
+    defaults = Defaults()
     host = Host("m1", "127.0.0.1", 1, "root", "x", groups=ParentGroups([etcd]), defaults=defaults)
     inventory = WholeInventory(Hosts({"m1": host}), Groups({"etcd": etcd}), defaults)
     return Nornir(inventory, Config(), GlobalState(), runner=SerialRunner())

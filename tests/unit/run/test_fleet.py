@@ -47,7 +47,8 @@ class Clusters:
 
     def run(self, _: Nornir, cluster: Cluster, _run: Run) -> ClusterReport:
         self.begun.append(cluster.name)
-        state, name = self.states.get(cluster.name, "changed"), cluster.members[0].name
+        state = self.states.get(cluster.name, "changed")
+        name = cluster.members[0].name
         severity = Severity(state) if state in {"critical", "unknown", "warning"} else Severity.OK
         return ClusterReport(
             name=cluster.name,
@@ -117,7 +118,8 @@ def test_no_cluster_is_queued_in_a_pool_to_start_after_a_bad_one(nr: Nornir, clu
 
 
 def test_clusters_read_their_backups_through_a_store_that_is_idle_and_has_worked(nr: Nornir) -> None:
-    settings, stores = clusters_in(nr.inventory)[0][0].members[0].settings, IdleStores()
+    settings = clusters_in(nr.inventory)[0][0].members[0].settings
+    stores = IdleStores()
     with stores.lent(settings) as first, stores.lent(settings) as second:
         assert first is not second
     with stores.lent(settings.model_copy(update={"etcd_backup_store": "other"})) as other:
@@ -190,7 +192,8 @@ def test_the_live_table_has_the_totals_and_the_worst(nr: Nornir, clusters: Clust
 
 @pytest.mark.parametrize("name", sorted(set(runbooks.__all__) - {"restore", "recover", "move_leader", "nightly"}))
 def test_every_runbook_reaches_a_worker_without_a_secret(nr: Nornir, clusters: Clusters, name: str) -> None:
-    executor, runbook = Pickling(), getattr(runbooks, name)
+    executor = Pickling()
+    runbook = getattr(runbooks, name)
     report = runbook(nr, hosts=["h0", "h1"], executor=executor)
     assert clusters.begun == ["c0", "c1"]
     assert report.clusters == runbook(nr, hosts=["h0", "h1"]).clusters

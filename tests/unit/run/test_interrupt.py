@@ -34,7 +34,8 @@ def nr(tmp_path: Any, monkeypatch: pytest.MonkeyPatch) -> Nornir:
     """Nornir with three clusters, two of which run at the same time."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(fleet, "MAX_SESSIONS", 2)
-    etcd, defaults = Group("etcd"), Defaults()
+    etcd = Group("etcd")
+    defaults = Defaults()
     hosts = Hosts()
     for number, name in enumerate(CLUSTERS, 1):
         one = {"data": {"deploy_name": name}, "groups": ParentGroups([etcd]), "defaults": defaults}

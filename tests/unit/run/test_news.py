@@ -18,7 +18,8 @@ def night(*steps: StepReport, refusals: tuple[str, ...] = ()) -> Report:
 
 
 def test_a_backup_is_no_news_and_a_change_always_is() -> None:
-    saved, changed = night(step("save-backup"), step("prove-backup")), night(step("save-backup"), step("defragment"))
+    saved = night(step("save-backup"), step("prove-backup"))
+    changed = night(step("save-backup"), step("defragment"))
     assert news(None, saved) == news(changed, saved) == []
     for before in (None, saved, changed):
         assert news(before, changed)[1:] == ["done in example:", "  a defragment: why", "  a: paused for 1 s"]

@@ -49,7 +49,9 @@ if TYPE_CHECKING:
     from nornir_etcd.report.events import Event
     from nornir_etcd.report.model import ClusterReport
 
-DONE, FAILED, SKIPPED = StepStatus.DONE, StepStatus.FAILED, StepStatus.SKIPPED
+DONE = StepStatus.DONE
+FAILED = StepStatus.FAILED
+SKIPPED = StepStatus.SKIPPED
 
 RUNBOOK = Runbook("upgrade", UPGRADE, SUBJECTS)
 
@@ -87,7 +89,8 @@ class Ground:
         return Result(task.host, result=["the last words"])
 
     def carry_out(self, task: Task, work: Work) -> Result:
-        name, action = task.host.name, work.step.action
+        name = task.host.name
+        action = work.step.action
         key = f"{name}/{action}"
         if key in self.faults:
             raise self.faults[key]
@@ -125,7 +128,8 @@ def ground(monkeypatch: pytest.MonkeyPatch) -> Ground:
     """Three healthy members that are to be changed, with their images and a snapshot."""
     world = deployed(etcd_version="3.5.30-0")
     world.want(etcd_version="3.5.36-0")
-    world.backups, world.options = (NOW,), {"rehearsal": "skip"}
+    world.backups = (NOW,)
+    world.options = {"rehearsal": "skip"}
     for node in world.nodes.values():
         node.images = frozenset({node.image, node.member.settings.etcd_image})
     return Ground(monkeypatch, world)
@@ -401,7 +405,8 @@ def test_a_stage_that_the_inventory_does_not_allow_is_refused_with_its_reason(mo
 @pytest.mark.usefixtures("folder")
 def test_a_version_that_all_members_run_is_to_be_set_in_the_inventory_as_well(monkeypatch: pytest.MonkeyPatch) -> None:
     expected = "set etcd_version to 3.5.36-0 in the inventory as well: all commands use it"
-    named, world = {"etcd_version": "3.5.36-0"}, deployed(etcd_version="3.5.36-0")
+    named = {"etcd_version": "3.5.36-0"}
+    world = deployed(etcd_version="3.5.36-0")
     for inventory, shown in (({}, True), ({"etcd_version": "3.5.30-0"}, True), (named, False)):
         seen = look(monkeypatch, world, named, **inventory)
         assert (expected in cluster_report(Progress(seen), []).notes) == shown
@@ -435,10 +440,8 @@ def test_members_that_an_upgrade_has_not_reached_are_held_to_their_own_release(
 @pytest.fixture
 def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., ClusterReport]:
     """Return a function that upgrades the cluster in memory, with locks and a controller's folder that are fakes."""
-    store, saved = (
-        SimpleNamespace(read=lambda: ground.world.store, controller_files=lambda _: {}),
-        SimpleNamespace(lines=(), report=None),
-    )
+    store = SimpleNamespace(read=lambda: ground.world.store, controller_files=lambda _: {})
+    saved = SimpleNamespace(lines=(), report=None)
     for module in (looks, one_cluster):
         monkeypatch.setattr(module, "store_of", lambda _: store)
     monkeypatch.setattr(looks, "observe", ground.observe)
@@ -448,9 +451,11 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
     monkeypatch.setitem(steps.FUNCTIONS, Action.SAVE_BACKUP, lambda task, **_: Result(task.host, result=saved))
 
     def run(**expected: Any) -> ClusterReport:
-        nr, ground.world.options = nornir(etcd_version="3.5.36-0"), {}
+        nr = nornir(etcd_version="3.5.36-0")
+        ground.world.options = {}
         (cluster,), _ = clusters_in(nr.inventory)
-        dry_run, names = expected.get("dry_run", False), ground.world.names
+        dry_run = expected.get("dry_run", False)
+        names = ground.world.names
         common = Run(RUNBOOK, Options(**expected), names, dry_run, templates(), Selection(), {})
         return one_cluster.run_cluster(nr, cluster, common)
 

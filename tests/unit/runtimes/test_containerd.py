@@ -46,7 +46,8 @@ def test_a_newer_runtime_reports_the_tag_and_the_id_of_the_image() -> None:
     """CRI 1.29 and later: `imageRef` may then be a digest in a registry."""
     document = json.loads(recorded("ps.json"))
     entry = document["containers"][0]
-    entry["imageRef"], entry["imageId"] = "x/etcd@sha256:77", IMAGE
+    entry["imageRef"] = "x/etcd@sha256:77"
+    entry["imageId"] = IMAGE
     entry["image"]["userSpecifiedImage"] = "x/etcd:3.5.16-0"
     (found,) = CONTAINERD.parse_containers(json.dumps(document))
     assert (found.image_id, found.image) == (IMAGE, "x/etcd:3.5.16-0")

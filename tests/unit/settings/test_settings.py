@@ -20,7 +20,8 @@ if TYPE_CHECKING:
 
 
 VARIABLE = "etcd_sudo_password_env"
-CA_VARIABLE, CA_FILE = "etcd_ca_passphrase_env", "etcd_ca_passphrase_file"
+CA_VARIABLE = "etcd_ca_passphrase_env"
+CA_FILE = "etcd_ca_passphrase_file"
 
 
 def host(name: str = "master-1", hostname: str | None = "192.0.2.11", **layers: Mapping[str, Any]) -> HostVariables:

@@ -45,7 +45,8 @@ def test_by_default_the_clusters_ca_signs_and_is_trusted(store: CertificateStore
 
 
 def test_a_rotation_in_the_folder(store: CertificateStore) -> None:
-    former, new = store.read().ca.certificate, ca("etcd CA")
+    former = store.read().ca.certificate
+    new = ca("etcd CA")
     assert former is not None
     store.add_authority("etcd-1", new)
     assert subject(store) == "CN=cluster CA"

@@ -67,7 +67,8 @@ class Signer:
     """A stand-in for cfssl in a folder of its own, with one thing changed."""
 
     def __init__(self, folder: Path) -> None:
-        self.folder, self.seen = folder / "tools", folder / "seen.json"
+        self.folder = folder / "tools"
+        self.seen = folder / "seen.json"
         self.folder.mkdir()
 
     def write(self, *, before: str = "", change: str = "", version: str = "Version: 1.6.5\nRuntime: go1.22.0") -> None:

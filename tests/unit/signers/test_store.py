@@ -354,7 +354,8 @@ def test_a_second_run_that_writes_is_refused_and_not_waited_for(filled: Certific
 def test_a_full_disk_leaves_what_was_there(
     filled: CertificateStore, authority: Authority, limit: int, file: str
 ) -> None:
-    before, files = filled.read(), modes(filled.directory)
+    before = filled.read()
+    files = modes(filled.directory)
     leaf = issue(authority, member_request("node-1", "10.0.0.1"), now=NOW)
     soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (limit, hard))

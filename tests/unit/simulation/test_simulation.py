@@ -58,7 +58,8 @@ def test_a_cluster_of_ours_is_worked_on_in_every_run() -> None:
 @pytest.mark.parametrize("name", ["deploy", "upgrade", "set", "members"])
 def test_what_others_have_changed_well_is_kept(what: Change, name: Literal["deploy", "upgrade"]) -> None:
     """A manifest that is the same Pod stops no run. Another release, or another member, may be refused."""
-    truth, works = Truth("ours", 3), {"unchanged", "changed"}
+    truth = Truth("ours", 3)
+    works = {"unchanged", "changed"}
     assert truth.run(Command(name, others=frozenset({what}))) in (
         works if what in {"text", "touch"} else {"refused"} | works
     )

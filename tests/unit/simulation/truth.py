@@ -105,7 +105,10 @@ class Truth(World):
 
     def __init__(self, kind: Kind, size: int) -> None:
         super().__init__(size, full_store(size, **SETTINGS), **SETTINGS)
-        self.kind, self.command, self.parts, self.looks = kind, Command("deploy"), 0, 0
+        self.kind = kind
+        self.command = Command("deploy")
+        self.parts = 0
+        self.looks = 0
         self.died: frozenset[str] = frozenset()
         self.touched: set[str] = set()  # hosts whose manifest is newer than the container, and yet the same Pod
         bring_up(self)
@@ -135,9 +138,11 @@ class Truth(World):
         if self.looks == self.command.dies_at and self.running == self.names:
             self.die()
         self.looks += 1
-        seen, view = super().observe(), self.command.view
+        seen = super().observe()
+        view = self.command.view
         for node in self.nodes.values():
-            host, endpoint = seen.hosts[node.name], seen.endpoints[node.name]
+            host = seen.hosts[node.name]
+            endpoint = seen.endpoints[node.name]
             if self.kind in {"process", "docker"}:
                 cgroup = "/system.slice/etcd.service" if self.kind == "process" else f"/docker/{'d' * 64}"
                 sockets = tuple(one._replace(cgroup=cgroup) for one in self.sockets(node))
@@ -162,7 +167,8 @@ class Truth(World):
                 endpoint = EndpointObservation(port, port, SILENT, SILENT, SILENT, SILENT, SILENT, SILENT)
                 seen_there = host.error is None and node.up
                 endpoint = endpoint._replace(blind=SILENT if port is not False or seen_there else None)
-            seen.hosts[node.name], seen.endpoints[node.name] = host, endpoint
+            seen.hosts[node.name] = host
+            seen.endpoints[node.name] = endpoint
         return seen
 
     def die(self) -> None:
@@ -202,7 +208,8 @@ class Truth(World):
             if what == "release":
                 image = image_of(node.manifest)
                 later = f"{image.rpartition(':')[0]}:{LATER}"
-                node.manifest, node.manifest_age = node.manifest.replace(image, later), 3600.0
+                node.manifest = node.manifest.replace(image, later)
+                node.manifest_age = 3600.0
                 node.images |= {later}  # type: ignore[operator]  # known here
                 self.start(node)
             elif what in {"text", "touch"}:
@@ -211,7 +218,9 @@ class Truth(World):
 
     def run(self, command: Command) -> str:
         """Run a command to its end, or until the controller is killed; return how it ended."""
-        self.command, self.parts, self.looks = command, 0, 0
+        self.command = command
+        self.parts = 0
+        self.looks = 0
         for what in sorted(command.others):
             self.change(what)
         if command.name == "set":
@@ -244,7 +253,8 @@ class Truth(World):
                     one.name: render(one, cluster, template=TEMPLATE, trusted=trusted) for one in cluster.members
                 }
             seen = self.observe()
-            renewal, rotation = Renewal(force=self.command.name == "force"), Rotation(True, True, True)
+            renewal = Renewal(force=self.command.name == "force")
+            rotation = Rotation(True, True, True)
             desired = Desired(
                 cluster, expected, self.names, allowed, NOW, renewal=renewal, rotation=rotation,
             )  # fmt: skip
@@ -316,7 +326,9 @@ class Truth(World):
                 self.settle(seconds=0.0)
             return StepStatus.DONE if node.up and node.late >= 0 else StepStatus.FAILED
         if step.action == "roll-back-member":
-            node.manifest, node.manifest_age, node.late = node.former, 0.0, -1.0
+            node.manifest = node.former
+            node.manifest_age = 0.0
+            node.late = -1.0
         else:
             self.write(node)
         self.part()

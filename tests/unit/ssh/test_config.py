@@ -138,7 +138,8 @@ def test_without_a_configuration_ssh_is_not_asked(tmp_path: Path, monkeypatch: p
 
 
 def test_ssh_reads_its_own_files_if_the_default_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    own, system = tmp_path / "config", tmp_path / "ssh_config"
+    own = tmp_path / "config"
+    system = tmp_path / "ssh_config"
     monkeypatch.setattr(ssh_config, "DEFAULT_SSH_CONFIG", str(own))
     monkeypatch.setattr(ssh_config, "SYSTEM_CONFIG", system)
     monkeypatch.setattr(ssh_config, "_default_config", lambda: own)

@@ -24,7 +24,9 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 REAL = "AAAAC3NzaC1lZDI1NTE5AAAAIIaOTFap1lKTGH0fqpS/xgT9rwWgNqEHQwh5gLd64KTg"
-ED, ECDSA, RSA = "ssh-ed25519", "ecdsa-sha2-nistp256", "ssh-rsa"
+ED = "ssh-ed25519"
+ECDSA = "ecdsa-sha2-nistp256"
+RSA = "ssh-rsa"
 
 
 def key(kind: str = ED, content: str = "a", name: str = "192.0.2.1") -> HostKey:
@@ -100,7 +102,8 @@ def test_other_ports_and_other_hosts_are_other_names(tmp_path: Path) -> None:
 
 
 def test_damaged_lines_are_named_and_the_others_are_used() -> None:
-    old, security_key = "host 1024 35 123456", key("sk-ssh-ed25519@openssh.com", name="one,two").line
+    old = "host 1024 35 123456"
+    security_key = key("sk-ssh-ed25519@openssh.com", name="one,two").line
     text = (
         f"\n# comment\n{old}\nhost {ED}\nhost {ED} {key().blob[:-8]}\n  {key().line}\n@new {key().line}{security_key}"
     )
@@ -109,7 +112,8 @@ def test_damaged_lines_are_named_and_the_others_are_used() -> None:
 
 
 def test_comments_in_any_encoding_line_ends_and_a_byte_order_mark_do_not_matter(tmp_path: Path) -> None:
-    path, line = tmp_path / "known_hosts", key().line.rstrip()
+    path = tmp_path / "known_hosts"
+    line = key().line.rstrip()
     content = f"\ufeff{line} Åsa…\r\n".encode() + f"{line} Zoë\r\n".encode("latin-1")
     path.write_bytes(content)
     assert [entry.blob for entry in parse_known_hosts(read_known_hosts(path))] == [key().blob] * 2

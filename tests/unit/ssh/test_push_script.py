@@ -125,7 +125,8 @@ def test_everything_stands_in_place_with_its_mode(shell: Shell, tmp_path: Path) 
 
 
 def test_files_and_folders_get_their_owner(shell: Shell, tmp_path: Path) -> None:
-    own, root = f"{os.getuid()}:{os.getgid()}", tmp_path / "r"  # the only owner that anybody may set
+    own = f"{os.getuid()}:{os.getgid()}"
+    root = tmp_path / "r"  # the only owner that anybody may set
     key = WriteFile(f"{root}/data/key", KEY, 0o640, owner=own)
     done = shell([MakeDirectory(f"{root}/data", 0o700, owner=own), key])
     assert (done.returncode, everything(root)) == (0, {"data": 0o700, "data/key": (0o640, KEY)}), done.stderr
@@ -207,7 +208,8 @@ def test_a_link_replaces_no_directory(shell: Shell, tmp_path: Path) -> None:
 
 
 def test_a_file_replaced_by_a_link_is_kept_beside_it(shell: Shell, tmp_path: Path) -> None:
-    path, kept = tmp_path / "etcd.pem", tmp_path / f"etcd.pem.nornir-etcd-{TOKEN}"
+    path = tmp_path / "etcd.pem"
+    kept = tmp_path / f"etcd.pem.nornir-etcd-{TOKEN}"
     path.write_text("old")
     path.chmod(0o644)
     with path.open() as in_use:  # as by a container that has the file mounted

@@ -181,9 +181,11 @@ def test_an_edit_comes_to_what_was_asked_for_or_to_nothing(
     if yaml.safe_load(text) != document:  # such as a carriage return within a string over several lines
         return
     try:
-        after, refused = edited_manifest(text, flags=flags, annotations=annotations), ""
+        after = edited_manifest(text, flags=flags, annotations=annotations)
+        refused = ""
     except ValueError as error:
-        after, refused = text, str(error)
+        after = text
+        refused = str(error)
     assert len(refused.splitlines()) <= 1
     if refused:
         return

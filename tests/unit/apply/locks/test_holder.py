@@ -33,7 +33,8 @@ def test_a_time_has_its_date_unless_that_is_today() -> None:
 
 
 def test_this_run_is_this_process_and_no_other_run() -> None:
-    one, other = this_run("deploy", ("10.0.0.1",)), this_run("deploy", ("10.0.0.1",))
+    one = this_run("deploy", ("10.0.0.1",))
+    other = this_run("deploy", ("10.0.0.1",))
     assert (one.pid, one.who.partition("@")[2]) == (os.getpid(), os.uname().nodename)
     assert one.run != other.run
 

@@ -59,7 +59,8 @@ def known(state: Maybe[ApiServerState | None]) -> ApiServerState:
 def test_an_api_server_is_read_with_the_rest_and_its_key_is_not(shell: str, host: ControlPlane) -> None:
     host.shell = shell
     assert b"its key" not in host.output()
-    seen, paths = host.survey(), host.paths
+    seen = host.survey()
+    paths = host.paths
     assert seen.error is None
     assert set(seen.files) == set(paths.observed)
     assert seen.texts[paths.apiserver_certificate] == "its certificate\n"

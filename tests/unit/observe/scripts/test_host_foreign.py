@@ -48,7 +48,8 @@ def test_certificates_are_read_and_of_keys_the_state_alone(shell: str, tmp_path:
     output = tree.output()
     for name in KEYS:
         assert f"content of {name}".encode() not in output
-    seen, paths = tree.survey(), tree.paths
+    seen = tree.survey()
+    paths = tree.paths
     assert seen.error is None
     folder = paths.ca_dir
     assert seen.texts == {

@@ -141,7 +141,8 @@ def test_a_flag_of_the_kubelet_is_above_its_configuration(tree: Tree) -> None:
 
 
 def test_drop_ins_are_above_the_configuration_and_the_last_one_counts(tree: Tree) -> None:
-    file, folder = tree.root / "config.yaml", tree.root / "drop"
+    file = tree.root / "config.yaml"
+    folder = tree.root / "drop"
     file.write_text("staticPodPath: /elsewhere\n")
     folder.mkdir()
     (folder / "10.conf").write_text("staticPodPath: /nowhere\n")

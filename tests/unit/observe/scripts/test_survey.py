@@ -36,7 +36,8 @@ RECORDED = Path(__file__).parents[3] / "data" / "crictl"
 CONTAINERD = runtime("containerd")
 TOKEN = "0123456789abcdef"  # noqa: S105 - a mark between parts
 TOOLS = ("id", "uname", "date", "stat", "sha256sum", "readlink", "cat", "head", "ls", "od", "dd")
-NODE_ID, CLUSTER_ID = 0xEB9D09678A271E33, 0x1C95EE24BA881A25
+NODE_ID = 0xEB9D09678A271E33
+CLUSTER_ID = 0x1C95EE24BA881A25
 IMAGE = "sha256:9747768c9be01a94e45125d9493e74bfb5743261c894bb855c039b9eab6e4c90"
 
 
@@ -125,7 +126,8 @@ class Tree:
 
     def survey(self) -> HostObservation:
         """Return what the host said."""
-        began, output = time.time(), self.output()
+        began = time.time()
+        output = self.output()
         return self.asked.parse("node-1", output, (began, time.time()))
 
 
@@ -144,7 +146,8 @@ def tree(tmp_path: Path) -> Tree:
 
 @pytest.mark.parametrize("shell", SHELLS)
 def test_a_host_with_nothing_on_it_is_read_whole(shell: str, tree: Tree) -> None:
-    tree.shell, tree.containers = shell, "cat ps-none.json"
+    tree.shell = shell
+    tree.containers = "cat ps-none.json"
     seen = tree.survey()
     assert seen.error is None
     assert (seen.host, seen.uid, seen.hostname) == ("node-1", os.getuid(), os.uname().nodename)
@@ -174,7 +177,8 @@ def test_a_folder_that_lets_nobody_in_closes_all_that_is_in_it(shell: str) -> No
 
 @pytest.mark.parametrize(("address", "found"), [("127.0.0.1", True), ("192.0.2.1", False), ("2001:db8::1", False)])
 def test_the_host_reports_whether_the_address_is_its_own(address: str, found: bool, tree: Tree) -> None:
-    tree.address, tree.tools = address, (*TOOLS, "ip")
+    tree.address = address
+    tree.tools = (*TOOLS, "ip")
     assert tree.survey().has_address is found
 
 
@@ -187,7 +191,8 @@ def test_without_ip_the_owner_of_an_address_is_unknown(tree: Tree) -> None:
 def test_a_deployed_host_is_read_whole(shell: str, tree: Tree) -> None:
     tree.shell = shell
     tree.deploy()
-    seen, paths = tree.survey(), tree.paths
+    seen = tree.survey()
+    paths = tree.paths
     assert seen.error is None
     assert set(seen.files) == set(paths.observed)
     key = seen.files[f"{paths.etcd}/etcd-key.pem"]

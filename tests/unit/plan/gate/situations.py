@@ -22,7 +22,9 @@ if TYPE_CHECKING:
 
     from nornir_etcd.model.observation import ClusterObservation
 
-LEADER, FOLLOWER, OTHER = "master-2", "master-1", "master-3"
+LEADER = "master-2"
+FOLLOWER = "master-1"
+OTHER = "master-3"
 ENABLED = Boot((Starter("kubelet.service", "enabled", starts=True),), "ext2/ext3")
 DISABLED = Boot((Starter("kubelet.service", "disabled", starts=False),), "ext2/ext3")
 ABSENT = "restart offline pause readdress wipe remove machine"
@@ -93,7 +95,8 @@ def _down(world: World, *names: str) -> ClusterObservation:
 
 def _without_leader(world: World) -> ClusterObservation:
     """All run and know a leader, and no read is answered."""
-    seen, late = observed(world), Unknown("no answer within 3 s")
+    seen = observed(world)
+    late = Unknown("no answer within 3 s")
     for name, endpoint in seen.endpoints.items():
         seen.endpoints[name] = endpoint._replace(read_seconds=late, members=late, alarms=late)
     return seen

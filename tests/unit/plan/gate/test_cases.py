@@ -64,7 +64,8 @@ def test_two_members_of_one_cluster_on_a_machine_stop_together() -> None:
 
 
 def test_a_machine_stays_for_another_cluster_unless_its_member_there_is_down() -> None:
-    own, events = cluster(), cluster()
+    own = cluster()
+    events = cluster()
     events.nodes[OTHER].up = False
     states = [cluster_state(world.cluster, observed(world)) for world in (own, events)]
 
@@ -96,7 +97,8 @@ def test_an_override_counts_for_the_restart_method_the_diversion_and_verify() ->
         seen.endpoints[FOLLOWER] = endpoint._replace(status=endpoint.status._replace(db_size_in_use=2**30))
         return cluster_state(world.cluster, seen)
 
-    needed, only_overridden = state_with(ALL, M1), state_with(BALANCER, f"{M1};{M2}")
+    needed = state_with(ALL, M1)
+    only_overridden = state_with(BALANCER, f"{M1};{M2}")
     assert restart_method(needed.members[0], needed) == "end-apiserver"
     assert restart_method(only_overridden.members[0], only_overridden) == "take-out"
     assert not _diverts(needed.members[0], needed), "it has no other member for its events"

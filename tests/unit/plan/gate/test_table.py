@@ -92,7 +92,8 @@ def test_every_action_that_touches_a_member_asks_the_gate_or_has_a_reason() -> N
 @pytest.mark.parametrize("name", SITUATIONS)
 @pytest.mark.parametrize("action", DISTURBING)
 def test_a_step_begins_exactly_if_the_danger_does_not_concern_it(action: Action, name: str) -> None:
-    situation, step = SITUATIONS[name], step_of(action)
+    situation = SITUATIONS[name]
+    step = step_of(action)
     line = refusal(step, *made(name))
     assert bool(line) == (action.disturbance in situation.forbids.split()), line
     if line:
@@ -113,7 +114,8 @@ def test_a_plan_is_refused_as_a_whole_for_the_same_dangers(name: str) -> None:
 
 @pytest.mark.parametrize("name", SITUATIONS)
 def test_a_machine_may_stop_exactly_if_the_danger_does_not_concern_it(name: str) -> None:
-    situation, (world, seen) = SITUATIONS[name], made(name)
+    situation = SITUATIONS[name]
+    (world, seen) = made(name)
     question = Question("machine", cluster_state(world.cluster, seen), LEADER)
     safe, reason = judge_stop(question, accept_unknown=False)
     assert bool(safe) == ("machine" not in situation.forbids.split()), reason

@@ -29,7 +29,9 @@ def test_deploy_does_not_add_again_what_others_have_removed_from_their_cluster(m
     """`kubeadm reset` leaves a host as if it was new."""
     world = deployed()
     node = world[3]
-    node.data, node.manifest, node.up = EMPTY, None, False
+    node.data = EMPTY
+    node.manifest = None
+    node.up = False
     world.unlisted = frozenset({"master-3"})
     monkeypatch.setattr(type(world.cluster), "managed", property(lambda _: False))
     assert "master-3: https://192.0.2.13:2380 is not in the live member list of example; if others" in world.refusals()
@@ -37,7 +39,8 @@ def test_deploy_does_not_add_again_what_others_have_removed_from_their_cluster(m
 
 def test_a_host_with_the_data_of_a_removed_member_may_be_gone_for_good_or_join_again() -> None:
     world = deployed()
-    world.unlisted, world[3].up = frozenset({"master-3"}), False
+    world.unlisted = frozenset({"master-3"})
+    world[3].up = False
     said = world.refusals()
     assert (
         "was removed from the cluster; remove this host from the inventory, or run `nornir-etcd members apply" in said
@@ -96,7 +99,10 @@ def joining() -> World:
     """Return three members, which a fourth and a fifth host shall join."""
     world = deployed(5)
     for number in (4, 5):
-        world[number].data, world[number].manifest, world[number].up, world[number].placed = ABSENT, None, False, None
+        world[number].data = ABSENT
+        world[number].manifest = None
+        world[number].up = False
+        world[number].placed = None
     world.unlisted = frozenset({"master-4", "master-5"})
     return world
 
@@ -128,7 +134,8 @@ def test_what_differs_on_the_members_comes_before_hosts_join_them() -> None:
 
 def test_a_member_that_is_down_without_a_manifest_is_started_before_hosts_join() -> None:
     world = joining()
-    world[1].manifest, world[1].up = None, False
+    world[1].manifest = None
+    world[1].up = False
     planned = world.plan()
     assert [step.id for step in planned.steps] == ["master-1/start-member"]
     assert planned.again
@@ -164,7 +171,9 @@ def test_no_host_joins_beside_a_learner_that_is_not_selected() -> None:
 
 def test_a_member_of_another_version_is_joined_by_nobody() -> None:
     world = deployed(4, etcd_version="3.5.30-0")
-    world[4].data, world[4].manifest, world[4].up = ABSENT, None, False
+    world[4].data = ABSENT
+    world[4].manifest = None
+    world[4].up = False
     world.unlisted = frozenset({"master-4"})
     for number in (1, 2, 3):
         world[number].version = "3.5.16"
@@ -224,7 +233,8 @@ def test_no_member_starts_with_an_older_release_than_the_others_run(found: str) 
     said = f"example: etcd_version: expected {found} or later, which a member has, found 3.5.30-0; {remedy}"
     assert world.refusals() == said
     assert finding(world, "member.version").remedy == f"{remedy}, and run `nornir-etcd upgrade`"
-    world[3].data, world[3].up = ABSENT, False
+    world[3].data = ABSENT
+    world[3].up = False
     assert said in world.plan(allowed=frozenset({"members"})).refusals[0]
 
 

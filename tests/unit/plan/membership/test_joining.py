@@ -43,7 +43,11 @@ def replace_healthy() -> World:
 def empty_disk() -> World:
     world = World(3, (1, 2, 3))
     node = world[3]
-    node.up, node.data, node.manifest, node.placed, node.ca = False, ABSENT, None, None, None
+    node.up = False
+    node.data = ABSENT
+    node.manifest = None
+    node.placed = None
+    node.ca = None
     node.images = frozenset()
     world.idle.pop(node.name)
     return world
@@ -51,7 +55,8 @@ def empty_disk() -> World:
 
 def lost_data() -> World:
     world = World(3, (1, 2, 3))
-    world[3].up, world[3].data = False, EMPTY
+    world[3].up = False
+    world[3].data = EMPTY
     world.idle.pop("master-3")
     return world
 
@@ -169,7 +174,8 @@ def test_however_often_it_is_killed_the_same_command_resumes(
 ) -> None:
     make, allowed = SCENARIOS[name]
     world = make()
-    world.certificates_first, world.leads = order, f"master-{leads}"
+    world.certificates_first = order
+    world.leads = f"master-{leads}"
     assert through(world, tuple(killed), allowed) == End("done")
     assert_there(world, allowed)
 

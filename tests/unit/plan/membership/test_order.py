@@ -31,7 +31,8 @@ if TYPE_CHECKING:
     from nornir_etcd.plan.members.differences import Change
 
 CLUSTER = 0xC1
-EMPTY, GUARD = DataDirectory("empty"), DataDirectory("guard")
+EMPTY = DataDirectory("empty")
+GUARD = DataDirectory("guard")
 UNREAD = Unknown("no route to host")
 PUBLISHED = ("https://192.0.2.1:2379",)
 
@@ -52,7 +53,8 @@ class Host:
     @property
     def state(self) -> MemberState:
         member = deployed_member()
-        paths, flag = layout(member.settings), f"--initial-advertise-peer-urls={self.advertised}"
+        paths = layout(member.settings)
+        flag = f"--initial-advertise-peer-urls={self.advertised}"
         files = {paths.etcd: FileState("directory" if self.holds else "absent")}
         if self.stopped or self.advertised:
             files[paths.manifest] = FileState("absent" if self.stopped else "file")
@@ -353,7 +355,8 @@ def test_a_learner_at_another_address_is_added_again_since_etcd_would_list_it_as
 
 
 def test_a_host_that_leaves_is_cleared_when_its_member_is_gone() -> None:
-    hosts, entries = [host(1), host(2)], [entry(1), entry(2), entry(3)]
+    hosts = [host(1), host(2)]
+    entries = [entry(1), entry(2), entry(3)]
     assert told(hosts, entries, [host(3, holds=True)]) == [
         ("remove", "remove-member", "m3", 2, 2),
         ("remove", "clear-member", "m3", 2, 2),
@@ -657,8 +660,11 @@ def clusters(draw: st.DrawFn) -> Live:
     assume(sum(one is True for one in healths) >= quorum(count))
     entries = [entry(number, healthy=healths[number - 1]) for number in range(1, count + 1)]
     fates = [draw(st.sampled_from(["stays", "stays", "goes", "leaves", "moves", "lost", "corrupt"])) for _ in entries]
-    hosts, left, former = [], list[LiveMember](), list[str]()
-    leaving, damaged = list[Host](), set[int]()
+    hosts = []
+    left = list[LiveMember]()
+    former = list[str]()
+    leaving = list[Host]()
+    damaged = set[int]()
     for one, fate in zip(entries, fates, strict=True):
         at_home = host(one.id, advertised=url(one.id), holds=True)
         if fate == "goes":

@@ -39,7 +39,10 @@ def grown(*new: int, size: int = 3) -> World:
     world = deployed(size)
     for number in new:
         node = world[number]
-        node.data, node.manifest, node.up, node.published = EMPTY, None, False, False
+        node.data = EMPTY
+        node.manifest = None
+        node.up = False
+        node.published = False
     world.unlisted = frozenset(f"master-{number}" for number in new)
     return world
 
@@ -125,7 +128,8 @@ def test_another_cluster_at_an_unlisted_members_address_is_not_that_member() -> 
 
 def test_a_member_that_lost_its_data_is_repaired() -> None:
     world = deployed()
-    world[3].data, world[3].up = EMPTY, False
+    world[3].data = EMPTY
+    world[3].up = False
     planned = plan(world)
     assert told(planned) == [("master-3", "set-data-aside"), ("master-3", "remove-member"), *join("master-3")]
     assert planned.steps[0].reason.startswith("repair (member ")
@@ -134,7 +138,8 @@ def test_a_member_that_lost_its_data_is_repaired() -> None:
 
 def test_a_host_of_the_inventory_that_cannot_be_read_blocks_no_other() -> None:
     world = grown(5, size=5)
-    world[4].error, world[4].up = Unknown("no route to host"), False
+    world[4].error = Unknown("no route to host")
+    world[4].up = False
     planned = plan(world)
     assert told(planned) == join("master-5")
     assert "counts as lost" in planned.notes[0]
@@ -157,7 +162,8 @@ def test_a_member_that_has_moved_is_re_addressed_and_its_health_known_from_the_a
 
 def test_members_that_exchange_addresses_are_refused() -> None:
     world = deployed()
-    one, two = world.entry(world[1]), world.entry(world[2])
+    one = world.entry(world[1])
+    two = world.entry(world[2])
     world.entries |= {
         "master-1": replace(one, peer_urls=two.peer_urls),
         "master-2": replace(two, peer_urls=one.peer_urls),
@@ -189,7 +195,8 @@ def test_a_plan_is_carried_out_up_to_the_next_change_of_membership() -> None:
     assert planned.horizon == 1
     assert planned.again
     world = deployed()
-    world[3].hash, world.leads = HashKv(0xBAD, 7, 3), "master-3"
+    world[3].hash = HashKv(0xBAD, 7, 3)
+    world.leads = "master-3"
     assert plan(world).horizon == 2, "leadership is moved by what was seen when the member is stopped"
     assert plan(deployed()).horizon is None
     assert not plan(deployed()).again
@@ -211,12 +218,14 @@ def test_what_does_not_touch_membership_comes_first_for_all_hosts_that_join() ->
 def test_a_voter_whose_manifest_is_new_is_waited_for_and_counts_by_then() -> None:
     """Else a run that was ended when it had written that would be refused, or stop another one beside it."""
     world = grown(4, size=4)
-    world[3].up, world[3].manifest_age = False, 5.0
+    world[3].up = False
+    world[3].manifest_age = 5.0
     planned = plan(world)
     assert told(planned) == [("master-3", "await-member"), *join("master-4")]
     assert planned.horizon == 1
     assert planned.steps[1].margin == "3 of 3 voters stay, quorum 2: survives 1 more failure"
-    world[3].up, world[3].late = True, -1.0
+    world[3].up = True
+    world[3].late = -1.0
     assert told(plan(world))[0] == ("master-3", "await-restart")
 
 
@@ -414,7 +423,9 @@ def test_a_member_that_votes_is_not_removed_as_one_that_failed_to_join() -> None
 def test_a_member_that_never_started_and_lost_its_directory_is_repaired_as_deploy_advises(manifest: bool) -> None:
     """Deploy sent to members, and members to deploy."""
     world = deployed()
-    world[3].data, world[3].up, world[3].published = EMPTY, False, False
+    world[3].data = EMPTY
+    world[3].up = False
+    world[3].published = False
     if not manifest:
         world[3].manifest = None
     assert "run `nornir-etcd members apply --hosts master-3 --accept-no-margin --yes`" in world.refusals()
@@ -424,7 +435,8 @@ def test_a_member_that_never_started_and_lost_its_directory_is_repaired_as_deplo
 def test_a_member_whose_data_was_deleted_while_it_ran_is_repaired_as_deploy_advises() -> None:
     """A kubelet starts it again on the empty directory, where it creates a database and exits, for ever."""
     world = deployed()
-    world[3].data, world[3].up = DataDirectory("other", content=("member", "member/snap")), False
+    world[3].data = DataDirectory("other", content=("member", "member/snap"))
+    world[3].up = False
     assert "run `nornir-etcd members apply --hosts master-3 --accept-no-margin --yes`" in world.refusals()
     assert told(plan(world))[:2] == [("master-3", "set-data-aside"), ("master-3", "remove-member")]
     world[3].data = DataDirectory("other", content=("member", "member/snap", "notes"))

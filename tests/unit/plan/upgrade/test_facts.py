@@ -159,7 +159,8 @@ def test_flags_are_those_of_the_manifest_on_the_host_and_of_the_expected_one() -
         node.manifest = node.manifest.replace("--snapshot-count=10000", "--enable-v2")
     found = told(world)
     for name in NAMES:
-        present, expected = found.present_flags[name], found.expected_flags[name]
+        present = found.present_flags[name]
+        expected = found.expected_flags[name]
         assert not isinstance(present, Unknown)
         assert (present.get("enable-v2"), expected.get("enable-v2")) == ("", None)
         assert present["name"] == expected["name"] == name

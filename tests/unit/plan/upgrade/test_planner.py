@@ -27,7 +27,8 @@ if TYPE_CHECKING:
 
     from nornir_etcd.plan.desired import Difference
 
-OLD, NEW = "3.5.30-0", "3.5.36-0"
+OLD = "3.5.30-0"
+NEW = "3.5.36-0"
 HOUR = timedelta(hours=1)
 
 
@@ -708,7 +709,8 @@ def test_a_former_manifest_that_is_unfit_for_a_rollback_is_left(former: str) -> 
 def test_a_member_that_may_serve_the_others_is_not_stopped_below_quorum() -> None:
     """It answers its peers and not the controller, and another member has died meanwhile."""
     world = failed()
-    world[1].up, world[1].version = True, "3.5.36"
+    world[1].up = True
+    world[1].version = "3.5.36"
     world[3].up = False
     world.seen = world.observe()
     world.seen.endpoints["master-1"] = world.seen.endpoints["master-1"]._replace(

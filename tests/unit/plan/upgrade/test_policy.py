@@ -68,7 +68,8 @@ def rules(old: Version, new: Version) -> tuple[str, bool]:
         return "none", True
     if old.minor == new.minor:
         return ("patch" if new > old else "downgrade-patch"), not bad
-    lower, upper = min(old, new), max(old, new)
+    lower = min(old, new)
+    upper = max(old, new)
     neighbours = upper.minor == lower.minor + 1
     # What the lower minor must run while the next one is beside it.
     needed = {4: 0, 5: 32, 6: 11}[lower.minor]
@@ -188,7 +189,8 @@ def test_taking_back_leads_to_no_release_that_loses_data_unless_members_run_it()
 
 
 def test_a_member_whose_version_is_not_known_stops_everything() -> None:
-    old, new = parse_version("3.5.36"), parse_version("3.6.17")
+    old = parse_version("3.5.36")
+    new = parse_version("3.6.17")
     for expected in (old, new):
         verdict = judge_change({"node-1": old, "node-2": old, "node-3": DARK}, expected, calm(expected))
         assert [text for text in verdict.refusals if text.startswith("node-3: version: ")]
