@@ -37,6 +37,11 @@ class Applied:
         return any(step.status is StepStatus.FAILED for step in self.steps)
 
     @property
+    def has_ended(self) -> bool:
+        """Whether no further step may start."""
+        return self.failed or self.stopped
+
+    @property
     def changed(self) -> frozenset[str]:
         """The hosts that were changed, except those that were rolled back or only received an image."""
         changing = {action for action in Action if action.touches in {"files", "manifest", "data", "running"}}

@@ -36,10 +36,9 @@ class Context(NamedTuple):
         desired: the expected state of the cluster.
         announce: reports each stage of the run.
         lost: returns why a lock of this run may be lost; empty while all are held.
+        interrupted: whether no further step may start.
         pause: asks the operator whether to continue, before each member except the first. If it returns False, the run
             changes nothing more.
-        interrupted: whether no further step may start.
-        purge: delete data directories instead of renaming them.
         ssh: whether the hosts may be read.
     """
 
@@ -47,9 +46,8 @@ class Context(NamedTuple):
     desired: Desired
     announce: Announcer
     lost: Callable[[], str]
+    interrupted: Callable[[], bool]
     pause: Callable[[str], bool] | None = None
-    interrupted: Callable[[], bool] = bool
-    purge: bool = False
     ssh: bool = True
 
     @property
@@ -73,7 +71,7 @@ class _Running:
         """Return the input of the step."""
         context = self.context
         hosts = context.nr.inventory.hosts if context.ssh else {}
-        return Work(self.step, context.desired, observation, hosts, context.purge, self.tell)
+        return Work(self.step, context.desired, observation, hosts, self.tell)
 
     def run(self, act: Callable[[], Any]) -> Any:
         """Announce the step, carry it out, and return the result of `act`."""

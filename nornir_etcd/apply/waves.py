@@ -3,14 +3,16 @@
 If a step fails, it is undone if that is safe; otherwise the step's error explains why not.
 """
 
-from collections.abc import Sequence
+from collections.abc import Generator, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from itertools import takewhile
+from typing import NamedTuple, TypeVar
 
 from nornir_etcd.apply.apiserver.turns import await_turn
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, on_controller, on_hosts, step_report
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state, live_list
 from nornir_etcd.observe.apiserver import with_readiness
@@ -19,6 +21,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.reliance import failing_without, unproven_api
 from nornir_etcd.plan.corruption import corrupt_alarms
 from nornir_etcd.plan.data.maintenance import step_refusal
+from nornir_etcd.plan.data.recovery import Recovery
 from nornir_etcd.plan.data.restore import EXCHANGE
 from nornir_etcd.plan.data.restore import undo_restore as former_state
 from nornir_etcd.plan.deployment import moves
@@ -28,7 +31,7 @@ from nornir_etcd.plan.deployment.restart_method import restart_method
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first, restart_refusals
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.gate.steps import wave_refusal
-from nornir_etcd.plan.members.planner import withdrawal
+from nornir_etcd.plan.members.planner import Removal, withdrawal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.rollback import undo_manifest
 from nornir_etcd.report.model import StepStatus
@@ -40,10 +43,40 @@ RESTARTS = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
 MAINTENANCE = (Action.COMPACT, Action.DEFRAGMENT, Action.DEFRAGMENT_OFFLINE, Action.DISARM_NOSPACE)
 """Before each of these steps, a new observation must show that all members are healthy and have the same data."""
 _AGAIN = "run the same command again"
+_Result = TypeVar("_Result")
+
+
+class Turn(NamedTuple):
+    """A moment between two waves at which the turn of a member begins, or has ended.
+
+    Attributes:
+        host: the member that is disturbed next; empty at the end of a turn.
+        applied: the steps so far. If the caller adds a failed one, or sets `stopped`, no further wave starts.
+    """
+
+    host: str
+    applied: Applied
 
 
 def apply(context: Context, plan: Plan, observation: ClusterObservation) -> Applied:
+    """Carry out a plan without a break. See `apply_in_turns`."""
+    return finished(apply_in_turns(context, plan, observation))
+
+
+def finished(turns: Generator[object, None, _Result]) -> _Result:
+    """Let all turns pass, and return the result."""
+    try:
+        while True:
+            next(turns)
+    except StopIteration as end:
+        result: _Result = end.value
+        return result
+
+
+def apply_in_turns(context: Context, plan: Plan, observation: ClusterObservation) -> Generator[Turn, None, Applied]:
     """Carry out the waves in order, up to the plan's horizon, and stop at the first failure.
+
+    It yields before and after each member's turn, where a runbook can run its own tasks.
 
     Args:
         context: the run on its cluster.
@@ -54,17 +87,47 @@ def apply(context: Context, plan: Plan, observation: ClusterObservation) -> Appl
     numbers = range(len(plan.waves))
     if first := _before_first_start(plan):
         (pull,) = (number for number in first if plan.waves[number][0].action is Action.PULL_IMAGE)
+        others = [number for number in first if number != pull]
         pulled = Applied()
         with ThreadPoolExecutor(max_workers=1, thread_name_prefix="pull") as pool:
-            pulling = pool.submit(_in_order, context, plan, [pull], observation, pulled)
-            _in_order(context, plan, [number for number in first if number != pull], observation, applied)
+            pulling = pool.submit(finished, _in_order(context, plan, [pull], observation, pulled))
+            finished(_in_order(context, plan, others, observation, applied))
         pulling.result()
         position = sum(map(len, plan.waves[:pull]))
         applied.steps[position:position] = pulled.steps
         applied.images |= pulled.images
         applied.stopped |= pulled.stopped
-    _in_order(context, plan, numbers[len(first) :], observation, applied)
+    yield from _in_order(context, plan, numbers[len(first) :], observation, applied)
     return applied
+
+
+def list_in_turns(cluster: Cluster, plan: Plan) -> Generator[Turn, None, Applied]:
+    """List the steps of a dry run, with the turns that `apply_in_turns` would have."""
+    applied = Applied()
+    turn = ""
+    for wave in plan.waves:
+        host = _whose_turn(cluster, wave)
+        yield from _between(turn, host, applied)
+        turn = host
+        applied.steps += map(step_report, wave)
+    yield from _between(turn, "", applied)
+    return applied
+
+
+def _whose_turn(cluster: Cluster, wave: Sequence[Step]) -> str:
+    """Return the member that a wave disturbs, if it is one alone. Nothing may come between the waves of a restore."""
+    step = wave[0]
+    is_member = any(member.name == step.host for member in cluster.members)
+    is_turn = len(wave) == 1 and is_member and _changes_member(step) and step.action not in EXCHANGE
+    return step.host if is_turn else ""
+
+
+def _between(last: str, following: str, applied: Applied) -> Iterator[Turn]:
+    """Yield the end of one member's turn and the beginning of the next one's, if there are such."""
+    if last and last != following:
+        yield Turn("", applied)
+    if following and last != following:
+        yield Turn(following, applied)
 
 
 def _before_first_start(plan: Plan) -> range:
@@ -79,24 +142,33 @@ def _before_first_start(plan: Plan) -> range:
 
 def _in_order(
     context: Context, plan: Plan, numbers: Sequence[int], observation: ClusterObservation, applied: Applied
-) -> None:
+) -> Generator[Turn, None, None]:
     """Carry out the waves with these numbers."""
     changed_hosts: set[str] = set()
+    turn = ""
     for number in numbers:
         wave = plan.waves[number]
-        if number == plan.horizon and not (applied.failed or applied.stopped):  # later waves are planned again
+        if number == plan.horizon and not applied.has_ended:  # later waves are planned again
             break
+        host = _whose_turn(context.cluster, wave)
+        if host != turn:
+            yield from _between(turn, "", applied)
+            turn = ""
         hosts = {step.host for step in wave if _changes_member(step)}
-        if context.pause is not None and not applied.failed and changed_hosts and hosts - changed_hosts:
-            applied.stopped = applied.stopped or not context.pause(_question(context, plan, wave))
+        if context.pause is not None and not applied.has_ended and changed_hosts and hosts - changed_hosts:
+            applied.stopped = not context.pause(_question(context, plan, wave))
+        if not applied.has_ended and not context.interrupted():
+            yield from _between(turn, host, applied)
+            turn = host
         if context.interrupted() and not any(step.action in EXCHANGE for step in applied.steps):  # no member runs then
             applied.stopped = True
-        if applied.failed or applied.stopped:
+        if applied.has_ended:
             _not_started(context, wave, applied, StepStatus.SKIPPED)
             continue
         changed_hosts |= hosts
         context.announce("wave-started")
         observation = _run_wave(context, wave, observation, applied)
+    yield from _between(turn, "", applied)
 
 
 def _run_wave(
@@ -272,7 +344,7 @@ def _restore_former_state(context: Context, applied: Applied, before: ClusterObs
     """
     failed = len(applied.steps) - 1
     observation, state = _observe_again(context)
-    lost_hosts = context.desired.recovery.lost
+    lost_hosts = context.desired.get(Recovery).lost
     unread = [
         member.name for member in state.members if member.host.error is not None and member.name not in lost_hosts
     ]
@@ -318,7 +390,8 @@ def undo(context: Context, failed: Step, applied: Applied) -> str:
         steps = withdrawal(state, failed)
     if isinstance(steps, str):
         return steps
-    context = context._replace(purge=False)  # the data may show why it failed; only removed members are purged
+    # The data may show why it failed. Only removed members are purged.
+    context = context._replace(desired=context.desired.with_inputs(Removal(purge=False)))
     for step in steps if isinstance(steps, tuple) else (steps,):
         on_hosts(context, [step], observation, applied)
         if applied.steps[-1].status is StepStatus.FAILED:

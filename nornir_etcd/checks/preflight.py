@@ -27,10 +27,10 @@ KINDS = tuple(kind for checks in CHECKS for kind in checks.kinds)
 """All of them run before a change, and only on hosts that the plan changes."""
 
 
-def concern(desired: Desired, plan: Plan) -> Concern:
-    """Return the hosts that the plan changes; if it is refused, those that it might have changed."""
+def concern(desired: Desired, plan: Plan, *, starts_members: bool = True) -> Concern:
+    """Return the hosts that the plan changes; if it is refused, those that it might have changed, or started."""
     if plan.refusals:
-        return Concern(desired.scope, desired.scope if "manifests" in desired.allowed else frozenset())
+        return Concern(desired.scope, desired.scope if starts_members else frozenset())
     # A problem with a host is no reason to leave etcd on it. Its data is still renamed.
     written = {step for step in plan.steps if step.action.touches in {"nothing", "image", "files", "manifest"}}
     started = {step for step in written if step.action.touches != "files" or step.action is Action.PREPARE_MEMBER}

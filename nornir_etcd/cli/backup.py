@@ -220,8 +220,8 @@ def _check_file(path: Path, config: Path, settings: list[str] | None, *, rehears
     from nornir_etcd.backups.folder import file_errors
     from nornir_etcd.backups.snapshot import file_status, open_snapshot
     from nornir_etcd.cli.progress import Transfers
+    from nornir_etcd.phases.saved_usage import identities_of
     from nornir_etcd.report.figures import plural, size
-    from nornir_etcd.run.saved_usage import identities_of
 
     if rehearse:
         remedy = "pass the ID of a backup, or verify the file without it"

@@ -19,6 +19,7 @@ from nornir_etcd.cli import prompts
 from nornir_etcd.cli.command import SETTINGS, command, commands, group, rarely_collect_garbage, run_app
 from nornir_etcd.cli.interrupt import held
 from nornir_etcd.exceptions import OPTIONS, InventoryError
+from nornir_etcd.runbooks import catalogue
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
@@ -92,15 +93,15 @@ def _program(
     raise typer.Exit
 
 
-def _subcommands(name: str) -> dict[str, Callable[..., Report]]:
+def _subcommands(group_name: str) -> dict[str, Callable[..., Report]]:
     """Return the runbooks of a group by subcommand: `certs_renew` is `certs renew`."""
-    names = [runbook for runbook in runbooks.__all__ if runbook.startswith(f"{name}_")]
-    return {runbook.removeprefix(f"{name}_").replace("_", "-"): getattr(runbooks, runbook) for runbook in names}
+    of_group = {name: runbook for name, runbook in catalogue.commands().items() if name.startswith(f"{group_name}_")}
+    return {name.removeprefix(f"{group_name}_").replace("_", "-"): runbook for name, runbook in of_group.items()}
 
 
-for name in runbooks.__all__:
+for name, runbook in catalogue.commands().items():
     if name.partition("_")[0] not in {"backup", "certs", "members"}:
-        app.command(name.replace("_", "-"))(command(getattr(runbooks, name)))
+        app.command(name.replace("_", "-"))(command(runbook))
 app.add_typer(group(runbooks.certs, _subcommands("certs")), name="certs")
 app.add_typer(commands("Show and change the members of the clusters.", _subcommands("members")), name="members")
 

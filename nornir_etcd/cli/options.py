@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple, TypeVar, get_args
 
 import typer
 
-from nornir_etcd import runbooks
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 from nornir_etcd.earlier_names import OPTIONS as EARLIER
@@ -20,6 +19,7 @@ from nornir_etcd.notation.lists import items_in
 from nornir_etcd.report.events import EventFile
 from nornir_etcd.report.exit_codes import ExitStyle
 from nornir_etcd.runbooks.arguments import Option, option_of
+from nornir_etcd.runbooks.catalogue import commands
 from nornir_etcd.runbooks.usage import names_backup
 
 if TYPE_CHECKING:
@@ -271,8 +271,8 @@ def _annotated(runbook: Callable[..., Any]) -> dict[str, Parameter]:
 def _arguments() -> dict[str, Parameter]:
     """Return the arguments of all runbooks that are options, by name."""
     arguments = {}
-    for name in runbooks.__all__:
-        for argument in _annotated(getattr(runbooks, name)).values():
+    for runbook in commands().values():
+        for argument in _annotated(runbook).values():
             if (option := option_of(argument.annotation)) and option.text:
                 arguments[argument.name] = argument
     return arguments

@@ -77,3 +77,10 @@ def ordered_waves(issue: Sequence[Step], hosts: Sequence[tuple[Step, ...]]) -> W
 def steps(members: Iterable[Member], action: Action, reason: str) -> tuple[Step, ...]:
     """Return the same step for each of these members."""
     return tuple(Step(member.name, action, reason) for member in members)
+
+
+def rewritten_hosts(planned: Plan) -> set[str]:
+    """Return the hosts that a plan starts with another manifest, on the data that they have."""
+    written = {step.host for step in planned.steps if step.action.touches == "manifest"}
+    emptied = {step.host for step in planned.steps if step.action in {Action.SET_DATA_ASIDE, Action.REPLACE_DATA}}
+    return written - emptied

@@ -7,7 +7,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.diff import differences, to_line
 from nornir_etcd.report.figures import moment
 from nornir_etcd.report.model import ClusterReport, Report, StepReport, StepStatus
-from nornir_etcd.report.night import PROOF
+from nornir_etcd.report.parts import PROOF
 from nornir_etcd.report.problems import FIGURE
 from nornir_etcd.report.text import harmless
 

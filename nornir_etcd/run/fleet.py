@@ -13,9 +13,10 @@ from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.rollout import Rollout, Tally
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
+from nornir_etcd.run.command import Command
+from nornir_etcd.run.context import RunContext
 from nornir_etcd.run.interruption import interrupt
-from nornir_etcd.run.one_cluster import run_alone, unfinished
-from nornir_etcd.run.runbook import Run
+from nornir_etcd.run.one_cluster import run_command, unfinished
 
 MAX_SESSIONS = 50
 """Maximum SSH sessions at the same time for all clusters (30 hosts take 0.42 s with 20 sessions, 0.37 s with 50)."""
@@ -33,7 +34,7 @@ class Fleet(NamedTuple):
     batch: int = 0
     max_failures: int = 0
 
-    def rollout(self, run: Run) -> Rollout:
+    def rollout(self, run: RunContext) -> Rollout:
         """Return how a run spreads. If it changes no host, it covers all clusters.
 
         Raises:
@@ -60,13 +61,14 @@ class Threads(NamedTuple):
     """Threads of this process."""
 
     pool: Executor
+    command: Command
     nr: Nornir
     inventory: Inventory
-    run: Run
+    run: RunContext
 
     def start(self, cluster: Cluster) -> Future[ClusterReport]:
         """Start a cluster."""
-        return self.pool.submit(self.run.runbook.sequence or run_alone, self.nr, self.inventory, cluster, self.run)
+        return self.pool.submit(run_command, self.command, self.nr, self.inventory, cluster, self.run)
 
     def report(self, _cluster: Cluster, future: Future[ClusterReport], /) -> ClusterReport:
         """Return the report of a cluster that has ended."""
@@ -83,7 +85,7 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
     workers: Workers,
     rollout: Rollout,
     at_once: int,
-    run: Run,
+    run: RunContext,
     *,
     machines: Mapping[str, frozenset[Hashable]] = {},
 ) -> Iterator[ClusterReport]:

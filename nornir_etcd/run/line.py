@@ -9,7 +9,7 @@ from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.data.line import asking_first, start_of, starts_cluster, starts_empty
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.run.look import Look
+from nornir_etcd.run.situation import Situation
 from nornir_etcd.unknown import Maybe, Unknown
 
 
@@ -28,26 +28,26 @@ def own_backups(state: ClusterState) -> tuple[datetime, ...]:
     return times if isinstance(history, Unknown) or not history.manifests or history.is_backed_up(present) else ()
 
 
-def guarded(planned: Plan, look: Look) -> Plan:
+def guarded(planned: Plan, situation: Situation) -> Plan:
     """Return the plan. If it starts an empty cluster where backups may exist, it must be confirmed."""
-    if not starts_empty(planned, look.desired, look.state):
+    if not starts_empty(planned, situation.desired, situation.state):
         return planned
-    return asking_first(planned, look.state, _history(look.state), dry_run=look.run.dry_run)
+    return asking_first(planned, situation.state, _history(situation.state), dry_run=situation.run.dry_run)
 
 
-def record_start(planned: Plan, look: Look) -> tuple[str, ...]:
+def record_start(planned: Plan, situation: Situation) -> tuple[str, ...]:
     """Record beside the backups that a plan starts a cluster, if it does. Return a note if that has failed.
 
     A store that does not work must not prevent a restore or a recovery.
     """
-    state = look.state
-    if not starts_cluster(planned, look.desired, state):
+    state = situation.state
+    if not starts_cluster(planned, situation.desired, state):
         return ()
     try:
         store = backup_store(state.members[0].settings)
         history = history_of(store, state.name, (member.peer_url for member in state.members))
         if history.manifests:
-            save_start(store, state.name, start_of(look.desired, state, history))
+            save_start(store, state.name, start_of(situation.desired, state, history))
     except BackupError as error:
         return (f"{state.name}: this start is not recorded, so the next backup may report a new line: {error}",)
     return ()

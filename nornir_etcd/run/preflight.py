@@ -1,10 +1,11 @@
 """Checks hosts, members and the controller before a plan is carried out."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
 
 from nornir_etcd.apply.certificates.issue import check_signing
 from nornir_etcd.apply.data.backup import check_store
-from nornir_etcd.checks import preflight, upgrade
+from nornir_etcd.checks import preflight
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.exceptions import NornirEtcdError, PkiError
 from nornir_etcd.model.observation import ClusterObservation
@@ -16,38 +17,62 @@ from nornir_etcd.plan.deployment.stopped import start_refusals
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.quorum import runtime_fault
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.plan.upgrade.planner import judge_upgrade, unfinished
 from nornir_etcd.report.model import Finding, Severity
 
 
-def preflighted(desired: Desired, observation: ClusterObservation, plan: Plan) -> tuple[Plan, list[Finding]]:
-    """Return the plan and the findings of preflight. The plan is refused if a host or the controller is not ready.
+class Readiness(NamedTuple):
+    """What a check before a change has found, and which of it refuses the change."""
 
-    A run that changes nothing needs no preflight.
+    findings: Sequence[Finding]
+    refusals: Sequence[str]
+
+
+def ready_for_plan(facts: ClusterFacts, desired: Desired, plan: Plan) -> Readiness:
+    """Check the hosts that a plan changes. If it is refused, check whether files could be written."""
+    findings = preflight.preflight(facts, preflight.concern(desired, plan, starts_members=False))
+    return Readiness(findings, preflight.preflight_refusals(findings))
+
+
+def ready_to_start(facts: ClusterFacts, desired: Desired, plan: Plan) -> Readiness:
+    """Check the hosts that a plan changes. If it is refused, also check whether their members could start."""
+    findings = preflight.preflight(facts, preflight.concern(desired, plan))
+    return Readiness(findings, preflight.preflight_refusals(findings))
+
+
+class Preflight(NamedTuple):
+    """What hosts and members must be fit for, before a command changes them.
+
+    Attributes:
+        without_tls: the remedy for a cluster without mutual TLS; None if the command works there.
+        access: returns why a plan must not run while etcd refuses the controller; None if that does not matter.
+        checks: each returns findings, and the refusals that follow from them.
     """
-    if not desired.allowed:
-        return plan, []
+
+    without_tls: str | None = "make this change by hand"
+    access: Callable[[ClusterState, Plan], str] | None = access_refusal
+    checks: tuple[Callable[[ClusterFacts, Desired, Plan], Readiness], ...] = (ready_for_plan,)
+
+
+def preflighted(
+    required: Preflight, desired: Desired, observation: ClusterObservation, plan: Plan
+) -> tuple[Plan, list[Finding]]:
+    """Return the plan and the findings of preflight. The plan is refused if a host or the controller is not ready."""
     state = cluster_state(desired.cluster, observation)
-    if refusal := access_refusal(state, desired.allowed, plan):
+    if required.access and (refusal := required.access(state, plan)):
         return Plan(refusals=(refusal,), final=True), []
     if would_not_start := (*start_refusals(state, plan), *flag_refusals(desired, plan)):
         return Plan(refusals=would_not_start, final=True), []
     if plan.final:
         return plan, []
-    evidence = ClusterFacts(state, {}, desired.now)
-    if "backup" in desired.allowed:  # it changes nothing on the hosts
-        full_stores = tuple(_full_stores(state, plan))
-        return Plan(refusals=full_stores) if full_stores else plan, []
-    findings = preflight.preflight(evidence, preflight.concern(desired, plan))
-    blocked_steps: list[Finding] = []
-    if "version" in desired.allowed and (plan.steps or plan.refusals):
-        begun = unfinished(desired, state)
-        blocked_steps += upgrade.upgrade_findings(evidence, begun, started=judge_upgrade(desired, state, begun).started)
-    refusals = [*preflight.preflight_refusals(findings), *upgrade.upgrade_refusals(blocked_steps)]
-    refusals += [*_signing_problems(desired, plan), *_full_stores(state, plan)]
+    facts = ClusterFacts(state, {}, desired.now)
+    results = [check(facts, desired, plan) for check in required.checks]
+    findings = [finding for result in results for finding in result.findings]
+    refusals = [refusal for result in results for refusal in result.refusals]
+    refusals += _signing_problems(desired, plan)
+    refusals += _full_stores(state, plan)
     if refusals:
         plan = Plan(refusals=(*_unexplained(plan, state, findings), *refusals), notes=plan.notes)
-    return plan, findings + blocked_steps
+    return plan, findings
 
 
 def _unexplained(plan: Plan, state: ClusterState, findings: list[Finding]) -> list[str]:

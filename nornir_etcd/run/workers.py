@@ -23,13 +23,15 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.events import Event
 from nornir_etcd.report.model import ClusterReport
 from nornir_etcd.run.checks_list import added_kinds
+from nornir_etcd.run.command import Command
+from nornir_etcd.run.context import RunContext, never, tool
 from nornir_etcd.run.fleet import AGAIN
 from nornir_etcd.run.interruption import interruptible
 from nornir_etcd.run.inventory import EndpointInventory, clusters_in
 from nornir_etcd.run.mistakes import check_access
 from nornir_etcd.run.nornir_config import load_workspace
-from nornir_etcd.run.one_cluster import read_members, run_alone, unfinished
-from nornir_etcd.run.runbook import Confirmations, Run, tool
+from nornir_etcd.run.one_cluster import run_command, unfinished
+from nornir_etcd.run.options import Confirmations
 from nornir_etcd.settings.load import CONTROLLER_PATHS
 from nornir_etcd.ssh.options import merged_options
 from nornir_etcd.workspace import templates, workspace_folder
@@ -55,6 +57,7 @@ class Job(NamedTuple):
         hosts: the names of the cluster's hosts.
         site: where they are; empty if the inventory does not say so.
         digests: see `_digests`.
+        command: what runs, without its checks.
         run: the run, without functions and templates.
         checks: the positions of its checks in `SUBJECTS`.
         option_names: what messages call the arguments.
@@ -66,7 +69,8 @@ class Job(NamedTuple):
     hosts: tuple[str, ...]
     site: str
     digests: dict[str, str]
-    run: Run
+    command: Command
+    run: RunContext
     checks: tuple[int, ...]
     option_names: dict[str, str]
 
@@ -78,11 +82,12 @@ class OtherProcesses:
         InventoryError: the run cannot leave this process.
     """
 
-    def __init__(self, executor: Executor, inventory: Inventory, run: Run) -> None:
+    def __init__(self, executor: Executor, command: Command, inventory: Inventory, run: RunContext) -> None:
         config = getattr(inventory, "config_file", None) or workspace_folder(inventory.defaults.data) / "config.yaml"
         if problem := _problem(executor, inventory, config, run):
             raise InventoryError(f"{argument('executor')}: {problem}")
         self._executor = executor
+        self._command = command
         self._inventory = inventory
         self._run = run
         self._config = str(config)
@@ -125,19 +130,26 @@ class OtherProcesses:
                 confirmed.accept_no_margin, confirmed.repair, accept_empty=confirmed.accept_empty
             ),
             scrapes={name: scrapes[name] for name in names if name in scrapes},
-            leaders={name: why for name, why in run.options.leaders.items() if name in names},
             lock_seconds=LOCK_SECONDS,
         )
-        plain = Run(
-            run.runbook._replace(checks=()), options, run.scope & set(names), run.dry_run, {}, run.selection, {}
+        plain = run._replace(
+            options=options,
+            scope=run.scope & set(names),
+            templates={},
+            refused={},
+            interrupted=never,
+            stores=None,
+            surveyed={name: value for name, value in run.surveyed.items() if name == cluster.name},
+            clusters=(),
         )
         site = str(self._inventory.hosts[cluster.members[0].name].get("site") or "")
-        checks = tuple(map(SUBJECTS.index, run.runbook.checks))
+        checks = tuple(map(SUBJECTS.index, self._command.checks))
         digests = _digests(cluster, self._inventory, run.templates)
-        return Job(tool(), self._token, self._config, names, site, digests, plain, checks, dict(OPTIONS))
+        command = self._command._replace(checks=())
+        return Job(tool(), self._token, self._config, names, site, digests, command, plain, checks, dict(OPTIONS))
 
 
-def _problem(executor: Executor, inventory: Inventory, config: Path, run: Run) -> str:
+def _problem(executor: Executor, inventory: Inventory, config: Path, run: RunContext) -> str:
     context = getattr(executor, "_mp_context", None)  # of a ProcessPoolExecutor
     if context and context.get_start_method() == "fork":
         remedy = "pass mp_context=multiprocessing.get_context('spawn')"
@@ -161,14 +173,14 @@ def work(job: Job) -> Answer:
     except NornirEtcdError as error:
         raise NornirEtcdError(f"worker on {os.uname().nodename}: {error}") from None
     events: list[Event] = []
+    command = job.command._replace(checks=tuple(SUBJECTS[position] for position in job.checks))
     with interruptible() as interrupted:
         run = job.run._replace(
-            runbook=job.run.runbook._replace(checks=tuple(SUBJECTS[position] for position in job.checks)),
             options=job.run.options._replace(events=events.append),
             templates=texts,
             interrupted=interrupted.is_set,
         )
-        return (run.runbook.sequence or run_alone)(nr, nr.inventory, cluster, run).model_dump_json(), events
+        return run_command(command, nr, nr.inventory, cluster, run).model_dump_json(), events
 
 
 def _loaded(job: Job) -> tuple[Nornir, Cluster, dict[str, str]]:
@@ -189,7 +201,7 @@ def _loaded(job: Job) -> tuple[Nornir, Cluster, dict[str, str]]:
     texts = templates(workspace_folder(inventory.defaults.data))
     if other := [name for name, digest in _digests(cluster, own, texts).items() if job.digests[name] != digest]:
         raise InventoryError(f"{path}: expected the controller's {' and '.join(other)}, found others; {remedy}")
-    members = {own.hosts[member.name]: member for member in read_members(cluster, job.run)}
+    members = {own.hosts[member.name]: member for member in job.command.hosts_in(cluster)}
     check_access(members, nr.config, ssh=job.run.options.ssh)
     return nr, cluster, texts
 

@@ -1,6 +1,6 @@
-"""The runbooks, one file for each command: its arguments, what it may change, and its final checks.
+"""The commands, one file each: its arguments, and what it reads, plans, locks and checks. `custom/` has those of users.
 
-`from nornir_etcd.runbooks import deploy` gives the function.
+`from nornir_etcd.runbooks import deploy` gives the function. The command line finds a new file by itself.
 """
 
 from nornir_etcd.runbooks.apiservers import apiservers

@@ -13,16 +13,16 @@ from nornir_etcd.runbooks.arguments import (
     Option,
     Overrides,
     Results,
-    runbook,
 )
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def apiservers(
     nr: "Nornir",
     *,
@@ -41,7 +41,7 @@ def apiservers(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Give the API servers all members as endpoints.
 
     They then keep answering while a member restarts. Each API server on the members' hosts gets its own host's member
@@ -49,20 +49,18 @@ def apiservers(
     gets its previous manifest back. To continue an interrupted run, run the same command again.
     """
     from nornir_etcd.checks.deployment import apiserver
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.runbook import Options, Runbook
+    from nornir_etcd.phases.other_tools import backups_of_others, kubeadm_servers
+    from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
+    from nornir_etcd.plan.apiserver.planner import KubeadmConfig, plan_apiservers, with_kubeadm_servers
+    from nornir_etcd.plan.data.backup import backed_up
+    from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.run.command import Command
 
-    options = Options(
-        hosts,
-        overrides,
-        dry_run,
-        events,
-        accept_downtime=accept_downtime,
-        all_members=True,
-        update_kubeadm_config=update_kubeadm_config,
-    )
-    fleet = Fleet(executor, results, canary, batch, max_failures)
-    return run_clusters(
-        Runbook("apiservers", frozenset({"apiservers"}), (apiserver.check,), deep=False), nr, options, fleet
+    return Command(
+        "apiservers",
+        inputs=(EndpointOptions(all_members=True), KubeadmConfig(gets_servers=update_kubeadm_config)),
+        deep="never",
+        reads=(backups_of_others, kubeadm_servers),
+        plans=Planner(plan_apiservers, completes=(with_kubeadm_servers, backed_up)),
+        checks=(apiserver.check,),
     )

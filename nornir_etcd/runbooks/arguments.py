@@ -4,10 +4,8 @@ An argument is described once, in its annotation: for `help()`, notebooks and `-
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from functools import wraps
-from inspect import cleandoc, signature
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple, TypeVar, cast, get_args
+from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 from nornir_etcd.report.events import Events
 
@@ -18,14 +16,6 @@ if TYPE_CHECKING:
     from nornir.core.inventory import Host
 
     from nornir_etcd.report.model import Report
-
-_RESULT = """Returns:
-    The report. It includes errors on hosts, which are not raised.
-
-Raises:
-    InventoryError: with every problem in the inventory.
-"""
-_Runbook = TypeVar("_Runbook", bound=Callable[..., Any])
 
 
 class Option(NamedTuple):
@@ -83,6 +73,14 @@ EventListener = Annotated[
     ),
 ]
 AcceptDowntime = Annotated[bool, Option("Allow stopping a single-member cluster.")]
+Pause = Annotated[
+    Callable[[str], bool] | None,
+    Option(
+        "Ask for confirmation before each member after the first.",
+        kind=bool,
+        python="Called with a question before each member after the first. If it returns False, the run ends.",
+    ),
+]
 AcceptNoMargin = Annotated[bool, Option("Allow steps during which one more failure stops the cluster.")]
 Confirm = Annotated[
     str | Callable[[str], str] | None,
@@ -128,29 +126,3 @@ Ssh = Annotated[
 def option_of(annotation: Any) -> Option | None:
     """Return the option of an annotated argument; None if it has none."""
     return next((part for part in getattr(annotation, "__metadata__", ()) if isinstance(part, Option)), None)
-
-
-def runbook(function: _Runbook) -> _Runbook:
-    """Return a function that reads its arguments first, describes them in its docstring and shows only their types."""
-    lines = ["Args:", "    nr: Nornir with the inventory."]
-    shown = signature(function)
-    parameters = []
-    for name, parameter in shown.parameters.items():
-        option = option_of(parameter.annotation)
-        annotation = parameter.annotation
-        if option:
-            lines.append(f"    {name}: {option.python or option.text}")
-            annotation = get_args(annotation)[0]
-            annotation = getattr(annotation, "__forward_arg__", annotation)  # `--help` does not import Nornir
-        parameters.append(parameter.replace(annotation=annotation))
-    function.__signature__ = shown.replace(parameters=parameters)  # type: ignore[attr-defined]  # help() reads it
-    function.__doc__ = "\n".join([cleandoc(function.__doc__ or ""), "", *lines, "", _RESULT])
-    switches = [parameter.name for parameter in parameters if parameter.annotation in (bool, bool | None)]
-
-    @wraps(function)
-    def run(*nornir: Any, **arguments: Any) -> Any:
-        from nornir_etcd.runbooks.argument_values import read_arguments
-
-        return function(*nornir, **read_arguments(arguments, switches))
-
-    return cast("_Runbook", run)

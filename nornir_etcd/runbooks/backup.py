@@ -11,16 +11,16 @@ from nornir_etcd.runbooks.arguments import (
     Overrides,
     Results,
     Ssh,
-    runbook,
 )
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def backup(
     nr: "Nornir",
     *,
@@ -34,7 +34,7 @@ def backup(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Save a backup of each cluster in its store (etcd_backup_store). Changes nothing on the hosts.
 
     A follower sends its database, which goes to the store as it arrives. Works with every cluster that has a quorum,
@@ -42,10 +42,16 @@ def backup(
     with their keys, manifests and the API servers' encryption configuration. Afterwards, old backups are removed
     (etcd_backup_keep_...).
     """
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.runbook import Options, Runbook
+    from nornir_etcd.plan.data.backup import BackupOptions, plan_backup
+    from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.run.command import Command
+    from nornir_etcd.run.preflight import Preflight
 
-    create = Runbook("backup create", frozenset({"backup"}), checks=(), deep=False)
-    options = Options(hosts, overrides, dry_run, events, ssh=ssh, accept_new_line=accept_new_line)
-    return run_clusters(create, nr, options, Fleet(executor, results))
+    return Command(
+        "backup create",
+        inputs=(BackupOptions(accept_new_line),),
+        deep="never",
+        plans=Planner(plan_backup, refuses=(), needs_hosts=False),
+        preflight=Preflight(without_tls=None, checks=()),
+        locks=None,  # two backups at once are harmless: the store never replaces one by another
+    )

@@ -12,16 +12,16 @@ from nornir_etcd.runbooks.arguments import (
     OnExecutor,
     Overrides,
     Results,
-    runbook,
 )
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def certs(
     nr: "Nornir",
     *,
@@ -34,13 +34,28 @@ def certs(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Issue missing and expiring certificates and install them on the hosts. No member is restarted."""
     from nornir_etcd.checks.certificates import authorities, served
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.runbook import Options, Runbook
+    from nornir_etcd.phases.other_tools import backups_of_others
+    from nornir_etcd.plan import guards
+    from nornir_etcd.plan.certs import plan_renewal
+    from nornir_etcd.plan.data.backup import backed_up
+    from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.run.command import Command, Locks
+    from nornir_etcd.run.preflight import Preflight
 
-    issue = Runbook("certs", frozenset({"certificates"}), (served.check, authorities.check), deep=False)
-    fleet = Fleet(executor, results, canary, batch, max_failures)
-    return run_clusters(issue, nr, Options(hosts, overrides, dry_run, events), fleet)
+    return Command(
+        "certs",
+        deep="never",
+        reads=(backups_of_others,),
+        plans=Planner(
+            refuses=(guards.other_files, *guards.UNCLEAR_CLUSTER),
+            decides=plan_renewal,
+            completes=(backed_up,),
+            for_some_hosts="certs renew --hosts {}",
+        ),
+        preflight=Preflight(access=None),  # certificates need no answer of etcd, and may be the remedy
+        locks=Locks(respects_hold=False),
+        checks=(served.check, authorities.check),
+    )

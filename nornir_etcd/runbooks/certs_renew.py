@@ -13,16 +13,16 @@ from nornir_etcd.runbooks.arguments import (
     Option,
     Overrides,
     Results,
-    runbook,
 )
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def certs_renew(
     nr: "Nornir",
     *,
@@ -44,19 +44,37 @@ def certs_renew(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Renew certificates early and check that each port serves the new one. No member is restarted.
 
     etcd reads its certificate at every TLS handshake (https://etcd.io/docs/v3.5/op-guide/security/), so a member serves
     the new one at once. If the cluster is running, certificates are replaced one member at a time.
     """
     from nornir_etcd.checks.certificates import authorities, served
+    from nornir_etcd.phases.other_tools import backups_of_others
+    from nornir_etcd.plan import guards
+    from nornir_etcd.plan.certs import plan_renewal
+    from nornir_etcd.plan.data.backup import backed_up
     from nornir_etcd.plan.desired import Renewal
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.runbook import Options, Runbook
+    from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.run.command import Command, Locks
+    from nornir_etcd.run.preflight import Preflight
 
-    renew = Runbook("certs renew", frozenset({"certificates"}), (served.check, authorities.check), deep=False)
-    fleet = Fleet(executor, results, canary, batch, max_failures)
-    renewal = Renewal(cast("int | None", within), force)  # `runbook` has read the days
-    return run_clusters(renew, nr, Options(hosts, overrides, dry_run, events, renewal=renewal), fleet)
+    days = cast("int | None", within)  # `command` has read them
+    same_options = "" if days is None else f" --within {days}"
+    same_options += " --force" if force else ""
+    return Command(
+        "certs renew",
+        inputs=(Renewal(days, force),),
+        deep="never",
+        reads=(backups_of_others,),
+        plans=Planner(
+            refuses=(guards.other_files, *guards.UNCLEAR_CLUSTER),
+            decides=plan_renewal,
+            completes=(backed_up,),
+            for_some_hosts="certs renew --hosts {}" + same_options,
+        ),
+        preflight=Preflight(access=None),  # certificates need no answer of etcd, and may be the remedy
+        locks=Locks(respects_hold=False),
+        checks=(served.check, authorities.check),
+    )

@@ -14,16 +14,16 @@ from nornir_etcd.runbooks.arguments import (
     Option,
     Overrides,
     Results,
-    runbook,
 )
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def certs_rotate_ca(
     nr: "Nornir",
     *,
@@ -40,7 +40,7 @@ def certs_rotate_ca(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Replace the CA of etcd in three phases, without losing quorum.
 
     Phase 1: members trust both CAs (rolling restart). Phase 2: members serve certificates of the new CA. Phase 3:
@@ -49,14 +49,27 @@ def certs_rotate_ca(
     rotation, run the same command again. A rotation always covers all members of a cluster, even with --hosts.
     """
     from nornir_etcd.checks.certificates import authorities, served
-    from nornir_etcd.plan.desired import Difference, Rotation
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.runbook import Options, Runbook
+    from nornir_etcd.phases.other_tools import backups_of_others
+    from nornir_etcd.plan import guards
+    from nornir_etcd.plan.certificates.ca_rotation import Rotation
+    from nornir_etcd.plan.certs import plan_rotation
+    from nornir_etcd.plan.data.backup import backed_up
+    from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.run.command import Command
+    from nornir_etcd.run.preflight import Preflight, ready_to_start
 
-    changes = frozenset[Difference]({"certificates", "manifests", "authority"})
-    rotate = Runbook("certs rotate-ca", changes, (served.check, authorities.check), 12, deep=False)
-    rotation = Rotation(clients_trust_new, clients_use_new, force)
-    options = Options(hosts, overrides, dry_run, events, accept_downtime=accept_downtime, rotation=rotation)
-    fleet = Fleet(executor, results, canary, batch, max_failures)
-    return run_clusters(rotate, nr, options, fleet)
+    return Command(
+        "certs rotate-ca",
+        inputs=(Rotation(clients_trust_new, clients_use_new, force),),
+        deep="never",
+        reads=(backups_of_others,),
+        plans=Planner(
+            resumes=guards.interrupted_restart,
+            refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
+            decides=plan_rotation,
+            completes=(guards.beside_other_tools, backed_up),
+            rounds=12,  # three phases, each with certificates, members and API servers
+        ),
+        preflight=Preflight(checks=(ready_to_start,)),
+        checks=(served.check, authorities.check),
+    )

@@ -2,15 +2,16 @@
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results, runbook
+from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def certs_status(
     nr: "Nornir",
     *,
@@ -19,12 +20,9 @@ def certs_status(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Show all certificates of the members and of this machine, and any problems. Changes nothing."""
     from nornir_etcd.checks.certificates import authorities, served, transport
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.runbook import Options, Runbook
+    from nornir_etcd.run.command import Command
 
-    status = Runbook("certs status", frozenset(), (transport.check, served.check, authorities.check), deep=False)
-    return run_clusters(status, nr, Options(hosts, overrides, events=events), Fleet(executor, results))
+    return Command("certs status", deep="never", checks=(transport.check, served.check, authorities.check))

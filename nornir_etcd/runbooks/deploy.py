@@ -17,16 +17,16 @@ from nornir_etcd.runbooks.arguments import (
     Option,
     Overrides,
     Results,
-    runbook,
 )
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def deploy(
     nr: "Nornir",
     *,
@@ -47,7 +47,7 @@ def deploy(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Create or update etcd clusters to match the inventory.
 
     Creates a cluster on empty hosts; if it has backups, asks first (use `restore` to get their data back). In a running
@@ -55,14 +55,31 @@ def deploy(
     to remove or replace members (use `members apply`) and to change the version (use `upgrade`).
     """
     from nornir_etcd.checks import SUBJECTS
+    from nornir_etcd.phases.apiservers import offer_all_members
+    from nornir_etcd.phases.other_tools import backups_of_others
+    from nornir_etcd.plan import guards
     from nornir_etcd.plan.apiserver.endpoints import apiserver_lines
-    from nornir_etcd.plan.desired import Difference
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.runbook import ROUNDS, Confirmations, Options, Runbook
+    from nornir_etcd.plan.apiserver.planner import with_kubeadm_servers
+    from nornir_etcd.plan.data.backup import backed_up
+    from nornir_etcd.plan.deploy import plan_deploy
+    from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
+    from nornir_etcd.run.command import Command, Locks
+    from nornir_etcd.run.preflight import Preflight, ready_to_start
 
-    changes = frozenset[Difference]({"certificates", "manifests"})
-    confirmed = Confirmations(accept_no_margin, ask=ask, offer=offer, accept_empty=accept_empty)
-    options = Options(hosts, overrides, dry_run, events, accept_downtime=accept_downtime, confirmations=confirmed)
-    fleet = Fleet(executor, results, canary, batch, max_failures)
-    return run_clusters(Runbook("deploy", changes, SUBJECTS, ROUNDS, notes=(apiserver_lines,)), nr, options, fleet)
+    return Command(
+        "deploy",
+        reads=(backups_of_others,),
+        plans=Planner(
+            resumes=guards.interrupted_restart,
+            refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
+            decides=plan_deploy,
+            completes=(guards.beside_other_tools, with_kubeadm_servers, backed_up),
+            for_some_hosts="deploy --hosts {}",
+            rounds=MANY_ROUNDS,
+        ),
+        preflight=Preflight(checks=(ready_to_start,)),
+        asks=(offer_all_members,),
+        locks=Locks(),
+        checks=SUBJECTS,
+        notes=(apiserver_lines,),
+    )

@@ -13,19 +13,19 @@ from nornir_etcd.runbooks.arguments import (
     Option,
     Overrides,
     Results,
-    runbook,
 )
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 AcceptPause = Annotated[bool, Option("Allow defragmenting in a cluster of one or two members.")]
 AcceptRestart = Annotated[bool, Option("Restart members of older releases to free space, not only if they are full.")]
 
 
-@runbook
+@command
 def maintain(
     nr: "Nornir",
     *,
@@ -40,7 +40,7 @@ def maintain(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Defragment, compact, repair a full database and spread leaders, if that is due.
 
     Members with much free space in their database are defragmented one at a time, the leader last, and only while all
@@ -52,14 +52,24 @@ def maintain(
     """
     from nornir_etcd.checks.data import database
     from nornir_etcd.checks.members import consensus, data, reachability
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.maintenance import run_maintenance
-    from nornir_etcd.run.runbook import Options, Runbook
+    from nornir_etcd.phases.leaders import spread_leaders
+    from nornir_etcd.phases.maintenance import accepts_writes, how_members_start, run_maintenance, who_compacts
+    from nornir_etcd.phases.other_tools import backups_of_others
+    from nornir_etcd.plan import guards
+    from nornir_etcd.plan.data.maintenance import Maintenance, plan_maintenance
+    from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.run.command import Command, Locks
+    from nornir_etcd.run.preflight import Preflight
 
-    checks = (reachability.check, data.check, database.check, consensus.check)
-    options = Options(hosts, overrides, dry_run, events, accept_downtime=accept_downtime)
-    options = options._replace(accept_restart=accept_restart)
-    fleet = Fleet(executor, results, canary, batch, max_failures)
-    maintenance = Runbook("maintain", frozenset({"space", "leader"}), checks, sequence=run_maintenance)
-    return run_clusters(maintenance, nr, options, fleet)
+    return Command(
+        "maintain",
+        inputs=(Maintenance(accept_restart),),
+        surveys=spread_leaders,
+        deep="always",
+        reads=(who_compacts, backups_of_others, how_members_start),
+        plans=Planner(plan_maintenance, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER), needs_hosts=False),
+        preflight=Preflight(without_tls=None),
+        locks=Locks(etcd=accepts_writes),
+        checks=(reachability.check, data.check, database.check, consensus.check),
+        sequence=run_maintenance,
+    )

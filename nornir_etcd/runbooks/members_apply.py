@@ -16,16 +16,16 @@ from nornir_etcd.runbooks.arguments import (
     Option,
     Overrides,
     Results,
-    runbook,
 )
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def members_apply(
     nr: "Nornir",
     *,
@@ -53,7 +53,7 @@ def members_apply(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Add, remove, replace or repair members to match the inventory.
 
     Makes one change at a time and checks the quorum before each. New members join as learners and are promoted when
@@ -61,27 +61,32 @@ def members_apply(
     command again.
     """
     from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.plan.apiserver.endpoints import apiserver_lines
+    from nornir_etcd.phases.other_tools import backups_of_others, kubeadm_servers
+    from nornir_etcd.plan import guards
+    from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, apiserver_lines
+    from nornir_etcd.plan.apiserver.planner import with_kubeadm_servers
     from nornir_etcd.plan.certificates.existing import inventory_lines
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.runbook import ROUNDS, Confirmations, Options, Runbook
+    from nornir_etcd.plan.data.backup import backed_up
+    from nornir_etcd.plan.members.planner import Removal, plan_members
+    from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
+    from nornir_etcd.run.command import Command, Locks
 
-    notes = (apiserver_lines, inventory_lines)
-    fleet = Fleet(executor, results, canary, batch, max_failures)
-    return run_clusters(
-        Runbook("members apply", frozenset({"members"}), SUBJECTS, ROUNDS, unlisted=True, notes=notes),
-        nr,
-        Options(
-            hosts,
-            overrides,
-            dry_run,
-            events,
-            accept_downtime=accept_downtime,
-            confirmations=Confirmations(accept_no_margin, repair, ask),
-            purge=purge,
-            remove_joining=remove_joining,
-            update_apiserver=update_apiserver,
+    removal = Removal(frozenset(map(str.lower, remove_joining)), purge)
+    return Command(
+        "members apply",
+        inputs=(removal, EndpointOptions(follow_members=update_apiserver)),
+        hosts="with former",
+        deep="always",
+        reads=(backups_of_others, kubeadm_servers),
+        plans=Planner(
+            resumes=guards.interrupted_restart,
+            refuses=(guards.unknown_start, *guards.UNCLEAR_CLUSTER),
+            decides=plan_members,
+            completes=(guards.beside_other_tools, with_kubeadm_servers, backed_up),
+            needs_hosts=False,  # a host that cannot be read may be the one to replace
+            rounds=MANY_ROUNDS,
         ),
-        fleet,
+        locks=Locks(),
+        checks=SUBJECTS,
+        notes=(apiserver_lines, inventory_lines),
     )

@@ -2,15 +2,16 @@
 
 from typing import TYPE_CHECKING
 
-from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results, runbook
+from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Overrides, Results
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def members_status(
     nr: "Nornir",
     *,
@@ -19,16 +20,13 @@ def members_status(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Compare the current members with the inventory. Changes nothing."""
     from nornir_etcd.checks.members import membership
     from nornir_etcd.plan.apiserver.endpoints import apiserver_lines
     from nornir_etcd.plan.members.planner import member_lines
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.runbook import Options, Runbook
+    from nornir_etcd.run.command import Command
 
-    status = Runbook(
-        "members status", frozenset(), (membership.check,), unlisted=True, notes=(apiserver_lines, member_lines)
+    return Command(
+        "members status", hosts="with former", checks=(membership.check,), notes=(apiserver_lines, member_lines)
     )
-    return run_clusters(status, nr, Options(hosts, overrides, events=events), Fleet(executor, results))

@@ -3,16 +3,17 @@
 from typing import TYPE_CHECKING, Annotated
 
 from nornir_etcd.exceptions import InventoryError, argument
-from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, Option, Overrides, runbook
+from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, Option, Overrides
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
     from nornir.core.inventory import Host
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def move_leader(
     nr: "Nornir",
     *,
@@ -23,22 +24,31 @@ def move_leader(
     overrides: Overrides = None,
     dry_run: DryRun = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Make a member the leader of its cluster, without an election.
 
     Without a host, the leaders of clusters that share hosts are spread over them.
     """
-    from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.phases.leaders import spread_leaders
+    from nornir_etcd.plan import guards
+    from nornir_etcd.plan.members.leaders import Leaders, plan_leader
+    from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.run.command import Command, Locks
     from nornir_etcd.run.inventory import check_selection, host_names, whole_inventory
-    from nornir_etcd.run.runbook import Options, Runbook
+    from nornir_etcd.run.preflight import Preflight
 
-    options = Options(hosts, overrides, dry_run, events)
-    if leader is not None:
-        names = host_names(leader, "leader")
-        if hosts is not None or len(names) != 1:
-            raise InventoryError(
-                f"{argument('leader')}: expected one host, and no other selection: it selects its cluster"
-            )
-        check_selection(whole_inventory(nr), names, "leader")
-        options = options._replace(hosts=names, leaders={names[0]: "as requested"})
-    return run_clusters(Runbook("move-leader", frozenset({"leader"}), checks=(), deep=False), nr, options)
+    spreading = Command(
+        "move-leader",
+        surveys=spread_leaders,
+        deep="never",
+        plans=Planner(plan_leader, refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER), needs_hosts=False),
+        preflight=Preflight(without_tls=None),
+        locks=Locks(),
+    )
+    if leader is None:
+        return spreading
+    names = host_names(leader, "leader")
+    if hosts is not None or len(names) != 1:
+        raise InventoryError(f"{argument('leader')}: expected one host, and no other selection: it selects its cluster")
+    check_selection(whole_inventory(nr), names, "leader")
+    return spreading._replace(implies={"hosts": names}, inputs=(Leaders({names[0]: "as requested"}),), surveys=None)

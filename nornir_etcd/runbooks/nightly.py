@@ -2,18 +2,22 @@
 
 import sys
 from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, OnExecutor, Option, Overrides, Results, runbook
-from nornir_etcd.runbooks.maintain import AcceptPause, AcceptRestart
+from nornir_etcd.runbooks.arguments import DryRun, EventListener, Hosts, OnExecutor, Option, Overrides, Results
+from nornir_etcd.runbooks.backup import backup
+from nornir_etcd.runbooks.calling import command, described
+from nornir_etcd.runbooks.certs_renew import certs_renew
+from nornir_etcd.runbooks.maintain import AcceptPause, AcceptRestart, maintain
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def nightly(
     nr: "Nornir",
     *,
@@ -29,20 +33,28 @@ def nightly(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Back up, prove the backup, maintain, renew certificates and verify, with one report.
 
     A cluster that is not well, or whose backup has failed, is not changed, except to repair a full database and to
     renew certificates that are about to expire. All clusters get their turn, whatever happens in the others.
     """
     from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.nightly import changes_of, parts_without, run_night
-    from nornir_etcd.run.runbook import Options, Runbook
+    from nornir_etcd.phases.nightly import Night, parts_without, run_night
+    from nornir_etcd.run.command import Command, Locks
 
     parts = parts_without(without or ())
-    options = Options(hosts, overrides, dry_run, events, accept_downtime=accept_downtime, parts=parts)
-    options = options._replace(accept_restart=accept_restart)
-    night = Runbook("nightly", changes_of(parts), SUBJECTS, sequence=run_night)
-    return run_clusters(night, nr, options, Fleet(executor, results, max_failures=sys.maxsize))
+    night = Night(
+        parts,
+        backup=described(backup, nr),
+        maintain=described(maintain, nr, accept_restart=accept_restart)._replace(checks=()),
+        renew=described(certs_renew, nr)._replace(name="nightly", checks=()),
+    )
+    return Command(
+        "nightly",
+        implies={"max_failures": sys.maxsize},
+        surveys=night.maintain.surveys if "maintain" in parts else None,
+        locks=Locks() if "maintain" in parts or "renew" in parts else None,
+        checks=SUBJECTS,
+        sequence=partial(run_night, night),
+    )

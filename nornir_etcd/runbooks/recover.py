@@ -1,18 +1,20 @@
 """`recover`: rebuild a cluster that has lost its quorum."""
 
 from collections.abc import Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides, runbook
+from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
     from nornir.core.inventory import Host
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def recover(
     nr: "Nornir",
     *,
@@ -26,7 +28,7 @@ def recover(
     write_again: Annotated[bool, Option("Repeat writes that may not have been committed.")] = False,
     confirm: Confirm = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Rebuild a cluster that has lost its quorum for good from the newest disk that is left.
 
     Loses as little as possible: reads the raft log on every disk that is left, stops all members, brings the newest
@@ -37,13 +39,36 @@ def recover(
     If enough members still have their data, start them instead: then nothing is lost.
     """
     from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.plan.desired import Recovery
-    from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.phases.recover import raft_logs
+    from nornir_etcd.plan import guards
+    from nornir_etcd.plan.access import access_refusal
+    from nornir_etcd.plan.data.recovery import Recovery, plan_recovery
+    from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
+    from nornir_etcd.run.command import Command, Locks
     from nornir_etcd.run.inventory import host_names
-    from nornir_etcd.run.runbook import ROUNDS, Confirmations, Options, Runbook
+    from nornir_etcd.run.preflight import Preflight
 
-    rebuild = Runbook("recover", frozenset({"quorum"}), SUBJECTS, ROUNDS, unlisted=True)
-    recovery = Recovery(frozenset(host_names(lost, "lost")), write_again)
-    confirmations = Confirmations(True, confirm=confirm)
-    options = Options(hosts, overrides, dry_run, events, confirmations=confirmations, recovery=recovery)
-    return run_clusters(rebuild, nr, options)
+    return Command(
+        "recover",
+        implies={"accept_no_margin": True},  # the new cluster grows from one member
+        inputs=(Recovery(frozenset(host_names(lost, "lost")), write_again),),
+        hosts="with former",
+        deep="always",
+        reads=(raft_logs,),
+        plans=Planner(
+            refuses=(
+                guards.unknown_start,
+                guards.only_endpoints,
+                guards.differing_lists,
+                guards.unfinished_restore,
+                guards.newer_data,
+            ),
+            decides=plan_recovery,
+            needs_hosts=False,
+            covers_cluster=True,
+            rounds=MANY_ROUNDS,
+        ),
+        preflight=Preflight(access=partial(access_refusal, replaces_data=True)),
+        locks=Locks(respects_hold=False),
+        checks=SUBJECTS,
+    )

@@ -1,18 +1,19 @@
 """`restore`: replace the data of a cluster with a backup."""
 
-from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides, runbook
+from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def restore(
     nr: "Nornir",
     *,
@@ -34,7 +35,7 @@ def restore(
     from_cluster: Annotated[str | None, Option("Restore a backup of another cluster.", "CLUSTER", "--from")] = None,
     confirm: Confirm = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Replace all data of a cluster with a backup. All later writes are lost.
 
     Verifies the backup and restores it beside the present data on every host. Then stops the API servers and all
@@ -44,12 +45,28 @@ def restore(
     --hosts.
     """
     from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.runbook import Confirmations, Options, RestoreSource, Runbook
+    from nornir_etcd.phases.restore import RestoreSource, data_to_restore, run_restore
+    from nornir_etcd.plan import guards
+    from nornir_etcd.plan.access import access_refusal
+    from nornir_etcd.plan.data.restore import plan_restore
+    from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.run.command import Command, Locks
+    from nornir_etcd.run.preflight import Preflight
 
-    with ExitStack() as opened:
-        source = RestoreSource(backup, file, from_cluster, opened)
-        options = Options(
-            hosts, overrides, dry_run, events, confirmations=Confirmations(confirm=confirm), source=source
-        )
-        return run_clusters(Runbook("restore", frozenset({"data"}), SUBJECTS), nr, options)
+    return Command(
+        "restore",
+        inputs=(RestoreSource(backup, file, from_cluster),),
+        reads=(data_to_restore,),
+        plans=Planner(
+            refuses=(guards.unknown_start, guards.only_endpoints, guards.differing_lists),
+            decides=plan_restore,
+            covers_cluster=True,
+        ),
+        preflight=Preflight(
+            without_tls="restore by hand, or into a cluster that `nornir-etcd deploy` built",
+            access=partial(access_refusal, replaces_data=True),
+        ),
+        locks=Locks(etcd=None, respects_hold=False),  # it stops etcd
+        checks=SUBJECTS,
+        sequence=run_restore,
+    )

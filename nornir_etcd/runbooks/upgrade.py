@@ -1,8 +1,8 @@
 """`upgrade`: change the release of etcd."""
 
-from collections.abc import Callable
 from typing import TYPE_CHECKING, Annotated
 
+from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.runbooks.arguments import (
     AcceptDowntime,
     Batch,
@@ -15,17 +15,18 @@ from nornir_etcd.runbooks.arguments import (
     OnExecutor,
     Option,
     Overrides,
+    Pause,
     Results,
-    runbook,
 )
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def upgrade(
     nr: "Nornir",
     *,
@@ -40,14 +41,7 @@ def upgrade(
     update_kubeadm_config: Annotated[
         bool, Option("Also write the version into kubeadm's configuration, for later joins and upgrades.")
     ] = False,
-    pause: Annotated[
-        Callable[[str], bool] | None,
-        Option(
-            "Ask for confirmation before each member after the first.",
-            kind=bool,
-            python="Called with a question before each member after the first. If it returns False, the run ends.",
-        ),
-    ] = None,
+    pause: Pause = None,
     rehearse_only: Annotated[
         bool, Option("Only start the new release on a copy of each member's data. Restarts no member.")
     ] = False,
@@ -61,7 +55,7 @@ def upgrade(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Upgrade etcd one member at a time, without losing quorum.
 
     Saves a backup first, starts the new release on a copy of each member's data, and upgrades the leader last. A member
@@ -69,22 +63,51 @@ def upgrade(
     versions takes several runs. To continue an interrupted upgrade, run the same command again.
     """
     from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.exceptions import InventoryError, argument
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.runbook import Confirmations, Options, Runbook
+    from nornir_etcd.phases.apiservers import offer_all_members
+    from nornir_etcd.phases.upgrade import (
+        kubeadm_version,
+        next_stage,
+        ready_to_upgrade,
+        recent_backups,
+        running_tags,
+        v2_store,
+    )
+    from nornir_etcd.plan import guards
+    from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
+    from nornir_etcd.plan.data.backup import backed_up
+    from nornir_etcd.plan.deployment.other_tools import with_kubeadm_config
+    from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.plan.upgrade.planner import plan_upgrade
+    from nornir_etcd.plan.upgrade.rehearsal import Rehearsal
+    from nornir_etcd.run.command import Command, Locks
+    from nornir_etcd.run.preflight import Preflight, ready_to_start
 
     if rehearse_only and (skip_rehearsal or update_kubeadm_config):
         other = argument("skip_rehearsal" if skip_rehearsal else "update_kubeadm_config")
         raise InventoryError(f"{argument('rehearse_only')}: cannot be used with {other}")
-    if to is not None:
-        overrides = {**(overrides or {}), "etcd_version": to}
-    options = Options(hosts, overrides, dry_run, events, accept_downtime=accept_downtime, pause=pause)
-    options = options._replace(
-        update_kubeadm_config=update_kubeadm_config,
-        confirmations=Confirmations(offer=offer),
-        rehearsal="only" if rehearse_only else "skip" if skip_rehearsal else "first",
+    planner = Planner(
+        resumes=guards.interrupted_restart,
+        refuses=(guards.uneditable_release, *guards.UNCLEAR_CLUSTER),
+        decides=plan_upgrade,
+        completes=(guards.beside_other_tools, with_kubeadm_servers, backed_up, with_kubeadm_config),
     )
-    checks = () if rehearse_only else SUBJECTS  # they would report that the members run another release
-    fleet = Fleet(executor, results, canary, batch, max_failures)
-    return run_clusters(Runbook("upgrade", frozenset({"manifests", "version"}), checks), nr, options, fleet)
+    upgrading = Command(
+        "upgrade",
+        implies={} if to is None else {"overrides": {"etcd_version": to}},
+        inputs=(Rehearsal("skip" if skip_rehearsal else "first"), KubeadmConfig(gets_version=update_kubeadm_config)),
+        deep="always",
+        reads=(running_tags, recent_backups, next_stage, kubeadm_version, v2_store),
+        plans=planner,
+        preflight=Preflight(checks=(ready_to_start, ready_to_upgrade)),
+        asks=(offer_all_members,),
+        locks=Locks(),
+        checks=SUBJECTS,
+    )
+    if not rehearse_only:
+        return upgrading
+    return upgrading._replace(
+        inputs=(Rehearsal("only"),),
+        plans=planner._replace(resumes=None, completes=()),
+        locks=Locks(respects_hold=False),
+        checks=(),  # they would report that the members run another release
+    )

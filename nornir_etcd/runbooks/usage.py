@@ -4,7 +4,8 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh, runbook
+from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh
+from nornir_etcd.runbooks.calling import with_arguments
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -17,7 +18,7 @@ def names_backup(source: str | Path) -> bool:
     return isinstance(source, str) and bool(re.fullmatch("newest|[0-9]{8}T[0-9]{6}Z", source))
 
 
-@runbook
+@with_arguments
 def usage(
     nr: "Nornir | None",
     *,
@@ -55,22 +56,25 @@ def usage(
     and never their values.
     """
     from nornir_etcd.exceptions import InventoryError
+    from nornir_etcd.phases.saved_usage import counting_backup, file_usage
+    from nornir_etcd.phases.usage import counting_live
     from nornir_etcd.report.usage.growth import with_growth
     from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.runbook import Options, RestoreSource, Runbook
 
-    if source and not names_backup(source):
-        from nornir_etcd.run.saved_usage import file_usage
-
-        options = Options(hosts, overrides, events=events, source=RestoreSource(file=source))
-        report = with_growth(file_usage(nr, options), last)
+    if source and not names_backup(source):  # a file needs no cluster
+        report = with_growth(file_usage(nr, Path(source), overrides or {}, events), last)
         if results:
             results(report)
         return report
     if nr is None:
         raise InventoryError("nr: expected Nornir with the inventory, found None; only a file is counted without one")
-    backup = RestoreSource(backup=str(source) if source else None)
-    options = Options(hosts, overrides, events=events, ssh=ssh and not source, source=backup, usage=True)
-    fleet = Fleet(executor, results and (lambda part: results(with_growth(part, last))))
-    return with_growth(run_clusters(Runbook("usage", frozenset(), checks=(), deep=False), nr, options, fleet), last)
+    counting = counting_backup("usage", str(source)) if source else counting_live("usage")
+    arguments = {
+        "hosts": hosts,
+        "overrides": overrides,
+        "ssh": ssh,
+        "executor": executor,
+        "results": results and (lambda part: results(with_growth(part, last))),
+        "events": events,
+    }
+    return with_growth(run_clusters(counting, nr, arguments), last)

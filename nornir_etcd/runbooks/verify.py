@@ -3,15 +3,17 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Literal
 
-from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh, runbook
+from nornir_etcd.runbooks.arguments import EventListener, Hosts, OnExecutor, Option, Overrides, Results, Ssh
+from nornir_etcd.runbooks.calling import command
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
     from nornir_etcd.report.model import Report
+    from nornir_etcd.run.command import Command
 
 
-@runbook
+@command
 def verify(
     nr: "Nornir",
     *,
@@ -37,18 +39,13 @@ def verify(
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
-) -> "Report":
+) -> "Command":
     """Check the health and configuration of etcd clusters. Changes nothing.
 
     Always checks whole clusters: --hosts and --filter select the clusters of these hosts.
     """
     from nornir_etcd.checks import SUBJECTS
     from nornir_etcd.report.disk_counters import scrapes_in
-    from nornir_etcd.run.all_clusters import run_clusters
-    from nornir_etcd.run.fleet import Fleet
-    from nornir_etcd.run.runbook import FindingFilter, Options, Runbook
+    from nornir_etcd.run.command import Command
 
-    findings = FindingFilter(check, skip, min_severity)
-    scrapes = scrapes_in(last.members if last else ())
-    options = Options(hosts, overrides, events=events, ssh=ssh, findings=findings, scrapes=scrapes)
-    return run_clusters(Runbook("verify", frozenset(), SUBJECTS), nr, options, Fleet(executor, results))
+    return Command("verify", implies={"scrapes": scrapes_in(last.members)} if last else {}, checks=SUBJECTS)

@@ -10,7 +10,7 @@ import pytest
 
 from nornir_etcd.apply.data.restore_data import NewData, restore_script, restored_folder
 from nornir_etcd.etcd_client.rpc import count_keys, member_status, snapshot
-from nornir_etcd.plan.desired import BUMP
+from nornir_etcd.plan.data.restoration import BUMP
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.releases import OWN, RELEASES, programs, version_of
 from tests.unit.builders import make_cluster

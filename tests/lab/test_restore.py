@@ -13,7 +13,7 @@ from nornir import InitNornir
 
 from nornir_etcd.backups.manifest import Manifest
 from nornir_etcd.observe.connect import etcd_client
-from nornir_etcd.plan.desired import BUMP
+from nornir_etcd.plan.data.restoration import BUMP
 from nornir_etcd.run.inventory import clusters_in
 from tests.contract.backups import database
 from tests.faults.boundaries import Watched

@@ -6,6 +6,7 @@ from nornir_etcd.apply.actions.work import Work, carries_out
 from nornir_etcd.apply.apiserver.configure import place_apiserver_files, replace_etcd_servers, write_apiserver_manifest
 from nornir_etcd.apply.kubeadm_config import update_kubeadm_servers
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 
 
 @carries_out(
@@ -30,7 +31,9 @@ def _replace_apiserver(task: Task, work: Work) -> Result:
     """Replace the API server's manifest: its certificate files, or the etcd endpoints in it."""
     if work.step.action is Action.REPLACE_APISERVER:
         return write_apiserver_manifest(task, work.cluster)
-    return replace_etcd_servers(task, work.cluster, work.observation, all_members=work.desired.all_members)
+    return replace_etcd_servers(
+        task, work.cluster, work.observation, all_members=work.desired.get(EndpointOptions).all_members
+    )
 
 
 @carries_out(

@@ -9,6 +9,7 @@ from nornir_etcd.apply.certificates import issue
 from nornir_etcd.apply.certificates.existing import place_renewed, renew_existing
 from nornir_etcd.apply.certificates.place import place_files
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.signers.store import store_of
 
 
@@ -79,10 +80,10 @@ def _issue_client(work: Work) -> None:
 def _issue(task: Task, work: Work) -> Result:
     """Issue the certificates of a host's member, or the client certificate of its API server."""
     if work.step.action is Action.ISSUE_APISERVER:
-        return issue.issue_apiserver(task, work.cluster, renewal=work.desired.renewal)
+        return issue.issue_apiserver(task, work.cluster, renewal=work.desired.get(Renewal))
     if work.cluster.managed:
-        return issue.issue_certificate(task, work.cluster, renewal=work.desired.renewal)
-    return renew_existing(task, work.cluster, work.observation, work.desired.renewal)
+        return issue.issue_certificate(task, work.cluster, renewal=work.desired.get(Renewal))
+    return renew_existing(task, work.cluster, work.observation, work.desired.get(Renewal))
 
 
 @carries_out(

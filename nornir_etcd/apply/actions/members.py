@@ -14,6 +14,7 @@ from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import cluster_state, joining_start, live_list
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.members.planner import Removal
 
 
 @carries_out(
@@ -96,7 +97,7 @@ def _remove_member(task: Task, work: Work) -> Result:
 )
 def _clear_member(task: Task, work: Work) -> Result:
     """Remove static Pod and certificates, and rename the data directory."""
-    return clear_member(task, work.cluster, work.observation, certificates=True, purge=work.purge)
+    return clear_member(task, work.cluster, work.observation, certificates=True, purge=work.desired.get(Removal).purge)
 
 
 @carries_out(
@@ -108,7 +109,7 @@ def _clear_member(task: Task, work: Work) -> Result:
 def _set_data_aside(task: Task, work: Work) -> Result:
     """Remove the static Pod, and rename the data directory."""
     keep_listed_urls(task, cluster_state(work.cluster, work.observation))
-    return clear_member(task, work.cluster, work.observation, purge=work.purge)
+    return clear_member(task, work.cluster, work.observation, purge=work.desired.get(Removal).purge)
 
 
 @carries_out(

@@ -15,6 +15,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import cluster_state, initial_cluster
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.backup import BackupOptions
 
 
 @carries_out(
@@ -25,7 +26,7 @@ from nornir_etcd.plan.actions import Action
 )
 def _save_backup(task: Task, work: Work) -> Result:
     """Save a backup of the cluster."""
-    accept = work.desired.accept_new_line
+    accept = work.desired.get(BackupOptions).accept_new_line
     return save_backup(task, work.cluster, work.observation, hosts=work.hosts, tell=work.tell, accept_new_line=accept)
 
 

@@ -10,7 +10,8 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.own_urls import peer_urls_in
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.desired import Desired, Restoration
+from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Step
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
@@ -28,7 +29,6 @@ class Work(NamedTuple):
     desired: Desired
     observation: ClusterObservation  # known state of hosts and members
     hosts: Mapping[str, Host]  # the hosts of the cluster that this run may read
-    purge: bool  # delete data directories instead of renaming them
     tell: Callable[[int, int], None]  # reports transferred bytes and their total
 
     @property
@@ -49,9 +49,10 @@ class Work(NamedTuple):
     @property
     def restoration(self) -> Restoration:
         """The data to restore, for steps that need it."""
-        if self.desired.restoration is None:
+        restoration = self.desired.find(Restoration)
+        if restoration is None:
             raise StepFailed("the restore", expected="a backup", found="none")
-        return self.desired.restoration
+        return restoration
 
 
 def carries_out(*actions: Action, needs: str, proof: str, undo: str) -> Callable[[_Function], _Function]:

@@ -23,7 +23,7 @@ from nornir_etcd.model.state import initial_cluster
 from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.data.recovery import recovery_token
-from nornir_etcd.plan.desired import BUMP
+from nornir_etcd.plan.data.restoration import BUMP
 from nornir_etcd.ssh.result import script_error
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call

@@ -16,7 +16,7 @@ from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import REMOVED, REPLACED, RESTORED, Layout, layout
 from nornir_etcd.observe.connect import etcd_client
-from nornir_etcd.plan.desired import Restoration
+from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call

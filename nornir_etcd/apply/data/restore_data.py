@@ -25,7 +25,7 @@ from nornir_etcd.images.blob import local_file
 from nornir_etcd.images.provide import platform_of
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import RESTORED, layout
-from nornir_etcd.plan.desired import BUMP, Restoration
+from nornir_etcd.plan.data.restoration import BUMP, Restoration
 from nornir_etcd.signers import private_files
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.transfer import upload, upload_path, use_upload

@@ -47,6 +47,18 @@ KUBEADM = (
 )
 
 
+class EndpointOptions(NamedTuple):
+    """What the operator has asked for about the API servers on the hosts.
+
+    Attributes:
+        follow_members: their endpoints follow a change of the members.
+        all_members: they get all members, also those that have only one.
+    """
+
+    follow_members: bool = False
+    all_members: bool = False
+
+
 class StaleClient(NamedTuple):
     """An API server whose endpoints differ from the members.
 
@@ -140,10 +152,11 @@ def stale_clients(state: ClusterState, *, all_members: bool = False) -> tuple[St
 
 def followers(desired: Desired, state: ClusterState) -> frozenset[str]:
     """Return the hosts on which this run may change the endpoints of an API server."""
+    options = desired.get(EndpointOptions)
     return frozenset(
         member.name
         for member in state.on(desired.scope)
-        if desired.update_apiserver or gets_all(member, requested=desired.all_members)
+        if options.follow_members or gets_all(member, requested=options.all_members)
     )
 
 
@@ -168,7 +181,8 @@ def before_restarts(desired: Desired, state: ClusterState) -> Waves:
     """
     if not all(member.entry in state.voters for member in state.members):
         return ()
-    return plan_clients(state, followers(desired, state) & state.healthy, all_members=desired.all_members)
+    all_members = desired.get(EndpointOptions).all_members
+    return plan_clients(state, followers(desired, state) & state.healthy, all_members=all_members)
 
 
 def apiserver_lines(state: ClusterState) -> Iterator[str]:

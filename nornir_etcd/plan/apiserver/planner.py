@@ -1,6 +1,7 @@
 """Plans to give the API servers all members, and to keep that in kubeadm's configuration. Pure: no I/O."""
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.kubeadm_config import NAME, etcd_servers, with_etcd_servers
@@ -12,9 +13,23 @@ from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.quorum import HEALTHY_FIRST
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.signers.content import StoreContent
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import Maybe, Unknown
 
 COMMAND = "nornir-etcd apiservers"
+
+
+class KubeadmConfig(NamedTuple):
+    """Kubeadm's configuration, and what the operator wants written into it.
+
+    Attributes:
+        gets_servers: the members, as the endpoints of API servers.
+        gets_version: the release of etcd.
+        text: None unless this run may change it.
+    """
+
+    gets_servers: bool = False
+    gets_version: bool = False
+    text: Maybe[str] | None = None
 
 
 def plan_apiservers(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
@@ -72,8 +87,8 @@ def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -
 
     They are written if the operator asks for it. A list that is there already follows the members.
     """
-    config = desired.kubeadm_config
-    is_requested = desired.keeps_servers_in_kubeadm
+    config = desired.get(KubeadmConfig).text
+    is_requested = desired.get(KubeadmConfig).gets_servers
     is_kubeadms = state.members[0].settings.etcd_preset == "kubeadm"
     diff = ""
     problem = config.reason if isinstance(config, Unknown) else ""

@@ -8,7 +8,7 @@ state. This includes what an interrupted run has not finished.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.manifest import starts_alike, without_ca_fingerprint
@@ -30,6 +30,20 @@ ROTATE = "https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificate
 HOURS_APART = 24
 """If the CA is younger than this, it counts as the result of this rotation. So a repeated command creates no second
 one."""
+
+
+class Rotation(NamedTuple):
+    """What the operator has confirmed for a CA rotation.
+
+    Attributes:
+        clients_trust_new: all clients trust the new CA.
+        clients_use_new: all clients have certificates from the new CA.
+        force: replace even a new CA.
+    """
+
+    clients_trust_new: bool = False
+    clients_use_new: bool = False
+    force: bool = False
 
 
 def rotation_refusals(desired: Desired, state: ClusterState, content: StoreContent) -> Iterator[str]:
@@ -110,7 +124,7 @@ def _waits(desired: Desired, content: StoreContent, clients: ApiServers) -> str:
     If API servers run on the hosts and are ready, there is no need to wait for other clients: they are etcd's clients.
     """
     phase = content.trust.phase
-    rotation = desired.rotation
+    rotation = desired.get(Rotation)
     signer = _signer(content)
     if phase == "settled":
         age = (desired.now - signer.not_before).total_seconds() / 3600

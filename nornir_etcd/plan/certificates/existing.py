@@ -17,7 +17,7 @@ from nornir_etcd.plan.certificates.copies import (
     is_kubesprays,
     is_new,
 )
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.desired import Desired, Renewal
 from nornir_etcd.plan.step import Step, Waves
 from nornir_etcd.signers.content import CA_KEYS, StoreContent
 
@@ -40,7 +40,9 @@ class CertificatePlan(NamedTuple):
         return (*([(step,) for step in self.place] if state.life == "live" else [self.place]), self.clients)
 
 
-def plan_existing(desired: Desired, state: ClusterState, store: StoreContent) -> CertificatePlan:
+def plan_existing(
+    desired: Desired, state: ClusterState, store: StoreContent, *, required: bool = False
+) -> CertificatePlan:
     """Plan certificates that are due. `plan_certificates` explains the arguments."""
     if all(map(is_new, state.members)):
         preset = (
@@ -52,7 +54,7 @@ def plan_existing(desired: Desired, state: ClusterState, store: StoreContent) ->
     notes = []
     due: dict[str, str] = {}  # the reason, by name
     for certificate in certificates:
-        reason = certificate.due(desired.now, desired.renewal)
+        reason = certificate.due(desired.now, desired.get(Renewal))
         if not reason or desired.scope.isdisjoint(certificate.hosts):
             continue
         if host := host_not_in_inventory(certificate, state):
@@ -63,7 +65,7 @@ def plan_existing(desired: Desired, state: ClusterState, store: StoreContent) ->
     renewed = [certificate for certificate in certificates if certificate.name in due]
     if renewed and (missing := _cannot_sign(renewed, state, store)):
         # A change that needs no certificates is still possible.
-        if desired.allowed == {"certificates"} or any(is_new(certificate.copies[0].member) for certificate in renewed):
+        if required or any(is_new(certificate.copies[0].member) for certificate in renewed):
             return CertificatePlan(refusals=(missing,), notes=tuple(notes))
         return CertificatePlan(notes=(*notes, missing))
     # A certificate that a new host lacks is also replaced on the others that have it.
@@ -153,7 +155,7 @@ def _client_due(desired: Desired, state: ClusterState, store: StoreContent) -> s
         return "missing"
     info = describe(store.client.certificate)
     until = describe(store.ca.certificate).not_after
-    renewal = desired.renewal
+    renewal = desired.get(Renewal)
     days = renewal.days(state.members[0].settings)
     return due_by_date(info, until, now=desired.now, renew_days=days, force=renewal.force)
 

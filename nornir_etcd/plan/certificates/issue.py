@@ -60,8 +60,14 @@ def controller_request(cluster: Cluster) -> LeafRequest:
     return client_request("nornir-etcd", days=settings.etcd_cert_days, key_type=settings.etcd_key_type)
 
 
-def plan_certificates(
-    desired: Desired, state: ClusterState, store: StoreContent, *, bootstrap: Hosts = NONE, moving: Hosts = NONE
+def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
+    desired: Desired,
+    state: ClusterState,
+    store: StoreContent,
+    *,
+    bootstrap: Hosts = NONE,
+    moving: Hosts = NONE,
+    required: bool = False,
 ) -> CertificatePlan:
     """Plan certificates for the controller's folder and for the hosts.
 
@@ -71,15 +77,17 @@ def plan_certificates(
         store: content of the controller's folder.
         bootstrap: hosts whose data directory is prepared together with their files.
         moving: hosts whose member is about to get a new address in the live list.
+        required: whether the plan has no other purpose. Otherwise, it goes on without certificates of another tool
+            that cannot be renewed.
     """
     if not state.cluster.managed:
-        return plan_existing(desired, state, store)
+        return plan_existing(desired, state, store, required=required)
     refusals = (*_ca_refusals(state, store), *_address_refusals(state, desired.scope - moving))
     issue = list[Step]()
     place = list[Step]()
     clients = list[Step]()
     new_ca = ca_to_make(state, store)
-    signer = _Signer(None if new_ca else store.ca.certificate, desired.now, desired.renewal)
+    signer = _Signer(None if new_ca else store.ca.certificate, desired.now, desired.get(Renewal))
     if new_ca == "cluster" and not refusals:
         folder = state.members[0].settings.generate_certs_dir
         issue.append(Step("", Action.MAKE_CA, f"{folder} has no CA, and no host has one"))

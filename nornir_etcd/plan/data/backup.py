@@ -2,32 +2,35 @@
 
 from collections.abc import Collection
 from datetime import timedelta
+from typing import NamedTuple
 
 from nornir_etcd.model.state import ClusterState, list_disagreement, no_quorum
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.corruption import damages
-from nornir_etcd.plan.data.backup_reason import why_no_backup_counts
+from nornir_etcd.plan.data.backup_reason import OwnBackups, why_no_backup_counts
 from nornir_etcd.plan.deployment.moves import move_has_begun
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.signers.content import StoreContent
 
 FRESH = timedelta(minutes=10)
 """A backup younger than this is recent enough to begin a change. So a repeated command does not take another one.
 Restoring it loses later writes."""
 
 
-def plan_backup(state: ClusterState, scope: Collection[str]) -> Plan:
-    """Return the plan for a backup of any cluster that answers with a quorum, also if another tool manages it.
+class BackupOptions(NamedTuple):
+    """Whether a backup closes the breaks in the line of the backups."""
 
-    Args:
-        state: the cluster's state.
-        scope: the hosts whose members may send the database.
-    """
+    accept_new_line: bool = False
+
+
+def plan_backup(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
+    """Return the plan for a backup of any cluster that answers with a quorum, also if another tool manages it."""
     if state.life != "live":
         return Plan(refusals=(no_quorum(state, "make a majority of its members healthy first"),), final=True)
     if unclear := list_disagreement(state):
         return Plan(refusals=(f"{state.name}: {unclear}",), final=True)
-    host = sender(state, scope)
+    host = sender(state, desired.scope)
     if not host:
         return Plan(refusals=(f"{state.name}: expected a healthy voter among the selected hosts, found none",))
     role = "the leader; no follower can" if host == state.leader else "a follower, to spare the leader"
@@ -43,13 +46,13 @@ def backed_up(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     actions = {step.action for step in planned.steps}
     moves = Action.MOVE_MEMBER in actions
     host = sender(state, {member.name for member in state.members}) if state.life == "live" else ""
-    has_one = any(timedelta() <= desired.now - taken < FRESH for taken in desired.backups)
+    has_one = any(timedelta() <= desired.now - taken < FRESH for taken in desired.get(OwnBackups).times)
     has_one = has_one or any(map(move_has_begun, state.members))
     if (state.cluster.managed and not moves) or not actions or Action.SAVE_BACKUP in actions or not host or has_one:
         return planned
     reason = "members move to another form of deployment" if moves else f"another tool built {state.name}"
     if not state.cluster.managed:  # otherwise, the store was not read
-        reason += f", and {why_no_backup_counts(desired.backups, desired.now, FRESH)}"
+        reason += f", and {why_no_backup_counts(desired.get(OwnBackups).times, desired.now, FRESH)}"
     horizon = None if planned.horizon is None else planned.horizon + 1
     return planned._replace(waves=((Step(host, Action.SAVE_BACKUP, reason),), *planned.waves), horizon=horizon)
 

@@ -2,6 +2,13 @@
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta
+from typing import NamedTuple
+
+
+class OwnBackups(NamedTuple):
+    """The times of the cluster's backups in their store."""
+
+    times: tuple[datetime, ...] = ()
 
 
 def why_no_backup_counts(backups: Sequence[datetime], now: datetime, fresh: timedelta) -> str:

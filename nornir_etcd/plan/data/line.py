@@ -5,7 +5,8 @@ from nornir_etcd.backups.manifest import Break
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data.recovery import source_of
+from nornir_etcd.plan.data.recovery import Recovery, source_of
+from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Consent, Plan
 from nornir_etcd.unknown import Maybe, Unknown
@@ -14,7 +15,7 @@ from nornir_etcd.unknown import Maybe, Unknown
 def starts_empty(planned: Plan, desired: Desired, state: ClusterState) -> bool:
     """Whether a plan starts a cluster without any data, also one whose first start was interrupted."""
     has_data = state.live is not None or any(member.has_data for member in state.members)
-    brings_data = bool({"data", "quorum"} & desired.allowed)
+    brings_data = desired.find(Restoration) is not None
     return not has_data and not brings_data and any(step.action.starts for step in planned.steps)
 
 
@@ -35,9 +36,9 @@ def asking_first(planned: Plan, state: ClusterState, history: Maybe[History], *,
 def starts_cluster(planned: Plan, desired: Desired, state: ClusterState) -> bool:
     """Whether a plan starts a cluster that does not simply continue the present one."""
     actions = {step.action for step in planned.steps}
-    if "quorum" in desired.allowed:  # later, the disks no longer show which cluster was lost
+    if desired.find(Recovery) is not None:  # later, the disks no longer show which cluster was lost
         return Action.REPLACE_DATA in actions
-    return bool(actions) if "data" in desired.allowed else starts_empty(planned, desired, state)
+    return bool(actions) if desired.find(Restoration) else starts_empty(planned, desired, state)
 
 
 def start_of(desired: Desired, state: ClusterState, history: History) -> Start:
@@ -46,11 +47,12 @@ def start_of(desired: Desired, state: ClusterState, history: History) -> Start:
     A restore or a recovery continues the line that its data belongs to. It makes no break, and closes only those that
     came after its backup.
     """
-    restoration = desired.restoration
+    restoration = desired.find(Restoration)
     if restoration is None:
         emptied = Break(after=history.manifests[-1].backup.id, reason=EMPTIED)
         return history.start(hexadecimal(bootstrap_ids(state.cluster)[0]), (*history.breaks, emptied))
-    if "quorum" in desired.allowed and (source := source_of(state, desired.recovery)):
+    recovery = desired.find(Recovery)
+    if recovery is not None and (source := source_of(state, recovery)):
         lost = Present(hexadecimal(source.disk.log.cluster_id), frozenset({source.member.peer_url}))
         recovered = restored_cluster_id([source.member], source.token)
         return history.start(hexadecimal(recovered), history.breaks_for(lost))

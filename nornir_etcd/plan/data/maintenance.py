@@ -3,13 +3,15 @@
 The steps are those of https://etcd.io/docs/v3.5/op-guide/maintenance/.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, no_quorum
+from nornir_etcd.offline.base import StartReading
 from nornir_etcd.plan.actions import DEFRAGMENTS, Action
 from nornir_etcd.plan.apiserver.reliance import failing_without, improvable, is_used
 from nornir_etcd.plan.data import space
@@ -27,13 +29,27 @@ from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.wellness import health_problem
 from nornir_etcd.signers.content import StoreContent
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import Maybe, Unknown
 
 BRIEF = 32 * 2**20
 """Bytes in use up to which a pause is some tenths of a second. That harms less than cutting connections."""
 SEE = "`nornir-etcd verify` shows the cause, and what to do"
 LOST = "no present key is lost, but former revisions are, and watchers list again"
 Statuses = dict[str, MemberStatus]
+
+
+class Maintenance(NamedTuple):
+    """What the operator allows, and what was read for maintenance.
+
+    Attributes:
+        accept_restart: older releases are also stopped to defragment without the alarm NOSPACE.
+        is_compacted_by_clients: as the API servers of Kubernetes do it; only read if it matters.
+        starts: how members would start again, by host; only read for those that would be stopped.
+    """
+
+    accept_restart: bool = False
+    is_compacted_by_clients: bool = False
+    starts: Mapping[str, Maybe[StartReading]] = {}
 
 
 def plan_maintenance(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
@@ -61,7 +77,7 @@ def hosts_to_stop(desired: Desired, state: ClusterState) -> set[str]:
 
 def _plan_due(desired: Desired, state: ClusterState, statuses: Statuses) -> Plan:
     """Plan for a cluster that accepts writes. A member that must not be defragmented is left out."""
-    compaction = judge_compaction(state, desired.scope, by_clients=desired.is_compacted_by_clients)
+    compaction = judge_compaction(state, desired.scope, by_clients=desired.get(Maintenance).is_compacted_by_clients)
     revision = compaction.revision
     reasons = {
         member.name: "releases what the compaction has freed" if revision else _free_space(status)
@@ -125,7 +141,7 @@ def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> str
     if unsafe := space.unknown_release(member.status):
         return unsafe
     stops = space.must_stop(member.status)
-    if stops and not desired.accept_restart and not space.nospace_alarms(state):
+    if stops and not desired.get(Maintenance).accept_restart and not space.nospace_alarms(state):
         remedy = f"pass {argument('accept_restart', '=True')}"
         return f"{member.status.version} is only defragmented safely while it is stopped; {remedy}"
     is_unconfirmed = space.needs_every_member(state) and not desired.accept_downtime
@@ -133,7 +149,7 @@ def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> str
         return str(downtime)
     if no_room := _without_room(member, member.status):
         return no_room
-    return stop_obstacle(member, desired.starts.get(member.name), may_get_tool=True) if stops else ""
+    return stop_obstacle(member, desired.get(Maintenance).starts.get(member.name), may_get_tool=True) if stops else ""
 
 
 def _without_room(member: MemberState, status: MemberStatus) -> str:
@@ -215,7 +231,7 @@ def _before_stops(steps: list[Step], desired: Desired, state: ClusterState) -> l
     first = [
         Step(member.name, Action.PULL_IMAGE, "the host lacks the tool of its release, which etcd_programs has")
         for member in stopped
-        if gets_tool(member, desired.starts.get(member.name))
+        if gets_tool(member, desired.get(Maintenance).starts.get(member.name))
     ]
     if stopped and all(step.action is not Action.SAVE_BACKUP for step in steps):
         host = sender(state, state.healthy) or _any_host(state)

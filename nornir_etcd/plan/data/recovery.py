@@ -21,7 +21,7 @@ from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data.progress import RECOVERED, replaced_tokens, restored_tokens
 from nornir_etcd.plan.data.restore import age_of, former_data, stopping
 from nornir_etcd.plan.deployment.images import pulls
-from nornir_etcd.plan.desired import Desired, Recovery
+from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.members.planner import joins, plan_members
 from nornir_etcd.plan.quorum import login_refusal, runtime_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
@@ -31,6 +31,18 @@ from nornir_etcd.unknown import Unknown
 RESTORE = "restore a backup with `nornir-etcd restore`"
 _SHOWN = 20
 """Maximum number of uncommitted writes that are shown."""
+
+
+class Recovery(NamedTuple):
+    """What the operator has confirmed about a cluster that has lost its quorum.
+
+    Attributes:
+        lost: hosts whose disk is gone for good, or must not be used.
+        write_again: write again what is not known to be committed.
+    """
+
+    lost: frozenset[str] = frozenset()
+    write_again: bool = False
 
 
 class SourceDisk(NamedTuple):
@@ -100,7 +112,7 @@ def plan_recovery(desired: Desired, state: ClusterState, store: StoreContent) ->
     """Plan to rebuild the cluster from the newest disk. After that, the other hosts join it."""
     if state.live is not None:
         return _plan_completion(desired, state, store)
-    source = source_of(state, desired.recovery)
+    source = source_of(state, desired.get(Recovery))
     before: Waves = ()
     if source is not None:
         scope = frozenset({source.member.name})
@@ -155,7 +167,7 @@ def _back(desired: Desired, state: ClusterState) -> Waves:
 
     For example, a host that was thought to be lost is back.
     """
-    able = _able(state, desired.recovery)
+    able = _able(state, desired.get(Recovery))
     stopped = [member for member in state.members if any(map(member.host.has, member.paths.kept))]
     if not stopped or len(able) <= len(state.members) // 2 or any(map(replaced_tokens, state.members)):
         return ()
@@ -177,7 +189,7 @@ def _plan_completion(desired: Desired, state: ClusterState, store: StoreContent)
     if rebuilt is not None:
         lost = [member for member in readable if member.entry is None and member.has_data]
         kept = [member for member in readable if member is not rebuilt and member.host.has(member.paths.stopped)]
-        repeat = desired.recovery.write_again and any(entry.write for entry in _uncommitted(state, rebuilt))
+        repeat = desired.get(Recovery).write_again and any(entry.write for entry in _uncommitted(state, rebuilt))
         waves = (
             steps([rebuilt] if repeat else [], Action.WRITE_AGAIN, "the writes beyond the commit index"),
             steps(lost, Action.SET_DATA_ASIDE, "its data is of the lost cluster"),
@@ -208,15 +220,15 @@ def _uncommitted(state: ClusterState, member: MemberState) -> tuple[LogEntry, ..
 
 def _refusals(desired: Desired, state: ClusterState) -> Iterator[str]:
     """Yield why the cluster must not be rebuilt, one line each."""
-    lost = desired.recovery.lost
+    lost = desired.get(Recovery).lost
     name = state.name
-    source = source_of(state, desired.recovery)
+    source = source_of(state, desired.get(Recovery))
     # A voter may look like a learner that never started: the database of a killed member is older than its log.
     voters = source.disk.members if source else ()
     yield from _voter_refusals(state, lost, voters)
     quorum = (len(voters) or len(state.members)) // 2 + 1
-    with_data = _with_data(state, desired.recovery)
-    if len(able := _able(state, desired.recovery)) >= quorum:
+    with_data = _with_data(state, desired.get(Recovery))
+    if len(able := _able(state, desired.get(Recovery))) >= quorum:
         names = ", ".join(member.name for member in able)
         yield f"{name}: a quorum still has its data ({names}): start it with `nornir-etcd deploy`, and nothing is lost"
     elif not with_data and all(member.name in lost or not isinstance(member.data, Unknown) for member in state.members):
@@ -226,7 +238,7 @@ def _refusals(desired: Desired, state: ClusterState) -> Iterator[str]:
     for member in with_data:
         if isinstance(disk := state.observation.disks.get(member.name), Unknown):
             yield f"{disk.reason}; pass {argument('lost')} {member.name} to do without this disk"
-    clusters = {hexadecimal(source.disk.log.cluster_id) for source in _sources(state, desired.recovery)}
+    clusters = {hexadecimal(source.disk.log.cluster_id) for source in _sources(state, desired.get(Recovery))}
     if len(clusters) > 1:
         yield f"{name}: the disks are of different clusters ({', '.join(sorted(clusters))}); move the wrong data away"
 
@@ -265,13 +277,13 @@ def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[str]
 def _consequence(desired: Desired, state: ClusterState, source: SourceDisk) -> str:
     """Return what the operator confirms."""
     log = source.disk.log
-    lost = desired.recovery.lost
+    lost = desired.get(Recovery).lost
     gone = [member.name for member in state.members if member.name in lost or not member.has_data]
     missing = f"a write that only {' and '.join(gone)} had is lost" if gone else "nothing is known to be lost"
     if log.damage:
         missing = f"its log is damaged, so writes after index {log.index} may be lost"
     writes = sum(entry.write is not None for entry in log.uncommitted)
-    if writes and not desired.recovery.write_again:
+    if writes and not desired.get(Recovery).write_again:
         missing += f"; so may be the last writes in its log ({writes}), unless you pass {argument('write_again')}"
     return f"it is rebuilt from {source}; {missing}, and etcd and its API servers stop meanwhile"
 

@@ -22,8 +22,9 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import progress
 from nornir_etcd.plan.data.leftovers import room_remedy
+from nornir_etcd.plan.data.restoration import BUMP, Restoration
 from nornir_etcd.plan.deployment import ansible_role, images, releases
-from nornir_etcd.plan.desired import BUMP, Desired, Restoration
+from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.quorum import runtime_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
 from nornir_etcd.plan.unlisted import unlisted_remedy
@@ -77,7 +78,7 @@ def _revisions(state: ClusterState) -> list[int]:
 
 def plan_restore(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
     """Plan to restore the data. The hosts first get all that `deploy` would give them."""
-    restoration = desired.restoration
+    restoration = desired.find(Restoration)
     if restoration is None:
         return Plan()
     manifest = restoration.manifest

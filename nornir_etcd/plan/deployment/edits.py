@@ -5,6 +5,7 @@ Commands that only read a cluster, or change it through etcd, never get here.
 
 import posixpath
 from collections.abc import Iterator
+from typing import Literal
 
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.model.fault import Fault
@@ -22,7 +23,9 @@ from nornir_etcd.plan.step import Plan
 READING = "verify, backup, usage, maintain, move-leader, safe-to-stop, certs status, certs renew and nightly"
 """The commands that work however etcd was started."""
 
-_STARTING = frozenset({"manifests", "version", "authority", "members", "data", "quorum"})
+Edited = Literal["new hosts", "settings", "release"]
+"""What a command writes: only the texts of new hosts, the settings of all members, or also their release."""
+
 _JOINING = frozenset(
     {Action.REMOVE_MEMBER, Action.SET_DATA_ASIDE, Action.ADD_LEARNER, Action.START_LEARNER}
     | {Action.UPDATE_PEER_URL, Action.READDRESS_MEMBER}
@@ -30,20 +33,17 @@ _JOINING = frozenset(
 """A host that stays in the cluster needs another text after each of these."""
 
 
-def edit_refusals(desired: Desired, state: ClusterState) -> Iterator[str]:
+def edit_refusals(desired: Desired, state: ClusterState, edited: Edited) -> Iterator[str]:
     """Yield why a command that starts members cannot be planned, one line each."""
-    if _STARTING.isdisjoint(desired.allowed):
-        return
     if members := [member for member in state.hosts if not member.form.can_start]:
         names = ", ".join(member.name for member in members)
         reason = "so nornir-etcd cannot stop or start etcd, which this command needs"
         yield f"{names}: etcd_deploy_mode is {members[0].form.mode}, {reason}; these work: {READING}"
         return
-    applies_inventory = not {"manifests", "version"}.isdisjoint(desired.allowed)
     for member in state.on(desired.scope):
         is_new = member in state.members and member.lacks_manifest and not member.host.has(member.paths.stopped)
-        fault = desired.uneditable.get(member.name) if applies_inventory or is_new else None
-        if fault is None and "version" in desired.allowed:
+        fault = desired.uneditable.get(member.name) if edited != "new hosts" or is_new else None
+        if fault is None and edited == "release":
             fault = _release_fault(member)
         if fault is not None:
             yield f"{member.name}: {fault}"

@@ -14,7 +14,7 @@ from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.paths import REMOVED
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.planner import config_host
+from nornir_etcd.plan.apiserver.planner import KubeadmConfig, config_host
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.texts.arguments import variable_name
@@ -42,7 +42,7 @@ def tool_notes(members: Sequence[MemberState], desired: Desired) -> tuple[str, .
     new = command_flags(text)
     flags = {name: new.get(name, "") for name in {**old, **new} if new.get(name) != old.get(name)}
     if first.settings.etcd_preset == "kubeadm":
-        updates_config = "version" in desired.allowed and desired.kubeadm_config is not None
+        updates_config = desired.get(KubeadmConfig).gets_version
         return tuple(_of_kubeadm(first, flags, text, updates_config=updates_config))
     is_kubesprays = KUBESPRAYS in first.form.parts(first.manifest or "", first.paths.manifest)
     lines = _of_kubespray(first, flags, text) if is_kubesprays else ()
@@ -145,9 +145,9 @@ def _of_kubespray(member: MemberState, flags: Mapping[str, str], text: str) -> I
 
 def with_kubeadm_config(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     """Return the plan with a last step that writes the version into kubeadm's configuration, if that was asked for."""
-    config = desired.kubeadm_config
+    config = desired.get(KubeadmConfig).text
     member = state.members[0]
-    if config is None or "version" not in desired.allowed:
+    if config is None:
         return planned
     tag = member.settings.etcd_version
     option = f"{state.name}: {argument('update_kubeadm_config')}"

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Hashable, Mapping
+from typing import NamedTuple
 
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.plan.actions import Action
@@ -9,6 +10,12 @@ from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.quorum import HEALTHY_FIRST
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.signers.content import StoreContent
+
+
+class Leaders(NamedTuple):
+    """Why a host should lead its cluster, by its name."""
+
+    reasons: Mapping[str, str] = {}
 
 
 def spread(candidates: Mapping[str, list[str]], machines: Mapping[str, Hashable]) -> list[str]:
@@ -42,9 +49,10 @@ def leader_steps(desired: Desired, state: ClusterState, *, is_moved: bool = Fals
         state: the cluster's state.
         is_moved: whether an earlier step transfers the leadership.
     """
+    reasons = desired.get(Leaders).reasons
     return [
-        Step(member.name, Action.MAKE_LEADER, desired.leaders[member.name])
-        for member in state.on(desired.leaders)
+        Step(member.name, Action.MAKE_LEADER, reasons[member.name])
+        for member in state.on(reasons)
         if is_moved or member.name != state.leader
     ]
 

@@ -5,6 +5,7 @@ observes and plans again. So quorum is checked again before each change, and an 
 """
 
 from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
 
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import hexadecimal
@@ -12,7 +13,7 @@ from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.model.state import ClusterState, is_blind, no_quorum
 from nornir_etcd.plan import corruption, hashes, live
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.endpoints import followers, plan_clients
+from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, followers, plan_clients
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.deployment import images, origin, releases, rolling_restart
 from nornir_etcd.plan.desired import Desired
@@ -28,6 +29,18 @@ REMEDY = "start its members first, see `nornir-etcd verify`"
 UNDONE = "the learner did not come up as a voter"
 
 
+class Removal(NamedTuple):
+    """What the operator has asked for about members that leave.
+
+    Attributes:
+        given_up: hexadecimal IDs of members that are not in the inventory and whose join has failed. They are removed.
+        purge: delete the data directories of removed members instead of renaming them.
+    """
+
+    given_up: frozenset[str] = frozenset()
+    purge: bool = False
+
+
 def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
     """Plan all changes from the live members to the inventory's. Simulates them before the first step.
 
@@ -41,7 +54,7 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     if state.live is None:
         return _at_new_addresses(desired, state, store)
     entries = live.entries_of(state)
-    selected = _in_scope(state, _differing(state, entries, desired.given_up), desired.scope)
+    selected = _in_scope(state, _differing(state, entries, desired.get(Removal).given_up), desired.scope)
     order, stuck = in_safe_order(selected.changes)
     # After an interrupted run, a kubelet may still have to act on a member's new manifest.
     voters = {member.name for member in state.members if member.has_data and member.entry in state.voters}
@@ -66,7 +79,7 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     first = [wave for wave in (_disarming(state), awaiting) if wave]
     leader = live.leader_of(state)
     steps = [tuple(steps_of(stage, leader)) for stage in sequence]
-    clients = plan_clients(state, followers(desired, state), all_members=desired.all_members)
+    clients = plan_clients(state, followers(desired, state), all_members=desired.get(EndpointOptions).all_members)
     return Plan(
         waves=(*first, *preparing, *((step,) for stage in steps for step in stage), *clients),
         notes=tuple(notes),

@@ -18,7 +18,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import before_restarts
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data.backup import FRESH, sender
-from nornir_etcd.plan.data.backup_reason import why_no_backup_counts
+from nornir_etcd.plan.data.backup_reason import OwnBackups, why_no_backup_counts
 from nornir_etcd.plan.deployment import ansible_role, images, moves, releases, rolling_restart
 from nornir_etcd.plan.deployment.diffs import manifest_diffs
 from nornir_etcd.plan.desired import Desired
@@ -44,7 +44,7 @@ def plan_upgrade(desired: Desired, state: ClusterState, store: StoreContent) -> 
         return Plan(refusals=(no_quorum(state, HEALTHY_FIRST),), final=True)
     if refusals := [*unasked_downgrade(desired, state), *moves.before_upgrade(state, desired.scope)]:
         return Plan(refusals=tuple(refusals))
-    if desired.rehearsal == "only":
+    if desired.get(rehearsal.Rehearsal).mode == "only":
         return rehearsal.plan_alone(desired, state, judge_upgrade(desired, state))
     certificates = plan_certificates(desired, state, store)
     roles = ansible_role.deploy_first(state, desired.scope)
@@ -164,9 +164,9 @@ def _backup(desired: Desired, state: ClusterState, *, started: bool) -> tuple[St
     young, since = (OF_THIS_UPGRADE, now - OF_THIS_UPGRADE) if started else (FRESH, changed)
     host = sender(state, {member.name for member in state.members})
     # Ignore backups from the future, which a wrong clock can cause.
-    if not host or any(since <= taken <= now and now - taken < young for taken in desired.backups):
+    if not host or any(since <= taken <= now and now - taken < young for taken in desired.get(OwnBackups).times):
         return ()
-    return (Step(host, Action.SAVE_BACKUP, why_no_backup_counts(desired.backups, now, young)),)
+    return (Step(host, Action.SAVE_BACKUP, why_no_backup_counts(desired.get(OwnBackups).times, now, young)),)
 
 
 def _downgrade(state: ClusterState) -> Iterator[tuple[Step, ...]]:

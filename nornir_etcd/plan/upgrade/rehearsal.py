@@ -5,6 +5,7 @@ Releases have failed on what was in one member's WAL, which no backup has (etcd#
 
 import re
 from collections.abc import Iterator, Sequence
+from typing import Literal, NamedTuple
 
 from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, value_form
 from nornir_etcd.etcd.versions import Version
@@ -23,6 +24,12 @@ _OF_THE_HOST = (
     r"|auth-token|force-new-cluster|heartbeat-interval|election-timeout|^metrics$|config-file"
 )
 """Flags about networks, files and logs. A copy has none of these. With its own timeouts, it would only start later."""
+
+
+class Rehearsal(NamedTuple):
+    """Whether an upgrade starts the new release on copies of the data first, does nothing else, or skips that."""
+
+    mode: Literal["first", "only", "skip"] = "first"
 
 
 def plan_alone(desired: Desired, state: ClusterState, verdict: Verdict) -> Plan:
@@ -44,7 +51,7 @@ def rehearsed(desired: Desired, clients: Waves, changes: Sequence[tuple[Step, ..
         clients: the waves that change API servers.
         changes: the waves that upgrade members, and move leadership away from them.
     """
-    hosts = list(dict.fromkeys(step.host for wave in changes for step in wave if desired.rehearsal != "skip"))
+    hosts = list(dict.fromkeys(step.host for wave in changes for step in wave if desired.get(Rehearsal).mode != "skip"))
     yield tuple(_step(desired, host, Action.REHEARSE_UPGRADE) for host in sorted(hosts))
     yield from clients
     again = hosts if clients else hosts[1:]  # otherwise, the first member's turn has just come

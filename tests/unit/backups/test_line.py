@@ -15,7 +15,8 @@ from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.line import EMPTIED, RAISED, History, Present, present_of
 from nornir_etcd.backups.manifest import BackedUpMember, Break, KeySample, Line, Manifest
 from nornir_etcd.plan.data.line import start_of
-from nornir_etcd.plan.desired import BUMP, Desired, Restoration
+from nornir_etcd.plan.data.restoration import BUMP, Restoration
+from nornir_etcd.plan.desired import Desired
 from nornir_etcd.run import changes, look
 from nornir_etcd.run.line import own_backups
 from tests.unit.backups.samples import database, manifest, sources

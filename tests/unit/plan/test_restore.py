@@ -14,8 +14,9 @@ from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileSta
 from nornir_etcd.model.paths import layout
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.progress import interrupted_hosts, source_in_progress
+from nornir_etcd.plan.data.restoration import BUMP, Restoration
 from nornir_etcd.plan.data.restore import EXCHANGE, restore_token, undo_restore
-from nornir_etcd.plan.desired import BUMP, Desired, Restoration
+from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.planner import plan
 from tests.unit.builders import NOW, Node, World, deployed, empty_store
 

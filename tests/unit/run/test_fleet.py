@@ -31,9 +31,9 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from nornir.core import Nornir
+    from nornir_etcd.run.runbook import Run
 
     from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.run.runbook import Run
 
 COUNT = 24
 

@@ -23,8 +23,9 @@ from nornir_etcd.run import fleet, one_cluster
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from nornir_etcd.model.cluster import Cluster
     from nornir_etcd.run.runbook import Run
+
+    from nornir_etcd.model.cluster import Cluster
 
 CLUSTERS = ("east", "north", "west")
 

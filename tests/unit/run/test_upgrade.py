@@ -15,6 +15,8 @@ from nornir.core import Nornir
 from nornir.core.inventory import Defaults, Group, Groups, Host, Hosts, Inventory, ParentGroups
 from nornir.core.task import Result, Task
 from nornir.plugins.runners import SerialRunner
+from nornir_etcd.run.look import Progress
+from nornir_etcd.run.runbook import Options, Run, Runbook
 
 from nornir_etcd.apply import steps, waves
 from nornir_etcd.apply.locks.cluster import ClusterLocks
@@ -33,9 +35,7 @@ from nornir_etcd.run import changes, one_cluster
 from nornir_etcd.run import look as looks
 from nornir_etcd.run.changes import look_again, look_for_changes, planned_for
 from nornir_etcd.run.inventory import clusters_in
-from nornir_etcd.run.look import Progress
 from nornir_etcd.run.one_cluster import cluster_report, final_findings
-from nornir_etcd.run.runbook import Options, Run, Runbook
 from nornir_etcd.workspace import templates
 from tests.unit.builders import NOW, UPGRADE, World, deployed, differ
 from tests.unit.plan.rollout import planned

@@ -1,10 +1,8 @@
-"""What the reports of the nightly job's parts allow it to do next, and how they become one. Pure: no I/O."""
+"""How the reports of several parts of a run on one cluster become one. Pure: no I/O."""
 
 from collections.abc import Sequence
-from datetime import datetime, timedelta
 
-from nornir_etcd.report.model import ClusterReport, Outcome, Severity, StepReport
-from nornir_etcd.report.problems import problems
+from nornir_etcd.report.model import ClusterReport, Outcome, StepReport
 
 PROOF = StepReport(
     id="controller/prove-backup",
@@ -17,31 +15,6 @@ PROOF = StepReport(
     undo="none needed: nothing is changed on the hosts",
 )
 """The only step that belongs to no planner: it needs no observation, and no lock."""
-
-
-def trouble(state: ClusterReport, parts: Sequence[ClusterReport]) -> str:
-    """Return why a cluster should not be changed; empty if it is well. Warnings and waived findings are no reason.
-
-    Args:
-        state: the report of its verification.
-        parts: the reports of other parts.
-    """
-    if state.stopped or state.exit_code:
-        codes = next((problem.codes for problem in problems(state) if problem.counts), ())
-        return f"the cluster is not well{f' ({codes[0]})' if codes else ''}"
-    return "an earlier part has failed" if any(part.stopped for part in parts) else ""
-
-
-def is_full(state: ClusterReport) -> bool:
-    """Whether a verification has found the alarm NOSPACE, or a database that is about to raise it."""
-    critical = (finding for finding in state.findings if finding.severity is Severity.CRITICAL and not finding.waiver)
-    return any(finding.code == "member.db.size" or finding.evidence.get("alarm") == "NOSPACE" for finding in critical)
-
-
-def expires_within(state: ClusterReport, days: int, now: datetime) -> bool:
-    """Whether a certificate other than a CA has fewer days left."""
-    leaves = (certificate for _, certificate in state.owned if not certificate.is_ca)
-    return any(certificate.not_after - now < timedelta(days=days) for certificate in leaves)
 
 
 def combined(parts: Sequence[ClusterReport], state: ClusterReport, notes: Sequence[str]) -> ClusterReport:

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from nornir.core import Nornir
+from nornir.core.inventory import Inventory
 
 from nornir_etcd.backups.catalogue import backups, history_of, manifest_of, named_backup
 from nornir_etcd.backups.contents import Contents
@@ -18,22 +19,30 @@ from nornir_etcd.backups.snapshot import Snapshot, file_status, open_snapshot, u
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.report.events import Announcer, to_all
+from nornir_etcd.phases.usage import teller
+from nornir_etcd.report.events import Announcer, Events, to_all
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
 from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.advice import with_advice
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.tally import Tally
+from nornir_etcd.run.command import Command
+from nornir_etcd.run.context import RunContext, never, tool
 from nornir_etcd.run.inventory import clusters_in, whole_inventory
-from nornir_etcd.run.runbook import Options, Run, tool
-from nornir_etcd.run.usage import teller
 
 _Teller = Callable[[int], Callable[[int], None]]
 """Takes the bytes of a file, and returns the function to call with those that have been read."""
 
 
-def backup_usage(cluster: Cluster, run: Run) -> ClusterReport:
-    """Return the report on the backup of a cluster that the run names.
+def counting_backup(name: str, backup: str) -> Command:
+    """Return the command that counts the keys in a backup of each cluster: the one with this ID, or "newest"."""
+    return Command(name, implies={"ssh": False}, hosts="none", locks=None, sequence=partial(_count_backup, backup))
+
+
+def _count_backup(
+    backup_name: str, _command: Command, _nr: Nornir, _inventory: Inventory, cluster: Cluster, run: RunContext
+) -> ClusterReport:
+    """Return the report on a backup of a cluster.
 
     Raises:
         BackupError: there is no such backup, or it is damaged or cannot be read.
@@ -41,7 +50,6 @@ def backup_usage(cluster: Cluster, run: Run) -> ClusterReport:
     settings = cluster.members[0].settings
     store = backup_store(settings)
     saved = backups(store, cluster.name)
-    backup_name = run.options.source.backup or NEWEST
     backup = named_backup(saved, backup_name)
     if backup is None:
         expected = f"{'a backup' if backup_name == NEWEST else f'the backup {backup_name}'} of {cluster.name}"
@@ -62,23 +70,22 @@ def backup_usage(cluster: Cluster, run: Run) -> ClusterReport:
     return ClusterReport(name=cluster.name, outcome=Outcome.CHECKED, members=[], usage=usage, notes=notes)
 
 
-def file_usage(nr: Nornir | None, options: Options) -> Report:
-    """Return the report on the file that the options name. It has one cluster, with the name of the file.
+def file_usage(nr: Nornir | None, path: Path, overrides: Mapping[str, str], events: Events | None) -> Report:
+    """Return the report on a file. It has one cluster, with the name of the file.
 
     Raises:
         BackupError: the file is damaged or of another kind, or cannot be read.
     """
-    path = Path(str(options.source.file))
     started = datetime.now(tz=timezone.utc)
     listeners = (getattr(processor, "show_event", None) for processor in (nr.processors if nr else ()))
-    announce = Announcer(to_all(options.events, *listeners), "usage")
+    announce = Announcer(to_all(events, *listeners), "usage")
     name = harmless(f"file {path}")
     cluster = harmless(path.name)
-    begin = partial(teller, announce._replace(cluster=cluster), cluster, interrupted=bool)
+    begin = partial(teller, announce._replace(cluster=cluster), cluster, interrupted=never)
     announce("run-started", total=1)
     with file_errors(path):
         status = file_status(path)
-        identities = partial(identities_of, nr, options.overrides or {})
+        identities = partial(identities_of, nr, overrides)
         with open_snapshot(path, name, identities, begin(status.st_size)) as snapshot:
             written = (snapshot.path if path.is_dir() and snapshot.path.is_relative_to(path) else path).stat().st_mtime
             usage = _counted(snapshot, name, datetime.fromtimestamp(written, timezone.utc), begin)

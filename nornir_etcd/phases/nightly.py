@@ -4,7 +4,7 @@ import threading
 import time
 from collections.abc import Sequence
 from datetime import datetime, timezone
-from typing import NamedTuple, get_args
+from typing import Any, Literal, NamedTuple, get_args
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
@@ -12,26 +12,20 @@ from nornir.core.inventory import Inventory
 from nornir_etcd.backups.catalogue import backups, manifest_of
 from nornir_etcd.backups.manifest import Manifest
 from nornir_etcd.backups.store import backup_store
-from nornir_etcd.checks import SUBJECTS
+from nornir_etcd.checks.nightly import maintenance, renewal, trouble
 from nornir_etcd.exceptions import BackupError, InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.plan.desired import Difference
 from nornir_etcd.rehearsal.prove import proof_line, rehearse
 from nornir_etcd.report.model import ClusterReport, Outcome, StepStatus
-from nornir_etcd.report.night import PROOF, combined, expires_within, is_full, trouble
+from nornir_etcd.report.parts import PROOF, combined
+from nornir_etcd.run.command import Command
+from nornir_etcd.run.context import RunContext
 from nornir_etcd.run.isolation import isolated
-from nornir_etcd.run.maintenance import run_maintenance
-from nornir_etcd.run.one_cluster import run_alone
-from nornir_etcd.run.runbook import Options, Part, Run, Runbook
+from nornir_etcd.run.one_cluster import run_command
 from nornir_etcd.settings import Settings
 
-CHANGES: dict[Part, frozenset[Difference]] = {
-    "backup": frozenset({"backup"}),
-    "maintain": frozenset({"space", "leader"}),
-    "renew": frozenset({"certificates"}),
-    "verify": frozenset(),
-}
-"""What each part may change. They are planned and carried out like `backup create`, `maintain` and `certs renew`."""
+Part = Literal["backup", "prove", "maintain", "renew", "verify"]
+"""The parts of the nightly job, in their order."""
 _PROVING = threading.Lock()
 """One temporary etcd at a time: each needs the memory of a member, and twice its disk."""
 
@@ -51,83 +45,77 @@ def parts_without(left_out: str | Sequence[str]) -> tuple[Part, ...]:
     return tuple(part for part in parts if part not in names)
 
 
-def changes_of(parts: Sequence[Part]) -> frozenset[Difference]:
-    """Return what these parts may change."""
-    return frozenset(change for part in parts for change in CHANGES.get(part, ()))
+class Night(NamedTuple):
+    """The parts to run, and the command of each, without its checks."""
+
+    parts: tuple[Part, ...]
+    backup: Command
+    maintain: Command
+    renew: Command
 
 
-class _Night(NamedTuple):
-    """The arguments of `run_night`."""
+class _Run(NamedTuple):
+    """The night on one cluster."""
 
+    night: Night
     nr: Nornir
     inventory: Inventory
     cluster: Cluster
-    run: Run
+    run: RunContext
 
-    def do(self, part: Part, options: Options | None = None) -> ClusterReport:
-        """Run a part, and return its report."""
-        checks = SUBJECTS if part == "verify" else ()
-        runbook = Runbook(self.run.runbook.name, CHANGES[part], checks, deep=part in {"maintain", "verify"})
-        run = self.run._replace(runbook=runbook, options=options or self.run.options)
-        return (run_maintenance if part == "maintain" else run_alone)(self.nr, self.inventory, self.cluster, run)
+    def do(self, command: Command, **changed: Any) -> ClusterReport:
+        """Run a command, with other values for some fields of the run, and return its report."""
+        return run_command(command, self.nr, self.inventory, self.cluster, self.run._replace(**changed))
 
     def has(self, part: Part) -> bool:
         """Whether a part is to run."""
-        return part in self.run.options.parts and not self.run.interrupted()
+        return part in self.night.parts and not self.run.interrupted()
 
 
-def run_night(nr: Nornir, inventory: Inventory, cluster: Cluster, run: Run) -> ClusterReport:
+def run_night(  # noqa: PLR0913, PLR0917 - the night, and the arguments of a sequence
+    parts: Night, command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
+) -> ClusterReport:
     """Run the parts on one cluster, and return one report. A part that fails does not end the others.
 
     The cluster is verified before it is changed, even if the report is to have no findings.
     """
-    night = _Night(nr, inventory, cluster, run)
-    saved = [night.do("backup")] if night.has("backup") else []
+    night = _Run(parts, nr, inventory, cluster, run)
+    verify = Command(command.name, checks=command.checks)
+    saved = [night.do(parts.backup)] if night.has("backup") else []
     if night.has("prove") and not any(report.stopped for report in saved):
         saved.append(_proven(night))
-    state = night.do("verify")
+    state = night.do(verify)
     changes, notes = _changes(night, state, saved)
     if any(step.started_at for report in changes for step in report.plan) and not run.interrupted():
-        state = night.do("verify")
-    if "verify" not in run.options.parts:
+        state = night.do(verify)
+    if "verify" not in parts.parts:
         state = state.model_copy(update={"findings": []})
     return combined([*saved, *changes], state, notes)
 
 
-def _changes(night: _Night, state: ClusterReport, saved: list[ClusterReport]) -> tuple[list[ClusterReport], list[str]]:
-    """Maintain and renew; if something is wrong, only as far as it heals. Return the reports, and what was left."""
-    options = night.run.options
-    settings = night.cluster.members[0].settings
+def _changes(night: _Run, state: ClusterReport, saved: list[ClusterReport]) -> tuple[list[ClusterReport], list[str]]:
+    """Maintain and renew, as far as the cluster's state allows. Return the reports, and what was left."""
     reports = []
     notes = []
     problem = trouble(state, saved)
-    if night.has("maintain") and not problem:
-        reports.append(night.do("maintain"))
-    elif night.has("maintain") and (is_full(state) or _has_stopped_member(state)):
-        reports.append(night.do("maintain", options._replace(leaders={})))
-    elif night.has("maintain"):
-        notes.append(f"not maintained, because {problem}")
-    if not night.cluster.has_mutual_tls:  # its certificates are not renewed; `verify` reports those that expire
-        return reports, notes
-    problem = problem or trouble(state, reports)
-    now = datetime.now(tz=timezone.utc)
-    days = min(settings.etcd_renew_days, settings.etcd_cert_critical_days) if problem else settings.etcd_renew_days
-    if night.has("renew") and expires_within(state, days, now):
-        readable = {
-            member.name for member in state.members if member.ssh == "ok"
-        }  # a lost host must not stop the others
-        reports.append(night._replace(run=night.run._replace(scope=night.run.scope & readable)).do("renew"))
-    elif night.has("renew") and expires_within(state, settings.etcd_renew_days, now):
-        notes.append(f"certificates are not renewed until fewer than {days} days are left, because {problem}")
-    return reports, notes
+    if night.has("maintain"):
+        decision = maintenance(state, problem)
+        notes.append(decision.note)
+        if decision.runs:
+            leaders = {} if decision.only_repairs else night.run.surveyed
+            reports.append(night.do(night.night.maintain, surveyed=leaders))
+    # Without mutual TLS, certificates are not renewed; `verify` reports those that expire.
+    if night.has("renew") and night.cluster.has_mutual_tls:
+        settings = night.cluster.members[0].settings
+        decision = renewal(state, problem or trouble(state, reports), settings, datetime.now(tz=timezone.utc))
+        notes.append(decision.note)
+        if decision.runs:
+            readable = {member.name for member in state.members if member.ssh == "ok"}  # a lost host stops no other
+            reports.append(night.do(night.night.renew, scope=night.run.scope & readable))
+    return reports, list(filter(None, notes))
 
 
-def _has_stopped_member(state: ClusterReport) -> bool:
-    """Whether a verification has found a member that an interrupted defragmentation has stopped."""
-    return any(finding.evidence.get("interrupted") == "defragmentation" for finding in state.findings)
-
-
-def _proven(night: _Night) -> ClusterReport:
+def _proven(night: _Run) -> ClusterReport:
     """Restore the newest backup into a temporary etcd. The report has only this step, or why it is left out."""
     cluster = night.cluster
     announce = night.run.announcer(night.cluster)

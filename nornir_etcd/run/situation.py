@@ -1,4 +1,4 @@
-"""The state of a run on one cluster: what was observed, what is expected, and what was planned and done."""
+"""A cluster at one moment of a run: what was observed, what is expected, and what was planned and done."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -21,9 +21,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.model.uneditable import Uneditable
-from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.connect import connection_extras
-from nornir_etcd.observe.peers import observe_handshakes
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.plan.deployment.releases import with_present_releases
 from nornir_etcd.plan.desired import Desired
@@ -31,15 +29,14 @@ from nornir_etcd.plan.step import Plan
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import Finding
+from nornir_etcd.run.context import RunContext
 from nornir_etcd.run.inventory import named_ca
-from nornir_etcd.run.runbook import Run
 from nornir_etcd.signers.content import StoreContent
-from nornir_etcd.signers.store import store_of
 from nornir_etcd.unknown import Maybe, Unknown
 
 
 @dataclass(frozen=True)
-class Look:
+class Situation:
     """A cluster's state at one moment of a run.
 
     Attributes:
@@ -47,21 +44,25 @@ class Look:
         run: the data that all clusters of the run share.
         content: content of the controller's folder.
         observation: the state of hosts and members.
-        desired: the expected state. In an upgrade over several minor versions, this is only the next stage.
+        desired: the expected state.
+        given: the cluster before its hosts have added what only they show.
         deep: whether the observation has everything that the checks need.
-        blocked: why the next release of such an upgrade cannot be determined.
-        notes: the current stage of the upgrade.
+        blocked: why nothing can be planned, as a reading has found.
+        notes: what readings have found for the operator.
+        keeps_releases: whether the checks accept the release that a member still has.
         backups: the newest backups; None if the store was not read.
     """
 
     nr: Nornir
-    run: Run
+    run: RunContext
     content: StoreContent
     observation: ClusterObservation
     desired: Desired
+    given: Cluster
     deep: bool
     blocked: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    keeps_releases: bool = False
     backups: Maybe[Newest] | None = None
 
     @property
@@ -79,10 +80,19 @@ class Look:
         """The function that reports the stages of the run."""
         return self.run.announcer(self.cluster)
 
+    def with_inputs(self, *values: object) -> "Situation":
+        """Return it with these inputs for planners and actions."""
+        return replace(self, desired=self.desired.with_inputs(*values))
+
+    def expecting(self, cluster: Cluster) -> "Situation":
+        """Return it with another expected cluster."""
+        desired = desired_state(cluster, self.run, self.content, self.observation)
+        return replace(self, given=cluster, desired=desired.with_inputs(*self.desired.inputs))
+
     @cached_property
     def evidence(self) -> ClusterFacts:
         """The input of the checks."""
-        cluster = with_present_releases(self.state, upgrades="version" in self.run.runbook.changes)
+        cluster = with_present_releases(self.state, upgrades=self.keeps_releases)
         content = self.content
         observation = self.observation
         inventory = self.nr.inventory
@@ -118,64 +128,24 @@ class Progress:
     """The progress of a run on its cluster.
 
     Attributes:
-        look: the latest observed state.
+        situation: the latest one.
         plan: the latest plan.
         preflight: the findings of preflight for that plan.
         applied: the results of all plans so far.
         notes: other information for the operator.
         is_locked_out: whether the plan was refused because the locks could not be taken.
+        is_unsupported: whether the command does not work on such a cluster. Its refusal is then all that is reported.
         harm: in what the cluster is worse off than before the run's steps; empty if it is not.
     """
 
-    look: Look
+    situation: Situation
     plan: Plan = field(default_factory=Plan)
     preflight: Sequence[Finding] = ()
     applied: Applied = field(default_factory=Applied)
     notes: tuple[str, ...] = ()
     is_locked_out: bool = False
+    is_unsupported: bool = False
     harm: str = ""
-
-
-def look_at(nr: Nornir, cluster: Cluster, run: Run, *, deep: bool, host_details: bool = True) -> Look:
-    """Observe a cluster, and determine its expected state.
-
-    Args:
-        nr: Nornir with exactly the hosts of the cluster.
-        cluster: the cluster as defined in the inventory.
-        run: the data that all clusters of the run share.
-        deep: read everything that the checks need.
-        host_details: also read what preflight needs.
-    """
-    store = store_of(cluster)
-    runbook = run.runbook
-    content = store.read()
-    ssh = run.options.ssh and cluster.declared
-    # After a change, a member's start would be measured, not its disk.
-    measure = not runbook.changes
-    earlier = run.options.scrapes
-    observation = observe(nr, cluster, host_details=host_details, deep=deep, ssh=ssh, measure=measure, earlier=earlier)
-    if runbook.unlisted:
-        from nornir_etcd.observe.peers import observe_unlisted  # noqa: PLC0415 - `verify` does not need it
-
-        observation = replace(observation, unlisted=observe_unlisted(nr, cluster, observation))
-    if (deep or runbook.unlisted) and any(host.has_crashed for host in observation.hosts.values()):
-        from nornir_etcd.observe.containers import observe_crash_logs  # noqa: PLC0415 - only if a member is down
-
-        observation = replace(observation, crash_logs=observe_crash_logs(nr, cluster, observation))
-    if deep and not runbook.changes and observation.witnesses:
-        from nornir_etcd.observe.logs import observe_milestones  # noqa: PLC0415 - only if there is trouble
-
-        observation = replace(observation, milestones=observe_milestones(nr, cluster, observation))
-    if deep and ssh and len(cluster.members) > 1:
-        observation = observe_handshakes(nr, cluster, store, observation)
-    if "version" in runbook.changes and "etcd_version" in (run.options.overrides or {}):
-        from nornir_etcd.plan.upgrade.tags import with_running_tags  # noqa: PLC0415 - only `upgrade` needs it
-
-        cluster = with_running_tags(cluster, observation)
-    desired = desired_state(with_host_details(cluster, observation), run, content, observation)
-    look = Look(nr, run, content, observation, desired, deep)
-    look.announce("observed")
-    return look
 
 
 def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Cluster:
@@ -197,38 +167,32 @@ def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Clus
     return replace(cluster, members=tuple(members))
 
 
-def desired_state(cluster: Cluster, run: Run, content: StoreContent, observation: ClusterObservation) -> Desired:
+def desired_state(cluster: Cluster, run: RunContext, content: StoreContent, observation: ClusterObservation) -> Desired:
     """Return the expected state of a cluster, with the CAs that are now in the controller's folder.
 
     Raises:
         InventoryError: the manifest's template cannot be rendered.
     """
-    options = run.options
+    cluster = with_host_details(cluster, observation)
     manifests, uneditable = manifests_of(cluster, run, content, observation)
     return Desired(
         cluster,
         manifests,
         run.scope,
-        run.runbook.changes,
         datetime.now(tz=timezone.utc),
-        options.accept_downtime,
-        options.renewal,
-        options.rotation,
-        recovery=options.recovery,
-        accept_new_line=options.accept_new_line,
-        update_apiserver=options.update_apiserver,
-        given_up=frozenset(map(str.lower, options.remove_joining)),
-        names_version="etcd_version" in (options.overrides or {}),
-        all_members=options.all_members,
-        keeps_servers_in_kubeadm=options.update_kubeadm_config and "apiservers" in run.runbook.changes,
+        accept_downtime=run.options.accept_downtime,
+        names_version="etcd_version" in (run.options.overrides or {}),
         uneditable=uneditable,
-        rehearsal=options.rehearsal,
-        leaders=options.leaders,
     )
 
 
 def manifests_of(
-    cluster: Cluster, run: Run, content: StoreContent, observation: ClusterObservation, *, trusting_hosts: bool = False
+    cluster: Cluster,
+    run: RunContext,
+    content: StoreContent,
+    observation: ClusterObservation,
+    *,
+    trusting_hosts: bool = False,
 ) -> tuple[dict[str, str], dict[str, Fault]]:
     """Return the expected manifest of every member, and why some cannot be written, each by host.
 
@@ -241,7 +205,7 @@ def manifests_of(
         observation: the hosts' known state.
         trusting_hosts: if the controller has no CA, for example because it only verifies, use the CA on each host.
     """
-    if not run.options.ssh and not run.runbook.changes:  # there are none to compare them with
+    if not run.options.ssh:  # there are none to compare them with
         return {}, {}
     members = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
     manifests = {}

@@ -4,13 +4,16 @@ import time
 from collections.abc import Callable
 from datetime import datetime, timezone
 
+from nornir.core import Nornir
+from nornir.core.inventory import Inventory
 from nornir.core.task import Task
 
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.etcd_client.lease import count_leases
 from nornir_etcd.etcd_client.rpc import member_status
 from nornir_etcd.etcd_client.scan import Scan
-from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable, StepFailed
+from nornir_etcd.exceptions import EtcdRefused, EtcdUnreachable, NornirEtcdError, StepFailed
+from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, hiding_refusal
 from nornir_etcd.observe.cluster import run_on_hosts
@@ -18,11 +21,17 @@ from nornir_etcd.observe.connect import Route, etcd_client, maybe
 from nornir_etcd.observe.metrics import scrape
 from nornir_etcd.plan.data.backup import sender
 from nornir_etcd.report.events import Announcer
+from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.usage.advice import with_advice
 from nornir_etcd.report.usage.clients import member_usage
 from nornir_etcd.report.usage.model import MemberUsage, UsageReport
 from nornir_etcd.report.usage.tally import Tally
-from nornir_etcd.run.look import Look
+from nornir_etcd.run.command import Command
+from nornir_etcd.run.context import RunContext
+from nornir_etcd.run.one_cluster import nornir_of
+from nornir_etcd.run.outcome import cluster_report
+from nornir_etcd.run.reading import read_cluster
+from nornir_etcd.run.situation import Progress, Situation
 from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown
 
@@ -30,7 +39,23 @@ PATIENCE = 10
 """A page may take this many times etcd_timeout: the member may have to read large values from its disk."""
 
 
-def live_usage(look: Look) -> UsageReport:
+def count_live(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:
+    """Return the cluster's report with what fills its database, or with the reason why that is unknown."""
+    with nornir_of(command, nr, inventory, cluster, run) as limited:
+        situation = read_cluster(command, limited, cluster, run, deep=False)
+        report = cluster_report(command, Progress(situation))
+        try:
+            return report.model_copy(update={"usage": _live_usage(situation)})
+        except NornirEtcdError as error:
+            return report.model_copy(update={"outcome": Outcome.FAILED, "error": str(error)})
+
+
+def counting_live(name: str) -> Command:
+    """Return the command that counts the keys of a running cluster."""
+    return Command(name, deep="never", locks=None, sequence=count_live)
+
+
+def _live_usage(situation: Situation) -> UsageReport:
     """Read all keys from one of the selected members, a follower if possible, and return what fills its database.
 
     Raises:
@@ -39,14 +64,14 @@ def live_usage(look: Look) -> UsageReport:
         PkiError: the controller has no client certificate.
         RemoteError: the tunnel to the member cannot be opened.
     """
-    member = _reader(look.state, look.run.scope)
+    member = _reader(situation.state, situation.run.scope)
     now = datetime.now(tz=timezone.utc)
-    client = etcd_client(look.nr.inventory.hosts[member.name], look.nr.config, member)
+    client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
     timeout = member.settings.etcd_timeout * PATIENCE
     status = member_status(client, timeout=timeout)
-    tell = teller(look.announce, member.name, status.db_size_in_use, look.run.interrupted)
+    tell = teller(situation.announce, member.name, status.db_size_in_use, situation.run.interrupted)
     # Before the keys are read, which takes memory of that member.
-    members = _member_usages(look)
+    members = _member_usages(situation)
     leases = maybe(lambda: count_leases(client, timeout=member.settings.etcd_timeout))
     lease_count, is_estimated = (None, False) if isinstance(leases, Unknown) else leases
     scan = Scan(client, timeout=timeout, tell=tell)
@@ -67,17 +92,17 @@ def live_usage(look: Look) -> UsageReport:
     return with_advice(usage)
 
 
-def _member_usages(look: Look) -> list[MemberUsage]:
+def _member_usages(situation: Situation) -> list[MemberUsage]:
     """Return the watchers and the memory of each member. Those that gave no status are not asked again."""
 
     def read(task: Task) -> Maybe[Scrape]:
-        route = Route(task.host, task.nornir.config, look.cluster.member(task.host.name), opened_tunnel(task.host))
+        route = Route(task.host, task.nornir.config, situation.cluster.member(task.host.name), opened_tunnel(task.host))
         return maybe(lambda: scrape(route))
 
-    answering = [member.name for member in look.state.members if member.status]
-    scrapes = run_on_hosts(look.nr, read, hosts=answering)
+    answering = [member.name for member in situation.state.members if member.status]
+    scrapes = run_on_hosts(situation.nr, read, hosts=answering)
     known = {name: result for name, result in scrapes.items() if isinstance(result, Scrape)}
-    return [member_usage(member.name, known.get(member.name)) for member in look.state.members]
+    return [member_usage(member.name, known.get(member.name)) for member in situation.state.members]
 
 
 def teller(announce: Announcer, host: str, total: int, interrupted: Callable[[], bool]) -> Callable[[int], None]:

@@ -1,0 +1,73 @@
+"""Decides from a verification what the nightly job may change. Pure: no I/O."""
+
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+from typing import NamedTuple
+
+from nornir_etcd.report.model import ClusterReport, Severity
+from nornir_etcd.report.problems import problems
+from nornir_etcd.settings import Settings
+
+
+class Decision(NamedTuple):
+    """Whether a part runs.
+
+    Attributes:
+        runs: whether it does.
+        only_repairs: whether it leaves out what can wait, because something is wrong.
+        note: why it does not run although it is due.
+    """
+
+    runs: bool
+    only_repairs: bool = False
+    note: str = ""
+
+
+def maintenance(state: ClusterReport, problem: str) -> Decision:
+    """Maintain a cluster that is well. Otherwise, only repair a full database or finish an interrupted step."""
+    if not problem:
+        return Decision(runs=True)
+    if _is_full(state) or _has_stopped_member(state):
+        return Decision(runs=True, only_repairs=True)
+    return Decision(runs=False, note=f"not maintained, because {problem}")
+
+
+def renewal(state: ClusterReport, problem: str, settings: Settings, now: datetime) -> Decision:
+    """Renew what is due. If something is wrong, wait until certificates are about to expire."""
+    days = min(settings.etcd_renew_days, settings.etcd_cert_critical_days) if problem else settings.etcd_renew_days
+    if _expires_within(state, days, now):
+        return Decision(runs=True)
+    if _expires_within(state, settings.etcd_renew_days, now):
+        note = f"certificates are not renewed until fewer than {days} days are left, because {problem}"
+        return Decision(runs=False, note=note)
+    return Decision(runs=False)
+
+
+def trouble(state: ClusterReport, parts: Sequence[ClusterReport]) -> str:
+    """Return why a cluster should not be changed; empty if it is well. Warnings and waived findings are no reason.
+
+    Args:
+        state: the report of its verification.
+        parts: the reports of other parts.
+    """
+    if state.stopped or state.exit_code:
+        codes = next((problem.codes for problem in problems(state) if problem.counts), ())
+        return f"the cluster is not well{f' ({codes[0]})' if codes else ''}"
+    return "an earlier part has failed" if any(part.stopped for part in parts) else ""
+
+
+def _is_full(state: ClusterReport) -> bool:
+    """Whether a verification has found the alarm NOSPACE, or a database that is about to raise it."""
+    critical = (finding for finding in state.findings if finding.severity is Severity.CRITICAL and not finding.waiver)
+    return any(finding.code == "member.db.size" or finding.evidence.get("alarm") == "NOSPACE" for finding in critical)
+
+
+def _expires_within(state: ClusterReport, days: int, now: datetime) -> bool:
+    """Whether a certificate other than a CA has fewer days left."""
+    leaves = (certificate for _, certificate in state.owned if not certificate.is_ca)
+    return any(certificate.not_after - now < timedelta(days=days) for certificate in leaves)
+
+
+def _has_stopped_member(state: ClusterReport) -> bool:
+    """Whether a verification has found a member that an interrupted defragmentation has stopped."""
+    return any(finding.evidence.get("interrupted") == "defragmentation" for finding in state.findings)

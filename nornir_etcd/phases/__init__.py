@@ -1,0 +1,1 @@
+"""What single commands add to a run: readings, questions and sequences. Their files in `runbooks/` name them."""

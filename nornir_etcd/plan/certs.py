@@ -1,0 +1,44 @@
+"""Plans the commands for certificates: a renewal, and the rotation of a CA. Pure: no I/O."""
+
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.pki.trust import CLUSTER
+from nornir_etcd.plan.apiserver.certificates import apiservers
+from nornir_etcd.plan.certificates import ca_rotation
+from nornir_etcd.plan.certificates.issue import plan_certificates
+from nornir_etcd.plan.deploy import plan_deploy
+from nornir_etcd.plan.deployment import (
+    ansible_role,
+    origin,
+)
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.step import Plan, ordered_waves
+from nornir_etcd.signers.content import StoreContent
+
+
+def plan_renewal(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+    """Plan only the certificates that are missing or due."""
+    planned = plan_certificates(desired, state, store, required=True)
+    unclaimed = origin.unclaimed_among(state, {step.host for step in planned.place})
+    if refusals := (*planned.refusals, *ansible_role.role_refusals(state), *unclaimed):
+        return Plan(refusals=refusals)
+    notes = ansible_role.role_notes(state, {}) if planned.place else ()
+    return Plan(ordered_waves(planned.issue, planned.placing(state)), notes=notes + planned.notes)
+
+
+def plan_rotation(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+    """Plan what is missing in the current phase of a CA rotation; if nothing is, plan the next phase."""
+    if roles := ansible_role.deploy_first(state, desired.scope):
+        return Plan(refusals=tuple(roles))
+    refusals = list(ca_rotation.rotation_refusals(desired, state, store))
+    if left_out := {member.name for member in state.members} - desired.scope:
+        fault = f"a CA is rotated on all members, the selection leaves out {', '.join(sorted(left_out))}"
+        refusals.append(f"{state.name}: {fault}; select all")
+    if refusals:
+        return Plan(refusals=tuple(refusals))
+    planned = plan_deploy(desired, state, store)
+    if planned.refusals or planned.steps:
+        return planned._replace(again=True)
+    clients = apiservers(state, store, desired.scope)
+    if clients.restarts and store.trust.trusted != (CLUSTER,):  # another tool's files are fine until a rotation begins
+        return Plan(waves=clients.restarts, again=True)
+    return ca_rotation.next_phase(desired, state, store, clients)

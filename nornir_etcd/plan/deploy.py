@@ -1,0 +1,103 @@
+"""Plans a deployment: certificates, images, starts, rolling restarts and joins. Pure: no I/O."""
+
+from dataclasses import replace
+
+from nornir_etcd.exceptions import argument
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.apiserver.endpoints import before_restarts, followers
+from nornir_etcd.plan.certificates.ca_rotation import Rotation
+from nornir_etcd.plan.certificates.existing import CertificatePlan
+from nornir_etcd.plan.certificates.issue import plan_certificates
+from nornir_etcd.plan.deployment import (
+    ansible_role,
+    images,
+    moves,
+    releases,
+    rolling_restart,
+)
+from nornir_etcd.plan.deployment.diffs import manifest_diffs
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.members import data_directory
+from nornir_etcd.plan.members.planner import joins, plan_members
+from nornir_etcd.plan.step import Plan, ordered_waves
+from nornir_etcd.plan.unlisted import never_started
+from nornir_etcd.plan.upgrade.policy import release_refusals
+from nornir_etcd.signers.content import StoreContent
+
+
+def plan_deploy(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:
+    """Plan the differences on the members. If there are none, plan the next step for hosts that join."""
+    lost = frozenset(member.name for member in state.members if member.replaced_cluster)
+    if lost and state.live is None:  # start the cluster that has replaced theirs
+        return _plan_present(desired, state, store, lost)
+    # In a cluster that others built, they may have removed a host that the inventory still has.
+    new = joins(state) if state.cluster.managed else joins(state) & lost
+    has_learner = len(state.voters) < len(state.listed)
+    if not new & desired.scope or not has_learner:  # otherwise restart no member until the learner votes
+        planned = _plan_present(desired, state, store, new)
+        if not new or planned.refusals:
+            return planned
+        if planned.steps:
+            later = f"{', '.join(sorted(new))}: joined after that"
+            return planned._replace(again=True, notes=(*planned.notes, later))
+    return plan_members(desired, state, store)
+
+
+def _plan_present(desired: Desired, state: ClusterState, store: StoreContent, new: frozenset[str]) -> Plan:
+    """Plan the differences on hosts that are members or bootstrap their cluster. `new` hosts join later."""
+    if moved := data_directory.moved_members(state):
+        return Plan(refusals=tuple(moved), final=True)
+    scope = desired.scope - new
+    first_start = _first_starts(state) - new
+    refusals = [
+        *data_directory.member_refusals(state, new),
+        *releases.version_refusals(state),
+        *release_refusals(state),
+        *ansible_role.role_refusals(state),
+        *moves.move_refusals(state, scope),
+    ]
+    if left_out := first_start - scope:
+        fault = f"a new cluster starts on all its hosts, the selection leaves out {', '.join(sorted(left_out))}"
+        refusals.append(f"{state.name}: {fault}; select all")
+    # Prepare the first start on all hosts before it begins on any of them.
+    unprepared = frozenset(member.name for member in state.on(first_start) if not member.is_prepared)
+    certificates = plan_certificates(desired._replace(scope=scope), state, store, bootstrap=unprepared)
+    diffs = manifest_diffs(state, desired.manifests, scope)
+    settling = state.restarting & state.healthy  # its manifest may only have been touched
+    awaits = tuple(rolling_restart.awaits(state, scope - (diffs.keys() - settling)))
+    # When the first member is stopped, members that the plan waits for are healthy: their step has proved it.
+    awaited = frozenset(step.host for step in awaits)
+    by_then = replace(state, healthy=state.healthy | awaited, restarting=state.restarting - awaited)
+    (together, *alone), doubtful = rolling_restart.plan_starts(state, diffs)
+    rolling, unsafe = rolling_restart.rolling(desired, by_then, diffs)
+    unprovable = rolling_restart.unprovable(state, awaited | diffs.keys())
+    refusals += [*certificates.refusals, *doubtful, *unsafe, *unprovable]
+    if rolling:
+        refusals += rolling_restart.restart_refusals(state, awaited | diffs.keys() | new)
+    if refusals:
+        return Plan(refusals=tuple(refusals))
+    notes = (*ansible_role.role_notes(state, desired.manifests), *certificates.notes, *moves.move_notes(state, diffs))
+    if not desired.accept_downtime and (doubts := list(rolling_restart.in_doubt(state, diffs))):
+        return _certificates_first(certificates, doubts, notes)
+    waves = [images.pulls(state, scope), *certificates.placing(state), together + awaits, *alone]
+    clients = before_restarts(desired, state) if desired.find(Rotation) is None else ()
+    # API servers only get members that are known to run.
+    again = state.live is None and any(waves) and bool(followers(desired, state))
+    return Plan(ordered_waves(certificates.issue, [*waves, *clients, *rolling]), notes=notes, again=again)
+
+
+def _certificates_first(certificates: CertificatePlan, doubts: list[str], notes: tuple[str, ...]) -> Plan:
+    """Plan only the certificates, because etcd may answer after that. Refuse if they are already correct."""
+    waves = ordered_waves(certificates.issue, [certificates.place, certificates.clients])  # no quorum to lose
+    if not waves:
+        again = f"run the same command again, or pass {argument('accept_downtime', '=True')} if it does not"
+        unclear = f"not restarted, since the cluster may serve clients: {again}"
+        return Plan(refusals=tuple(f"{doubt}; {unclear}" for doubt in doubts))
+    later = tuple(f"{doubt}; restarts are planned after that" for doubt in doubts)
+    return Plan(waves, notes=notes + later, again=True)
+
+
+def _first_starts(state: ClusterState) -> frozenset[str]:
+    """Return the hosts whose member has never had data."""
+    members = [member for member in state.members if member.host.error is None and not member.has_data]
+    return frozenset(member.name for member in members if member.entry is None or never_started(member.entry))

@@ -1,0 +1,99 @@
+"""What a command checks before it plans, and adds after it. Each command names those that it needs. Pure: no I/O.
+
+A guard returns why a cluster must not be changed, if all other unknown values would follow from that.
+"""
+
+from nornir_etcd.model.in_place import reasons
+from nornir_etcd.model.state import ClusterState, list_disagreement
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data import progress
+from nornir_etcd.plan.deployment import other_tools, releases
+from nornir_etcd.plan.deployment.edits import edit_refusals
+from nornir_etcd.plan.deployment.origin import origin_refusals
+from nornir_etcd.plan.deployment.restart_method import putting_back
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.step import Plan, rewritten_hosts
+
+
+def interrupted_restart(desired: Desired, state: ClusterState) -> Plan | None:
+    """Plan to put back the manifests that an interrupted restart has taken out; None if there are none."""
+    if steps := putting_back(state, desired.scope):
+        return Plan((steps,), notes=("the next steps are planned after that",), again=True)
+    return None
+
+
+def only_endpoints(_desired: Desired, state: ClusterState) -> list[str]:
+    """Refuse a cluster that has no inventory."""
+    if state.cluster.declared:
+        return []
+    return [f"{state.name}: only its endpoints are known, so it can only be verified; use an inventory"]
+
+
+def differing_lists(_desired: Desired, state: ClusterState) -> list[str]:
+    """Refuse members that do not agree on their cluster."""
+    unclear = list_disagreement(state)
+    return [f"{state.name}: {unclear}"] if unclear else []
+
+
+def unfinished_replacement(_desired: Desired, state: ClusterState) -> list[str]:
+    """Refuse a cluster whose restore or recovery was interrupted."""
+    interruption = progress.interruption(state)
+    return [f"{state.name}: {interruption}"] if interruption else []
+
+
+def unfinished_restore(desired: Desired, state: ClusterState) -> list[str]:
+    """Refuse a cluster whose restore was interrupted. An interrupted recovery may continue."""
+    return unfinished_replacement(desired, state) if progress.interrupted_command(state) == "restore" else []
+
+
+def newer_data(_desired: Desired, state: ClusterState) -> list[str]:
+    """Refuse to start a cluster that is down with an older release than that of its data."""
+    refusal = releases.downgrade_refusal(state) if state.live is None else ""
+    return [refusal] if refusal else []
+
+
+def other_etcd(_desired: Desired, state: ClusterState) -> list[str]:
+    """Refuse hosts on which another etcd answers than the inventory describes. Enough if no file is written."""
+    return origin_refusals(state, data=False, files=False)
+
+
+def other_files(_desired: Desired, state: ClusterState) -> list[str]:
+    """Refuse those, and hosts whose files belong to another etcd."""
+    return origin_refusals(state, data=False)
+
+
+def other_data(_desired: Desired, state: ClusterState) -> list[str]:
+    """Refuse those, and hosts whose data is not where the inventory expects it."""
+    return origin_refusals(state)
+
+
+def unknown_start(desired: Desired, state: ClusterState) -> list[str]:
+    """Refuse those, and members that this program cannot stop and start."""
+    return origin_refusals(state) or list(edit_refusals(desired, state, "new hosts"))
+
+
+def uneditable_settings(desired: Desired, state: ClusterState) -> list[str]:
+    """Refuse those, and members whose settings differ in a file that cannot be edited."""
+    return origin_refusals(state) or list(edit_refusals(desired, state, "settings"))
+
+
+def uneditable_release(desired: Desired, state: ClusterState) -> list[str]:
+    """Refuse those, and members that cannot get another release."""
+    return origin_refusals(state) or list(edit_refusals(desired, state, "release"))
+
+
+UNCLEAR_CLUSTER = (only_endpoints, differing_lists, unfinished_replacement)
+"""The guards of every command that changes a cluster and keeps its data."""
+
+
+def beside_other_tools(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
+    """Return the plan with what the tool that built the cluster will do to these changes, if it was another one."""
+    if state.cluster.managed:
+        return planned
+    diffs = {step.host for step in planned.steps if step.diff}
+    changed = [member for member in state.on(rewritten_hosts(planned) & diffs) if not member.is_moving]
+    if refusals := tuple(other_tools.program_refusals(changed, desired)):
+        return Plan(refusals=refusals, notes=planned.notes)
+    cleared = [state.member(step.host) for step in planned.steps if step.action == Action.CLEAR_MEMBER]
+    notes = (*reasons(changed), *other_tools.tool_notes(changed, desired), *other_tools.notes_on_keys(cleared))
+    return planned._replace(notes=planned.notes + notes)

@@ -1,0 +1,81 @@
+"""Observes a cluster for a command: the usual, then what the command reads beyond it."""
+
+from dataclasses import replace
+
+from nornir.core import Nornir
+
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.observe.cluster import observe
+from nornir_etcd.observe.peers import observe_handshakes, observe_unlisted
+from nornir_etcd.run.command import Command
+from nornir_etcd.run.context import RunContext
+from nornir_etcd.run.situation import Situation, desired_state
+from nornir_etcd.signers.store import store_of
+
+
+def read_cluster(  # noqa: PLR0913 - the run, and how much to read
+    command: Command,
+    nr: Nornir,
+    cluster: Cluster,
+    run: RunContext,
+    *,
+    deep: bool,
+    host_details: bool = True,
+    before: Situation | None = None,
+) -> Situation:
+    """Observe a cluster, and determine its expected state.
+
+    Args:
+        command: what runs.
+        nr: Nornir with exactly the hosts of the cluster.
+        cluster: the cluster as defined in the inventory.
+        run: the data that all clusters of the run share.
+        deep: read everything that the checks need.
+        host_details: also read what preflight needs.
+        before: the run's last situation. Its inputs and notes are kept.
+
+    Raises:
+        NornirEtcdError: something on the controller cannot be read, such as the store of the backups.
+    """
+    content = store_of(cluster).read()
+    observation = _observed(command, nr, cluster, run, deep=deep, host_details=host_details)
+    surveyed = [run.surveyed[cluster.name]] if cluster.name in run.surveyed else []
+    inputs = before.desired.inputs if before else (*command.inputs, *surveyed)
+    desired = desired_state(cluster, run, content, observation).with_inputs(*inputs)
+    situation = Situation(nr, run, content, observation, desired, cluster, deep, notes=before.notes if before else ())
+    situation.announce("observed")
+    for read in command.reads:
+        situation = read(situation)
+    return situation
+
+
+def read_again(command: Command, before: Situation, *, deep: bool, host_details: bool = True) -> Situation:
+    """Observe the cluster again, with the same expectations."""
+    return read_cluster(
+        command, before.nr, before.cluster, before.run, deep=deep, host_details=host_details, before=before
+    )
+
+
+def _observed(  # noqa: PLR0913 - the run, and how much to read
+    command: Command, nr: Nornir, cluster: Cluster, run: RunContext, *, deep: bool, host_details: bool
+) -> ClusterObservation:
+    ssh = run.options.ssh and cluster.declared
+    only_reads = command.plans is None  # after a change, a member's start would be measured, not its disk
+    has_former = command.hosts == "with former"
+    observation = observe(
+        nr, cluster, host_details=host_details, deep=deep, ssh=ssh, measure=only_reads, earlier=run.options.scrapes
+    )
+    if has_former:
+        observation = replace(observation, unlisted=observe_unlisted(nr, cluster, observation))
+    if (deep or has_former) and any(host.has_crashed for host in observation.hosts.values()):
+        from nornir_etcd.observe.containers import observe_crash_logs  # noqa: PLC0415 - only if a member is down
+
+        observation = replace(observation, crash_logs=observe_crash_logs(nr, cluster, observation))
+    if deep and only_reads and observation.witnesses:
+        from nornir_etcd.observe.logs import observe_milestones  # noqa: PLC0415 - only if there is trouble
+
+        observation = replace(observation, milestones=observe_milestones(nr, cluster, observation))
+    if deep and ssh and len(cluster.members) > 1:
+        observation = observe_handshakes(nr, cluster, store_of(cluster), observation)
+    return observation

@@ -1,0 +1,19 @@
+"""Finds the commands: each file of this folder that has a function of its own name."""
+
+from collections.abc import Callable
+from functools import cache
+from importlib import import_module
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from nornir_etcd.report.model import Report
+
+_NO_COMMANDS = frozenset({"__init__", "argument_values", "arguments", "calling", "catalogue", "inventory"})
+
+
+@cache
+def commands() -> dict[str, Callable[..., "Report"]]:
+    """Return the function of each command by its name, in alphabetical order."""
+    names = sorted({path.stem for path in Path(__file__).parent.glob("[a-z]*.py")} - _NO_COMMANDS)
+    return {name: getattr(import_module(f"{__package__}.{name}"), name) for name in names}
