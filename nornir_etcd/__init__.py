@@ -45,6 +45,8 @@ if TYPE_CHECKING:
     from nornir_etcd.runbooks.certs_renew import certs_renew
     from nornir_etcd.runbooks.certs_rotate_ca import certs_rotate_ca
     from nornir_etcd.runbooks.certs_status import certs_status
+    from nornir_etcd.runbooks.custom.decorator import runbook
+    from nornir_etcd.runbooks.custom.run import Member, Plan, PlannedMember, Run
     from nornir_etcd.runbooks.deploy import deploy
     from nornir_etcd.runbooks.maintain import maintain
     from nornir_etcd.runbooks.members_apply import members_apply
@@ -65,12 +67,16 @@ __all__ = [
     "ClusterReport",
     "Finding",
     "InventoryError",
+    "Member",
     "MemberLog",
     "MemberReport",
     "MemberState",
     "NornirEtcdError",
     "Outcome",
+    "Plan",
+    "PlannedMember",
     "Report",
+    "Run",
     "RunInterrupted",
     "Severity",
     "StepReport",
@@ -103,6 +109,7 @@ __all__ = [
     "recover",
     "release_hold",
     "restore",
+    "runbook",
     "safe_to_stop",
     "upgrade",
     "usage",
@@ -134,6 +141,8 @@ _MODULES = {
     "run.member_log": ("MemberLog", "member_log"),
     "run.nornir_config": ("load_workspace",),
     "run.safe_to_stop": ("StopAnswer", "release_hold", "safe_to_stop"),
+    "runbooks.custom.decorator": ("runbook",),
+    "runbooks.custom.run": ("Member", "Plan", "PlannedMember", "Run"),
 }
 _HOMES = dict.fromkeys(__all__, "runbooks") | {name: module for module, names in _MODULES.items() for name in names}
 

@@ -29,6 +29,7 @@ from nornir_etcd.cli.options import (
     offered,
     option_names,
     option_values,
+    own_arguments,
     source_file,
 )
 from nornir_etcd.cli.streams import outlive_readers
@@ -161,7 +162,9 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
     from nornir_etcd.run.interruption import RunInterrupted
     from nornir_etcd.workspace import working_in
 
-    is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks")
+    own = {name: values[name] for name in own_arguments(runbook)}
+    values = {name: value for name, value in values.items() if name not in own}
+    is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks") or hasattr(runbook, "steps")
     only_reads = values.get("dry_run") or (is_shipped and "dry_run" not in signature(runbook).parameters)
     logging.lastResort = logging.NullHandler()  # messages from Nornir and paramiko belong only in the log
     style = session.exit_style
@@ -177,7 +180,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
                 session.nornir(UNCHANGED if only_reads else CONTINUES, needs_hosts=not source_file(values)) as nr,
             ):
                 fleet = {"executor": executor, "results": stream if stream.paths else None}
-                arguments = arguments_for(runbook, nr, session, {**values, **fleet})
+                arguments = arguments_for(runbook, nr, session, {**values, **fleet}) | own
                 try:
                     with working_in(session.workspace()):
                         report = runbook(nr, **arguments)

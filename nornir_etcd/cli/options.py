@@ -44,9 +44,11 @@ NEEDS = (
 """The argument that a runbook must have for an option of `Session`. All runbooks have the others."""
 ALSO = {
     ("members_plan", "ask_ca_passphrase"),  # preflight checks that the CA can sign the planned certificates
-    *((job, option) for job in ("maintain", "nightly") for option in ("lock", "quiet", "only_changes")),
 }
 """The exceptions: runbooks, each with an option that it has anyway."""
+JOBS = ("maintain", "nightly")
+FOR_JOBS = ("lock", "quiet", "only_changes")
+"""The options for a timer, which these commands and all users' runbooks have."""
 
 
 class CommonOptions(NamedTuple):
@@ -291,6 +293,12 @@ def option_names() -> dict[str, str]:
     return {name: _names(parameter)[-1] for name, parameter in (_arguments() | _session()).items()}
 
 
+def own_arguments(runbook: Callable[..., Any]) -> tuple[str, ...]:
+    """Return the arguments that a user's `@runbook` has added. They mean nothing to this program."""
+    names: tuple[str, ...] = getattr(runbook, "own_arguments", ())
+    return names
+
+
 def offered(runbook: Callable[..., Any]) -> list[Parameter]:
     """Return the options for a runbook, as Typer parameters. Those of earlier releases are not in the help."""
     arguments = _annotated(runbook)
@@ -300,11 +308,14 @@ def offered(runbook: Callable[..., Any]) -> list[Parameter]:
     for name, argument in arguments.items():
         if (own := option_of(argument.annotation)) and not own.text:
             continue
-        if name in shipped:  # functions of users need no annotations
+        if name in shipped or name in own_arguments(runbook):  # functions of users need no annotations
             options[name] = argument if own else shipped[name]
     options.setdefault("events", shipped["events"])
+    if taken := sorted(session.keys() & set(own_arguments(runbook))):
+        raise InventoryError(f"@runbook {runbook.__name__}: every script has the option {taken[0]}; rename it")
     for name, option in session.items():
-        if NEEDS.get(name) in {None, *arguments} or (runbook.__name__, name) in ALSO:
+        is_for_jobs = name in FOR_JOBS and (runbook.__name__ in JOBS or hasattr(runbook, "steps"))
+        if NEEDS.get(name) in {None, *arguments} or (runbook.__name__, name) in ALSO or is_for_jobs:
             options.setdefault(name, option)
     earlier = [name for name in EARLIER.get(runbook.__name__, ()) if name not in options]
     hidden = [_typer_option((shipped | session)[name], hidden=True) for name in earlier]
@@ -324,6 +335,7 @@ def _typer_option(parameter: Parameter, *, hidden: bool = False) -> Parameter:
     option = option_of(parameter.annotation) or Option("")
     kind = option.kind or get_args(parameter.annotation)[0]
     default = {str: "", bool: False}.get(kind) if option.kind else parameter.default
+    default = ... if default is Parameter.empty else default  # Typer's mark for a required option
     text = option.text
     if _is_list(option.value):
         kind = list[str] | None
@@ -334,7 +346,7 @@ def _typer_option(parameter: Parameter, *, hidden: bool = False) -> Parameter:
         *_names(parameter),
         metavar=option.value,
         help=text,
-        min=0 if int in (kind, *get_args(kind)) else None,
+        min=0 if option.value == "N" else None,
         hidden=hidden,
     )
     return parameter.replace(kind=Parameter.KEYWORD_ONLY, default=typer_option, annotation=kind)

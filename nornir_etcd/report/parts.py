@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from nornir_etcd.report.model import ClusterReport, Outcome, StepReport
+from nornir_etcd.report.model import ClusterReport, Finding, Outcome, StepReport, StepStatus
 
 PROOF = StepReport(
     id="controller/prove-backup",
@@ -43,3 +43,32 @@ def _outcome(reports: Sequence[ClusterReport]) -> Outcome:
     if changed:
         return Outcome.CHANGED
     return next((outcome for outcome in (Outcome.REFUSED, Outcome.PLANNED) if outcome in outcomes), Outcome.UNCHANGED)
+
+
+def in_sequence(parts: Sequence[ClusterReport], notes: Sequence[str], *, reads_only: bool) -> ClusterReport:
+    """Return the report of a user's runbook. It has the latest members, and the latest findings of each check."""
+    state = next(part for part in reversed(parts) if part.members)
+    report = combined(parts, state, notes)
+    has_failed = report.outcome is Outcome.REFUSED and report.changed  # also by a task, whose part has no members
+    outcome = Outcome.FAILED if has_failed else report.outcome
+    if report.changed and not report.stopped:
+        outcome = Outcome.CHANGED
+    if outcome is Outcome.UNCHANGED and (reads_only or all(part.outcome is Outcome.CHECKED for part in parts)):
+        is_skipped = any(step.status is StepStatus.SKIPPED for step in report.plan)
+        outcome = Outcome.UNCHANGED if is_skipped else Outcome.CHECKED
+    update = {
+        "outcome": outcome,
+        "findings": _latest([part.findings for part in parts]),
+        "hidden": _latest([part.hidden for part in parts]),
+        "authority": next((part.authority for part in reversed(parts) if part.authority), None),
+    }
+    return report.model_copy(update=update)
+
+
+def _latest(findings_of_parts: Sequence[Sequence[Finding]]) -> list[Finding]:
+    """Return the findings of each check from the last part that has run it."""
+    latest: list[Finding] = []
+    for findings in findings_of_parts:
+        codes = {finding.code for finding in findings}
+        latest = [finding for finding in latest if finding.code not in codes] + list(findings)
+    return latest

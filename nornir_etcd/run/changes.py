@@ -51,7 +51,7 @@ class Change:
 
     command: Command
     planner: Planner
-    locks: ClusterLocks = field(default_factory=lambda: ClusterLocks([]))
+    locks: ClusterLocks = field(default_factory=lambda: ClusterLocks({}))
     confirmed: set[tuple[str, str]] = field(default_factory=set)
 
     def run(self, nr: Nornir, cluster: Cluster, run: RunContext) -> Progress:

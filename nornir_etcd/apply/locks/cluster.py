@@ -6,7 +6,7 @@ import random
 import shlex
 import threading
 import time
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -46,11 +46,15 @@ class ClusterLocks(NamedTuple):
     """The locks that this run holds on a cluster.
 
     Attributes:
-        held: the locks of the hosts, and the one in etcd if there is one.
+        hosts: the locks of the hosts, by name.
+        etcd: the one in etcd, if there is one.
+        take: takes the lock of a host.
         notes: what the operator needs to know about them, one line each.
     """
 
-    held: Sequence[HostLock | EtcdLock]
+    hosts: dict[str, HostLock]
+    etcd: EtcdLock | None = None
+    take: Callable[[str], dict[str, HostLock]] | None = None
     notes: tuple[str, ...] = ()
 
     def lost(self) -> str:
@@ -58,7 +62,17 @@ class ClusterLocks(NamedTuple):
 
         This may take some seconds if etcd does not answer.
         """
-        return "; ".join(why for lock in self.held if (why := lock.lost()))
+        return "; ".join(why for lock in (*self.hosts.values(), self.etcd) if lock and (why := lock.lost()))
+
+    def take_again(self, host: str) -> None:
+        """Take the lock of a host again if it has ended, as it does with a reboot. The other locks kept runs away.
+
+        Raises:
+            LocksRefused: it cannot be taken.
+        """
+        if self.take and host in self.hosts and self.hosts[host].lost():
+            _free([self.hosts[host]])
+            self.hosts.update(self.take(host))
 
 
 @contextmanager
@@ -107,16 +121,16 @@ def cluster_locks(  # noqa: PLR0913 - which locks, and for whom
                 lock = _take_etcd(nr, cluster, holder, beside_hold=beside_hold)
             except NoWrites as error:
                 notes = (_no_etcd_lock(cluster, error),)
-        yield ClusterLocks([*held, *([lock] if lock else [])], notes)
+        yield ClusterLocks(held, lock, lambda name: _take_hosts(nr, [nr.inventory.hosts[name]], holder), notes)
     finally:
         if lock is not None:
             lock.free()
         stop.set()
-        _free(held)
+        _free(held.values())
         signals.join(FREE_SECONDS)
 
 
-def _take_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> list[HostLock]:
+def _take_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> dict[str, HostLock]:
     """Take the locks of all hosts or none.
 
     First tries all at once. If only some are free, two runs may have blocked each other. From then on it tries the
@@ -125,7 +139,7 @@ def _take_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> list[HostL
     Raises:
         LocksRefused: with one line for each lock that was not taken.
     """
-    taken: list[HostLock] = []
+    taken: dict[str, HostLock] = {}
 
     def take(host: Host) -> NornirEtcdError | None:
         try:
@@ -134,7 +148,7 @@ def _take_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> list[HostL
             return error
         if isinstance(lock, str):
             return _held_by("the host is locked", read_holder(lock), HOST_SECONDS, host.name)
-        taken.append(lock)
+        taken[host.name] = lock
         return None
 
     try:
@@ -146,13 +160,13 @@ def _take_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> list[HostL
                 return taken
             are_held = all(isinstance(refusal, LocksRefused) for refusal in refusals)
             can_retry = are_held and bool(taken or attempt)
-            _free(taken)
+            _free(taken.values())
             taken.clear()
             if not can_retry or attempt == ATTEMPTS - 1:
                 break
             time.sleep(random.uniform(*PAUSE) * (attempt + 1))  # noqa: S311 - no secret
     except BaseException:  # an interrupt must free the locks too
-        _free(taken)
+        _free(taken.values())
         raise
     raise LocksRefused(*map(str, refusals))
 
@@ -233,13 +247,13 @@ def _no_etcd_lock(cluster: Cluster, error: NoWrites) -> str:
     return str(NornirEtcdError(problem, host=cluster.name, found=error.found, remedy=remedy))
 
 
-def _send_signals(held: Sequence[HostLock], stop: threading.Event) -> None:
+def _send_signals(held: Mapping[str, HostLock], stop: threading.Event) -> None:
     while not stop.wait(SIGNAL_PAUSE):
-        for lock in held:
+        for lock in list(held.values()):
             lock.sign()
 
 
-def _free(held: Sequence[HostLock]) -> None:
+def _free(held: Collection[HostLock]) -> None:
     """Release locks in parallel, and wait until they are free."""
     for lock in held:
         lock.free()

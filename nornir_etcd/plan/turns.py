@@ -1,0 +1,61 @@
+"""Decides about the turns of hosts in a user's runbook: their order, their start and their end. Pure: no I/O."""
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from nornir_etcd.exceptions import argument
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.gate.dangers import objections
+from nornir_etcd.plan.gate.question import Question
+from nornir_etcd.plan.step import Step
+
+
+def next_host(state: ClusterState, pending: Sequence[str]) -> str:
+    """Return whose turn is next: a member that is down, which costs no margin, then followers, the leader last."""
+    return min(pending, key=lambda host: (host in state.healthy, host == state.leader))
+
+
+def keeps_its_lock(state: ClusterState) -> bool:
+    """Whether etcd can hold a lock while one of its members is away."""
+    is_replaced = any(member.endpoint.replaced_cluster for member in state.members)
+    return state.life == "live" and len(state.voters) > 1 and not is_replaced
+
+
+def machine_refusal(question: Question, *, accept_downtime: bool, accept_unknown: bool) -> str:
+    """Return why the turn of a host must not begin; empty if it may. Any task may stop the whole machine."""
+    neighbours = tuple(replace(other, accept_downtime=accept_downtime) for other in question.neighbours)
+    for objection in objections(replace(question, accept_downtime=accept_downtime, neighbours=neighbours)):
+        if objection.certainty != "unseen":
+            return f"{question.host}: not changed: {objection}"
+        if not accept_unknown:
+            return f"{question.host}: not changed: {objection}, or pass {argument('accept_unknown', '=True')}"
+    return ""
+
+
+def hand_over(state: ClusterState, hosts: Collection[str]) -> list[Step]:
+    """Return the step that moves the leadership away from these hosts, if one of them leads and another can."""
+    others = sorted(state.healthy - set(hosts))
+    if state.leader not in hosts or not state.leader or not others:
+        return []
+    reason = f"the leader's turn is next: {' or '.join(others)} takes over, which avoids an election"
+    return [Step(state.leader, Action.MOVE_LEADER, reason)]
+
+
+def not_back(before: Sequence[ClusterState], after: Sequence[tuple[ClusterState, Collection[str]]]) -> str:
+    """Return what does not serve again after a turn; empty if everything does.
+
+    Args:
+        before: each cluster on the machine before the turn, the runbook's own first.
+        after: each of them now, with its hosts on the machine.
+    """
+    earlier = {state.name: state for state in before}
+    for number, (state, hosts) in enumerate(after):
+        was = earlier.get(state.name)
+        for host in hosts:
+            is_expected = number == 0 or (was is not None and host in was.healthy)
+            if is_expected and host not in state.healthy - state.restarting:
+                return f"the member on {host} is not healthy"
+            if was and host in was.observation.ready_apiservers - state.observation.ready_apiservers:
+                return f"the API server on {host} is not ready"
+    return ""

@@ -1,0 +1,189 @@
+"""Runs the commands of this package as parts of a user's runbook: whole, or with the user's tasks between members."""
+
+from collections.abc import Callable, Generator, Mapping
+from inspect import signature
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from nornir.core.inventory import Hosts, Inventory
+
+from nornir_etcd.apply.applied import Applied
+from nornir_etcd.apply.steps import step_report
+from nornir_etcd.apply.waves import Turn
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.report.model import ClusterReport, Outcome, Report, StepReport
+from nornir_etcd.run.all_clusters import selection_for
+from nornir_etcd.run.changes import Change
+from nornir_etcd.run.command import Command
+from nornir_etcd.run.context import RunContext
+from nornir_etcd.run.inventory import clusters_in, host_names
+from nornir_etcd.run.one_cluster import nornir_of, run_command
+from nornir_etcd.run.outcome import cluster_report
+from nornir_etcd.run.situation import Progress
+from nornir_etcd.runbooks.calling import as_meant, described
+from nornir_etcd.runbooks.custom.session import Session
+from nornir_etcd.runbooks.custom.turns import MemberTurn
+
+if TYPE_CHECKING:
+    from nornir.core import Nornir
+
+_OF_THE_CALL = ("dry_run", "events", "executor", "results", "canary", "batch", "max_failures")
+"""Arguments that apply to a whole run."""
+
+
+class _Part(NamedTuple):
+    """A command with its arguments, for the cluster of a session."""
+
+    command: Command
+    cluster: Cluster
+    run: RunContext
+
+
+def _part(session: Session, function: Callable[..., Report], arguments: Mapping[str, Any]) -> _Part:
+    """Return what to run.
+
+    Raises:
+        InventoryError: the function is no command, or an argument is wrong.
+    """
+    if misplaced := [name for name in _OF_THE_CALL if name in arguments]:
+        raise InventoryError(f"{misplaced[0]} applies to the whole runbook; pass it to the runbook's call")
+    known = signature(function).parameters if callable(function) else {}
+    inherited = {name: value for name, value in session.shared.items() if name in known}
+    command = described(function, session.nr, **{**inherited, **arguments})
+    run = session.run
+    options = run.options.with_arguments(as_meant(function, dict(arguments))).with_arguments(command.implies)
+    has_hosts = "hosts" in arguments or "hosts" in command.implies
+    run = run._replace(
+        options=options,
+        scope=frozenset(host_names(options.hosts)) if has_hosts and options.hosts is not None else run.scope,
+        dry_run=run.dry_run or bool(command.implies.get("dry_run")),
+        selection=selection_for(options),
+    )
+    if command.surveys:
+        clusters = run.clusters or clusters_in(session.whole_inventory, options.overrides)[0]
+        own = run.scope & {member.name for member in session.cluster.members}
+        run = run._replace(surveyed=command.surveys(session.nr, session.inventory, clusters, own))
+    is_same = options.overrides == (session.run.options.overrides or {})
+    return _Part(command, session.cluster if is_same else _cluster_with(session, options.overrides), run)
+
+
+def _cluster_with(session: Session, overrides: Mapping[str, str] | None) -> Cluster:
+    whole = session.whole_inventory
+    hosts = Hosts({member.name: whole.hosts[member.name] for member in session.cluster.hosts})
+    return clusters_in(Inventory(hosts, whole.groups, whole.defaults), overrides)[0][0]
+
+
+def _add(session: Session, command: Command, report: ClusterReport) -> None:
+    """Add the report of a command. Findings from before its changes no longer hold."""
+    if report.changed:
+        session.is_stale = True
+    if session.is_stale and (command.checks or report.changed):
+        session.parts[:] = [part.model_copy(update={"findings": [], "hidden": []}) for part in session.parts]
+    session.add_part(report)
+    if report.outcome is Outcome.PLANNED and command.changes_hosts:
+        session.is_stale = True
+    elif command.checks and not session.run.dry_run:
+        session.is_stale = False
+
+
+def run_whole(session: Session, function: Callable[..., Report], arguments: Mapping[str, Any]) -> ClusterReport:
+    """Run a command, and add its report."""
+    session.end_if_failed(reading_goes_on=True)
+    command, cluster, run = _part(session, function, arguments)
+    if command.changes_hosts and not command.implies.get("dry_run"):
+        session.before_change(command.name)
+    if command.plans is None and command.sequence is None and run.dry_run and session.is_stale:
+        note = f"{command.name} was left out: it would see the cluster without the changes of this dry run"
+        report = session.part(Outcome.CHECKED, notes=[note])
+    else:
+        report = run_command(command, session.nr, session.inventory, cluster, run)
+    _add(session, command, report)
+    session.end_if_failed(reading_goes_on=True)
+    return report
+
+
+class PlannedCommand:
+    """A command that has planned. If its plan is refused, the runbook ends.
+
+    Raises:
+        InventoryError: the command has no plan that a runbook can step through.
+    """
+
+    def __init__(self, session: Session, function: Callable[..., Report], arguments: Mapping[str, Any]) -> None:
+        session.end_if_failed()
+        command, cluster, run = _part(session, function, arguments)
+        if command.plans is None or command.sequence is not None:
+            raise InventoryError(f"{command.name} only runs as a whole; use run.command({function.__name__})")
+        nr: Nornir = session.resources.enter_context(nornir_of(command, session.nr, session.inventory, cluster, run))
+        self._session = session
+        self._change = Change(command, command.plans)
+        self._prepared = self._change.prepare(nr, cluster, run)
+        self._waves: Generator[Turn, None, Progress] | None = None
+        self._applying: MemberTurn | None = None
+        self._applied = Applied()
+        if self._prepared.plan.refusals:
+            session.add_part(cluster_report(command, self._prepared))
+            session.end_if_failed()
+
+    @property
+    def steps(self) -> list[StepReport]:
+        """The steps of the first plan."""
+        return [step_report(step) for step in self._prepared.plan.steps]
+
+    def turns(self) -> Generator[MemberTurn, None, None]:
+        """Carry out the plan, and yield the turn of each member that it disturbs."""
+        session = self._session
+        session.before_change(self._change.command.name)
+        if self._waves is not None:
+            raise InventoryError("a plan can only be applied once; call run.plan again")
+        session.end_steps()
+        self._waves = self._change.carry_out(self._prepared)
+        try:
+            while host := self._advance(stop=not session.may_go_on):
+                turn = self._applying = MemberTurn(session, host, self._prepared.situation)
+                try:
+                    yield turn
+                    self.apply_turn(turn)
+                finally:
+                    turn.end()
+        finally:
+            while self._advance(stop=True):  # after an exception or a `break`: the run ends as after Ctrl-C
+                pass
+        session.end_if_failed()
+
+    def apply_turn(self, turn: MemberTurn) -> None:
+        """Carry out the steps of the member whose turn it is, unless that was done."""
+        session = self._session
+        session.end_if_failed()
+        if turn is not self._applying or self._waves is None:
+            return
+        turn.await_health()
+        session.end_if_failed()
+        self._applying = None
+        next(self._waves)  # up to the end of the turn
+        turn.allowed = None
+        session.end_if_failed()
+
+    def _advance(self, *, stop: bool) -> str:
+        """Carry out steps until the next turn begins, and return its host. At the plan's end, add the report."""
+        session = self._session
+        self._applied.stopped |= stop
+        while self._waves is not None and self._waves.gi_frame is not None:  # type: ignore[attr-defined]  # it has not ended
+            try:
+                turn = next(self._waves)
+            except StopIteration as end:
+                self._finish(end.value)
+                break
+            session.applied = self._applied = turn.applied
+            session.locks = self._change.locks
+            turn.applied.stopped |= stop
+            if turn.host and not stop:
+                return turn.host
+        return ""
+
+    def _finish(self, progress: Progress) -> None:
+        session = self._session
+        session.applied = Applied()  # the command's report has these steps
+        session.locks = None
+        session.is_stopped |= progress.applied.stopped and not session.has_failed
+        _add(session, self._change.command, cluster_report(self._change.command, progress))

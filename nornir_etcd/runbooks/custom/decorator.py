@@ -1,0 +1,185 @@
+"""`@runbook`: turns a function for one cluster into a runbook with the options and the report of a command."""
+
+import sys
+from collections.abc import Callable
+from functools import partial
+from inspect import Parameter, Signature, isasyncgenfunction, iscoroutinefunction, isgeneratorfunction, signature
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Annotated, Any, get_args, get_origin, get_type_hints, overload
+
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.runbooks.arguments import (
+    AcceptDowntime,
+    Batch,
+    Canary,
+    DryRun,
+    EventListener,
+    Hosts,
+    MaxFailures,
+    OnExecutor,
+    Option,
+    Overrides,
+    Pause,
+    Results,
+)
+from nornir_etcd.runbooks.calling import described, with_arguments
+
+if TYPE_CHECKING:
+    from nornir.core import Nornir
+
+    from nornir_etcd.report.model import Report
+
+Steps = Callable[..., object]
+"""A user's function. It takes a `Run`, and its own options."""
+Runbook = Callable[..., "Report"]
+
+_PLAIN_TYPES = (str, int, float, bool)
+
+
+def _changing(
+    nr: "Nornir",
+    *,
+    hosts: Hosts = None,
+    overrides: Overrides = None,
+    dry_run: DryRun = None,
+    accept_downtime: AcceptDowntime = False,
+    accept_unknown: Annotated[
+        bool, Option("Continue if an API server, another etcd, a link or the start at boot cannot be checked.")
+    ] = False,
+    pause: Pause = None,
+    canary: Canary = 0,
+    batch: Batch = 0,
+    max_failures: MaxFailures = 0,
+    executor: OnExecutor = None,
+    results: Results = None,
+    events: EventListener = None,
+) -> None:
+    """Name the arguments of a runbook that may change hosts."""
+
+
+def _reading(
+    nr: "Nornir",
+    *,
+    hosts: Hosts = None,
+    overrides: Overrides = None,
+    executor: OnExecutor = None,
+    results: Results = None,
+    events: EventListener = None,
+) -> None:
+    """Name the arguments of a runbook that only reads."""
+
+
+@overload
+def runbook(steps: Steps, /) -> Runbook: ...
+
+
+@overload
+def runbook(*, reads_only: bool = False, options_of: Runbook | None = None) -> Callable[[Steps], Runbook]: ...
+
+
+def runbook(
+    steps: Steps | None = None, /, *, reads_only: bool = False, options_of: Runbook | None = None
+) -> Runbook | Callable[[Steps], Runbook]:
+    """Make a runbook of your own function. Call it like `deploy`, or pass it to `nornir_etcd.cli.script`.
+
+    The function is called once for each cluster, in a thread of its own, with a `Run`. Its further parameters are
+    arguments of the runbook, and options of its script. `Annotated[str, "Text."]` gives one a help text.
+
+    Args:
+        steps: the function.
+        reads_only: it changes nothing. It then covers all clusters whatever they report, and has no dry run.
+        options_of: a command whose arguments it takes. `Run` passes them on to that command.
+
+    Raises:
+        InventoryError: the function does not take a `Run`, or a parameter has the name of a common argument.
+    """
+    if steps is None:
+        return lambda function: _runbook(function, reads_only=reads_only, options_of=options_of)
+    return _runbook(steps, reads_only=reads_only, options_of=options_of)
+
+
+def _runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None) -> Runbook:
+    common = _parameters(options_of or (_reading if reads_only else _changing))
+    own = _own_parameters(steps, taken=common.keys() | _parameters(_changing).keys())
+    reads_only = reads_only or "dry_run" not in common
+    parameters = Signature([*common.values(), *own.values()], return_annotation="Report")
+
+    def run(nr: "Nornir", **arguments: Any) -> "Report":
+        from nornir_etcd.run.all_clusters import run_clusters
+        from nornir_etcd.run.command import Command, Locks
+        from nornir_etcd.runbooks.custom.sequence import Call, for_commands, run_steps
+
+        parameters.bind(nr, **arguments)  # a TypeError, as for any function
+        shared = {name: value for name, value in arguments.items() if name not in own}
+        call = Call(
+            result,
+            own={name: value for name, value in arguments.items() if name in own},
+            shared=for_commands(shared),
+            reads_only=reads_only,
+        )
+        command = Command(
+            steps.__name__,
+            implies=described(options_of, nr, **shared).implies if options_of else {},
+            locks=None if reads_only else Locks(),
+            sequence=partial(run_steps, call),
+        )
+        return run_clusters(command, nr, shared)
+
+    # With these, another process finds the runbook by its name.
+    for name in ("__module__", "__name__", "__qualname__", "__doc__"):
+        setattr(run, name, getattr(steps, name))
+    run.__signature__ = parameters  # type: ignore[attr-defined]  # help() and the command line read it
+    run.__annotations__ = {name: parameter.annotation for name, parameter in parameters.parameters.items()}
+    run.steps = steps  # type: ignore[attr-defined]  # for `run_steps`
+    run.own_arguments = tuple(own)  # type: ignore[attr-defined]  # for the command line
+    result: Runbook = with_arguments(run, own.keys())
+    return result
+
+
+def _parameters(function: Callable[..., object]) -> dict[str, Parameter]:
+    """Return the parameters of a command with their options, which its signature does not show."""
+    annotations = function.__annotations__
+    return {name: one.replace(annotation=annotations[name]) for name, one in signature(function).parameters.items()}
+
+
+def _own_parameters(steps: Steps, taken: set[str]) -> dict[str, Parameter]:
+    """Return the parameters of a user's function after the first, each as an option."""
+    name = getattr(steps, "__name__", "")
+    if not name or isgeneratorfunction(steps) or iscoroutinefunction(steps) or isasyncgenfunction(steps):
+        raise InventoryError(f"@runbook: expected a plain function, without yield or async, found {name or steps!r}")
+    parameters = list(signature(steps).parameters.values())
+    if not parameters or parameters[0].kind not in {Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD}:
+        raise InventoryError(f"@runbook {name}: expected a first parameter for the Run, as in `def {name}(run)`")
+    own = {}
+    for parameter in parameters[1:]:
+        if parameter.kind not in {Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY}:
+            raise InventoryError(f"@runbook {name}: expected parameters with names, found {parameter}")
+        if parameter.name in taken:
+            remedy = "rename it; `run.dry_run` and `run.hosts` show what was passed"
+            raise InventoryError(f"@runbook {name}: every runbook has the argument {parameter.name}; {remedy}")
+        own[parameter.name] = parameter.replace(kind=Parameter.KEYWORD_ONLY, annotation=_as_option(steps, parameter))
+    return own
+
+
+def _as_option(steps: Steps, parameter: Parameter) -> Any:
+    """Return the annotation of a parameter, with its option. Without one, its default shows its type."""
+    annotation = _evaluated(steps, parameter)
+    text = f"The runbook's {parameter.name.replace('_', ' ')}."
+    if get_origin(annotation) is Annotated:
+        annotation, *notes = get_args(annotation)
+        text = next((note for note in notes if isinstance(note, str)), text)
+    if annotation is Parameter.empty:
+        annotation = type(parameter.default) if isinstance(parameter.default, _PLAIN_TYPES) else str
+    return Annotated[annotation, Option(text, None if annotation is bool else parameter.name.upper())]
+
+
+def _evaluated(steps: Steps, parameter: Parameter) -> Any:
+    """Return an annotation that `from __future__ import annotations` has left as text."""
+    if not isinstance(parameter.annotation, str):
+        return parameter.annotation
+    holder = SimpleNamespace(__annotations__={"value": parameter.annotation})
+    names = getattr(steps, "__globals__", None) or vars(sys.modules[steps.__module__])
+    try:
+        return get_type_hints(holder, names, include_extras=True)["value"]
+    except NameError:  # it is only imported for the type checker
+        return Parameter.empty

@@ -1,0 +1,105 @@
+"""Runs a user's function on one cluster, and makes one report of all that it did."""
+
+import logging
+import traceback
+from collections.abc import Callable, Mapping
+from contextlib import ExitStack
+from datetime import datetime, timezone
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from nornir.core import Nornir
+from nornir.core.inventory import Inventory
+
+from nornir_etcd.exceptions import NornirEtcdError, one_line
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.plan.outcome import harm
+from nornir_etcd.report.members import member_reports
+from nornir_etcd.report.model import ClusterReport, Outcome
+from nornir_etcd.report.parts import in_sequence
+from nornir_etcd.run.changes import STOPPED, settled
+from nornir_etcd.run.command import Command
+from nornir_etcd.run.context import RunContext
+from nornir_etcd.run.fleet import Fleet
+from nornir_etcd.run.one_cluster import nornir_of
+from nornir_etcd.run.options import Options
+from nornir_etcd.run.outcome import with_harm
+from nornir_etcd.runbooks.custom.hosts import read_members
+from nornir_etcd.runbooks.custom.run import Run
+from nornir_etcd.runbooks.custom.session import Ended, Session
+
+logger = logging.getLogger(__name__)
+
+
+class Call(NamedTuple):
+    """The call of a user's runbook, as data that another process can get.
+
+    Attributes:
+        runbook: what `@runbook` has returned.
+        own: the arguments of the user's function.
+        shared: those that commands may take.
+        reads_only: whether it has promised to change nothing.
+    """
+
+    runbook: Callable[..., object]
+    own: Mapping[str, Any]
+    shared: Mapping[str, Any]
+    reads_only: bool
+
+
+def for_commands(arguments: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the arguments of a call that are not already among the options of its run."""
+    taken = {*Options._fields, *Fleet._fields, "last"}
+    return {name: value for name, value in arguments.items() if name not in taken and not callable(value)}
+
+
+def run_steps(
+    call: Call, command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
+) -> ClusterReport:
+    """Call the user's function, and return the cluster's report."""
+    with ExitStack() as resources:
+        limited = resources.enter_context(nornir_of(command, nr, inventory, cluster, run))
+        session = Session(limited, inventory, cluster, run, call.shared, call.reads_only, resources)
+        error = _called(call, session)
+        session.close_loops()
+        if error:
+            session.add_part(session.part(Outcome.FAILED, error=error))
+        session.end_steps()
+        return _report(session)
+
+
+def _called(call: Call, session: Session) -> str:
+    """Call the user's function. Return the error that it has raised, in one line."""
+    steps = call.runbook.steps  # type: ignore[attr-defined]  # as `@runbook` has set it
+    try:
+        steps(Run(session), **call.own)
+    except Ended:
+        return ""
+    except (Exception, SystemExit) as error:  # a user's code may raise anything
+        session.is_stopped = True
+        logger.exception("runbook %s on cluster %s", session.run.name, session.cluster.name)
+        frames = traceback.extract_tb(error.__traceback__)
+        own = [frame for frame in frames if frame.filename == steps.__code__.co_filename]
+        place = f"{Path(own[-1].filename).name} line {own[-1].lineno}" if own else session.run.name
+        text = one_line(Exception(error))
+        text = text if isinstance(error, NornirEtcdError) else f"{type(error).__name__}: {text}; see the log"
+        return f"{session.cluster.name}: {place}: {text}"
+    return ""
+
+
+def _report(session: Session) -> ClusterReport:
+    """Return one report of all parts, with the members as they are now."""
+    parts = session.parts
+    worse = ""
+    is_changed = session.is_stale and not session.run.dry_run
+    if is_changed or not any(part.members for part in parts):
+        parts = [part.model_copy(update={"findings": [], "hidden": []}) if is_changed else part for part in parts]
+        situation = read_members(session)
+        if session.first_state is not None and not session.has_failed:
+            situation = settled(Command(session.run.name), session.first_state, situation)
+            worse = harm(session.first_state, situation.state)
+        now = datetime.now(tz=timezone.utc)
+        members = member_reports(session.cluster, situation.observation, changed=(), now=now)
+        parts.append(ClusterReport(name=session.cluster.name, outcome=Outcome.CHECKED, members=members))
+    notes = [STOPPED] if session.is_stopped and not session.has_failed else []
+    return with_harm(in_sequence(parts, notes, reads_only=session.reads_only), worse)

@@ -1,0 +1,158 @@
+"""The state of a user's runbook on one cluster: what it has done so far, and whether it may go on."""
+
+from collections.abc import Callable, Generator, Iterator, Mapping
+from contextlib import ExitStack, closing
+from dataclasses import dataclass, field
+from typing import Any, TypeVar
+from weakref import WeakSet
+
+from nornir.core import Nornir
+from nornir.core.inventory import Hosts, Inventory
+
+from nornir_etcd.apply.applied import Applied
+from nornir_etcd.apply.locks.cluster import ClusterLocks
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.report.model import REBOOT, TASK, ClusterReport, Outcome, StepReport, StepStatus
+from nornir_etcd.run.context import RunContext
+
+_Turn = TypeVar("_Turn")
+_Member = TypeVar("_Member")
+
+
+class Ended(BaseException):
+    """Ends a user's function. It is no `Exception`, so that their own `except Exception` does not go on."""
+
+
+@dataclass
+class Session:
+    """A user's runbook on one cluster.
+
+    Attributes:
+        nr: Nornir with exactly the hosts of the cluster's members.
+        whole_inventory: with all clusters.
+        cluster: the cluster as defined in the inventory.
+        run: the data that all clusters of the run share.
+        shared: the arguments of the call that commands may take.
+        reads_only: whether the runbook has promised to change nothing.
+        resources: closed when the runbook ends.
+        parts: the reports of what has ended, in order.
+        applied: the steps since then. During a command's plan, that command's steps are among them.
+        locks: those that it holds; None without any.
+        first_state: the cluster before the first change of a task; None if there was none.
+        turn_of: the host whose turn it is; empty outside a loop.
+        is_stopped: whether the operator or the runbook has ended it early.
+        is_stale: whether anything was changed, or listed in a dry run, since the last checks.
+    """
+
+    nr: Nornir
+    whole_inventory: Inventory
+    cluster: Cluster
+    run: RunContext
+    shared: Mapping[str, Any]
+    reads_only: bool
+    resources: ExitStack
+    parts: list[ClusterReport] = field(default_factory=list)
+    applied: Applied = field(default_factory=Applied)
+    locks: ClusterLocks | None = None
+    first_state: ClusterState | None = None
+    turn_of: str = ""
+    is_stopped: bool = False
+    is_stale: bool = False
+    _step_ids: set[str] = field(default_factory=set)
+    _loops: "WeakSet[Generator[Any, None, None]]" = field(default_factory=WeakSet)
+
+    @property
+    def selected(self) -> list[str]:
+        """The hosts of the members that may change."""
+        return [member.name for member in self.cluster.members if member.name in self.run.scope]
+
+    @property
+    def inventory(self) -> Inventory:
+        """The whole inventory, in which the cluster's hosts have this run's SSH sessions."""
+        whole = self.whole_inventory
+        return Inventory(Hosts({**whole.hosts, **self.nr.inventory.hosts}), whole.groups, whole.defaults)
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether a step has failed, or something was refused."""
+        return self.applied.failed or any(part.stopped for part in self.parts)
+
+    @property
+    def may_go_on(self) -> bool:
+        """Whether another step may start."""
+        return not (self.has_failed or self.is_stopped or self.run.interrupted())
+
+    def end_if_failed(self, *, reading_goes_on: bool = False) -> None:
+        """End the user's function unless another step may start. A runbook that only reads may outlast failures."""
+        if self.run.interrupted():
+            self.is_stopped = True
+        if self.is_stopped or (self.has_failed and not (reading_goes_on and self.reads_only)):
+            raise Ended
+
+    def before_change(self, what: str) -> None:
+        """Check that a part of the runbook may begin that takes the cluster's locks."""
+        self.end_if_failed()
+        if self.reads_only:
+            raise InventoryError(f"{what} may change hosts, and the runbook only reads; remove reads_only=True")
+        if self.turn_of:
+            raise InventoryError(f"{what} cannot be used inside a loop of `one_at_a_time`; move it before or after")
+
+    def new_step(self, host: str, action: str, name: str, reason: str, *, disruptive: bool = False) -> StepReport:
+        """Return a planned step with an ID that no other one has."""
+        step_id = f"{host}/{name}"
+        number = 1
+        while step_id in self._step_ids:
+            number += 1
+            step_id = f"{host}/{name}-{number}"
+        self._step_ids.add(step_id)
+        conditions = dict.fromkeys(("precondition", "proof", "undo"), "")
+        fields = {"id": step_id, "host": host, "action": action, "reason": reason, "disruptive": disruptive}
+        return StepReport.model_validate(fields | conditions)
+
+    def add_step(self, step: StepReport) -> None:
+        """Add a step that has ended, or that a dry run lists."""
+        self.applied.steps.append(step)
+        if step.action in {TASK, REBOOT} and (step.changed or step.status is StepStatus.PLANNED):
+            self.is_stale = True
+
+    def add_part(self, part: ClusterReport) -> None:
+        """Add the report of a part, after the steps that came before it."""
+        self.end_steps()
+        self.parts.append(part)
+
+    def end_steps(self) -> None:
+        """Make a part of the steps so far."""
+        applied = self.applied
+        if applied.steps or applied.notes:
+            is_planned = any(step.status is StepStatus.PLANNED for step in applied.steps)
+            outcome = Outcome.FAILED if applied.failed else Outcome.PLANNED if is_planned else Outcome.CHECKED
+            self.parts.append(self.part(outcome, plan=applied.steps, notes=list(applied.notes)))
+        self.applied = Applied()
+
+    def part(self, outcome: Outcome, **fields: Any) -> ClusterReport:
+        """Return the report of a part that has observed no member."""
+        return ClusterReport(name=self.cluster.name, outcome=outcome, members=[], **fields)
+
+    def refuse(self, *refusals: str) -> Ended:
+        """Record why the runbook does not go on, and return the exception that ends it."""
+        self.add_part(self.part(Outcome.REFUSED, refusals=list(refusals)))
+        return Ended()
+
+    def loop(self, turns: Generator[_Turn, None, None], member_of: Callable[[_Turn], _Member]) -> Iterator[_Member]:
+        """Return the members for a user's `for`. After a `break`, Python closes it, which releases the locks."""
+
+        def members() -> Generator[_Member, None, None]:
+            with closing(turns):
+                for turn in turns:
+                    yield member_of(turn)
+
+        loop = members()
+        self._loops.add(loop)
+        return loop
+
+    def close_loops(self) -> None:
+        """Close the loops that an exception has left, or that a variable keeps."""
+        for loop in list(self._loops):
+            loop.close()

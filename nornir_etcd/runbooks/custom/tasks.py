@@ -1,0 +1,176 @@
+"""Runs a user's Nornir task, and turns its results into steps of the report."""
+
+import json
+import logging
+import time
+from collections.abc import Callable, Mapping, Sequence
+from datetime import datetime, timezone
+from typing import Any, NamedTuple
+
+from nornir.core import Nornir
+from nornir.core.exceptions import NornirSubTaskError
+from nornir.core.state import GlobalState
+from nornir.core.task import AggregatedResult, MultiResult, Result, Task
+
+from nornir_etcd.apply.hosts.shell import shell
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
+from nornir_etcd.report.model import TASK, StepReport, StepStatus
+from nornir_etcd.runbooks.custom.session import Session
+
+logger = logging.getLogger(__name__)
+
+MOST_CHARACTERS = 100_000
+"""Of the output, and of the diff, of one step in the report. The end is kept."""
+HIDDEN = "its output is hidden"
+
+
+class TaskCall(NamedTuple):
+    """A task with its arguments. `Member.run` describes the fields.
+
+    Attributes:
+        reads: whether the runbook has promised that it changes nothing.
+        action: of its steps in the report.
+    """
+
+    task: Callable[..., object]
+    arguments: Mapping[str, Any]
+    name: str = ""
+    hide_output: bool = False
+    in_dry_run: bool = False
+    reads: bool = False
+    action: str = TASK
+
+    @property
+    def short_name(self) -> str:
+        """Its name in the ID of a step, and for Nornir."""
+        return " ".join(self.name.split()) or getattr(self.task, "__name__", TASK)
+
+    @property
+    def description(self) -> str:
+        """What it does, for the report. Other arguments than a command may be secret."""
+        is_shown = self.task is shell and not self.name and not self.hide_output
+        return str(self.arguments.get("command", self.short_name)) if is_shown else self.short_name
+
+
+def run_task(session: Session, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
+    """Run a task on some hosts at once, and add a step for each. A dry run only lists one that may change them.
+
+    Raises:
+        InventoryError: it is no function.
+    """
+    session.end_if_failed(reading_goes_on=call.reads)
+    if not callable(call.task):
+        raise InventoryError(f"task: expected a Nornir task, found {type(call.task).__name__}; for a command, use shell")
+    is_disruptive = call.action != TASK
+    steps = {
+        host: session.new_step(host, call.action, call.short_name, call.description, disruptive=is_disruptive)
+        for host in hosts
+    }
+    is_dry = session.run.dry_run and not call.reads
+    if is_dry and not call.in_dry_run:
+        for step in steps.values():
+            session.add_step(step)
+        return _not_run(session.nr, call, hosts)
+    results = _run(session, call, steps, is_dry=is_dry)
+    for host, step in steps.items():
+        session.add_step(_with_results(step, call, results[host], is_dry=is_dry))
+    return results
+
+
+def _not_run(nr: Nornir, call: TaskCall, hosts: Sequence[str]) -> AggregatedResult:
+    results = AggregatedResult(call.short_name)
+    for host in hosts:
+        results[host] = MultiResult(call.short_name)
+        results[host].append(Result(nr.inventory.hosts[host], result="", name=call.short_name, exit_code=None))
+    return results
+
+
+def _run(session: Session, call: TaskCall, steps: dict[str, StepReport], *, is_dry: bool) -> AggregatedResult:
+    """Run the task, and put its times into the steps. Nornir would log the arguments that it passes itself."""
+    announce = session.run.announcer(session.cluster)
+    arguments = dict(call.arguments)
+    level = arguments.pop("severity_level", logging.INFO)
+    if call.reads and call.task is shell:
+        arguments.setdefault("changes", False)
+
+    def timed(task: Task) -> Result:
+        step = steps[task.host.name]
+        announce("step-started", host=step.host, step=step.id)
+        started_at = datetime.now(tz=timezone.utc)
+        start = time.monotonic()
+        result = _result_of(call, task, arguments)
+        steps[step.host] = step.model_copy(update={"started_at": started_at, "seconds": time.monotonic() - start})
+        status = StepStatus.FAILED if result.failed else StepStatus.DONE
+        announce("step-finished", host=step.host, step=step.id, status=status.value)
+        return result
+
+    nr = session.nr
+    processors = [] if call.hide_output else nr.processors
+    own = Nornir(nr.inventory, nr.config, GlobalState(dry_run=is_dry), processors, nr.runner)  # type: ignore[arg-type]  # a list is enough
+    chosen = own.filter(filter_func=lambda host: host.name in steps)
+    return chosen.run(task=timed, name=call.short_name, severity_level=level)
+
+
+def _result_of(call: TaskCall, task: Task, arguments: Mapping[str, Any]) -> Result:
+    """Return the task's result. Nornir would make a traceback the result of a task that raises."""
+    try:
+        result = call.task(task, **arguments)
+    except (Exception, SystemExit) as error:  # a user's task may raise anything
+        if not call.hide_output and not isinstance(error, NornirEtcdError | NornirSubTaskError):
+            logger.exception("%s: task %s", task.host.name, call.short_name)
+        return Result(task.host, failed=True, exception=error)
+    return result if isinstance(result, Result) else Result(task.host, result=result)
+
+
+def _with_results(step: StepReport, call: TaskCall, results: MultiResult, *, is_dry: bool) -> StepReport:
+    """Return a step with the results of its task and subtasks. A subtask's failure that it has handled is none."""
+    has_failed = results[0].failed
+    status = StepStatus.FAILED if has_failed else StepStatus.PLANNED if is_dry and results.changed else StepStatus.DONE
+    shown = [] if call.hide_output else [*results[1:], results[0]]
+    outputs = (_as_text(result.result) for result in shown if not _is_traceback(result))
+    update = {
+        "status": status,
+        "changed": None if status is StepStatus.PLANNED else results.changed and not is_dry,
+        "output": _end_of("\n".join(filter(None, outputs))),
+        "diff": _end_of("\n".join(dict.fromkeys(_as_text(result.diff) for result in shown if result.diff))),
+        "error": _error_line(step.host, call, results[0]) if has_failed else "",
+    }
+    return step.model_copy(update=update)
+
+
+def _is_traceback(result: Result) -> bool:
+    """Whether Nornir has put a traceback in the place of a subtask's result."""
+    return result.exception is not None and result.exception.__traceback__ is not None
+
+
+def _as_text(value: object) -> str:
+    if value is None or isinstance(value, Result | MultiResult):  # a subtask's result is shown by itself
+        return ""
+    if isinstance(value, bytes):
+        return value.decode(errors="replace")
+    if isinstance(value, dict | list):
+        try:
+            return json.dumps(value, indent=2, ensure_ascii=False, default=str)
+        except (TypeError, ValueError):  # its keys are no text, or it contains itself
+            return str(value)
+    return str(value)
+
+
+def _end_of(text: str) -> str:
+    """Return the end of a text, without what no file can store."""
+    text = text.encode(errors="replace").decode()
+    left_out = len(text) - MOST_CHARACTERS
+    return text if left_out <= 0 else f"[{left_out:,} earlier characters left out]\n{text[left_out:]}"
+
+
+def _error_line(host: str, call: TaskCall, result: Result) -> str:
+    """Return why a task failed, from its innermost subtask."""
+    error = result.exception
+    while isinstance(error, NornirSubTaskError):
+        error = error.result.exception
+    if isinstance(error, NornirEtcdError):
+        return one_line(error) if error.host else f"{host}: {one_line(error)}"
+    if error is None:
+        return f"{host}: the task {call.short_name} failed; {HIDDEN if call.hide_output else 'see its output'}"
+    details = f"; {HIDDEN}" if call.hide_output else f": {_end_of(one_line(Exception(error)))[:300]}; see the log"
+    return f"{host}: the task {call.short_name} raised {type(error).__name__}{details}"
