@@ -53,17 +53,18 @@ from nornir_etcd.pki.trust import CLUSTER, Trust
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.certificates import client_files
 from nornir_etcd.plan.certificates.issue import controller_request, leaf_request
-from nornir_etcd.plan.desired import AS_DUE, UNSAID, Desired, Difference, Renewal, Rotation
-from nornir_etcd.plan.planner import plan
+from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.signers.content import Pair, StoreContent
 from nornir_etcd.unknown import Maybe, Unknown
+from tests.unit.commands import DEPLOY, desired_by, plan_of
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
     from nornir_etcd.plan.step import Plan, Step
+    from nornir_etcd.run.command import Command
 
 NOW = datetime(2026, 11, 22, 12, tzinfo=timezone.utc)
 TEMPLATES = Path(__file__).parents[2] / "templates"
@@ -74,8 +75,6 @@ EMPTY = DataDirectory("empty")
 GUARD = DataDirectory("guard", content=("member",))
 SILENT = Unknown("the port refuses connections")
 HASH = HashKv(0x5EED, 7, 3)
-DEPLOY: frozenset[Difference] = frozenset({"certificates", "manifests"})
-UPGRADE: frozenset[Difference] = frozenset({"manifests", "version"})
 OF_THE_CLUSTER = ("save-backup", "enable-downgrade")
 """Steps that change no host: any member that answers will do, whatever is selected."""
 
@@ -307,7 +306,7 @@ class World:
         self.backups: tuple[datetime, ...] = ()  # that the controller holds
         self.broken: set[tuple[str, str]] = set()  # hosts on which an image does not come up
         self.names_version = True  # the operator passes the version, as with --to
-        self.options: dict[str, Any] = {}  # other fields of `Desired`
+        self.inputs: tuple[object, ...] = ()  # in place of those of the command
 
     def __getitem__(self, number: int) -> Node:
         return self.nodes[f"master-{number}"]
@@ -387,17 +386,16 @@ class World:
         self,
         scope: Collection[str] | None = None,
         *,
-        allowed: frozenset[Difference] = DEPLOY,
+        command: Command = DEPLOY,
         accept_downtime: bool = False,
-        renewal: Renewal = AS_DUE,
-        rotation: Rotation = UNSAID,
     ) -> Plan:
         """Return the plan, held to what holds for every plan."""
         scoped = self.names if scope is None else frozenset(scope)
-        desired = Desired(
-            self.cluster, self.expected, scoped, allowed, NOW, accept_downtime, renewal, rotation, self.backups
-        )._replace(names_version=self.names_version, **self.options)
-        planned = plan(desired, self.seen or self.observe(), self.store)
+        desired = desired_by(command, self.cluster, self.expected, scoped, NOW).with_inputs(
+            OwnBackups(self.backups), *self.inputs
+        )
+        desired = desired._replace(accept_downtime=accept_downtime, names_version=self.names_version)
+        planned = plan_of(command, desired, self.seen or self.observe(), self.store)
         assert not (planned.refusals and planned.steps)
         assert all("\n" not in reason for reason in planned.refusals)
         assert all(wave for wave in planned.waves)

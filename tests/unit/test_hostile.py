@@ -24,8 +24,6 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.scripts.survey import Survey
 from nornir_etcd.pki.authority import make_authority
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.planner import plan
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.console import print_report
 from nornir_etcd.report.members import member_reports
@@ -34,8 +32,9 @@ from nornir_etcd.report.outputs import FORMS
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.texts.pod_edit import edited_manifest
 from tests.effort import EVERY, examples
-from tests.unit.builders import DEPLOY, NOW, UPGRADE, World, deployed
+from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import check
+from tests.unit.commands import CERTS, DEPLOY, MEMBERS, UPGRADE, desired_by, plan_of
 from tests.unit.model.test_apiserver import FLAGS, KUBEADM, TRUST
 from tests.unit.observe.scripts.test_survey import TOKEN, answer
 from tests.unit.program import ROOT
@@ -90,9 +89,9 @@ def hold(world: World, seen: HostObservation, endpoint: EndpointObservation | No
     if endpoint is not None:
         observation.endpoints[seen.host] = endpoint
     refusals: list[str] = []
-    for allowed in (DEPLOY, UPGRADE, frozenset({"certificates"}), frozenset({"members"})):
-        expected = Desired(world.cluster, world.expected, world.names, allowed, NOW)  # type: ignore[arg-type]  # of literals
-        refusals += plan(expected, observation, world.store).refusals
+    for command in (DEPLOY, UPGRADE, CERTS, MEMBERS):
+        expected = desired_by(command, world.cluster, world.expected, world.names, NOW)
+        refusals += plan_of(command, expected, observation, world.store).refusals
     report = reported(world, observation, refusals)
     for form in FORMS.values():
         form(report)

@@ -138,9 +138,15 @@ def test_the_pure_half_loads_nothing_of_the_world_when_it_is_imported(tmp_path: 
 
 
 def test_runs_alone_know_all_stages_of_the_run() -> None:
-    assert importers(HOUSE, "nornir_etcd.plan.planner") - {"plan"} == {"run"}
-    assert importers(HOUSE, "nornir_etcd.checks") - {"checks"} == {"run", "runbooks"}
-    assert importers(HOUSE, "nornir_etcd.apply") - {"apply"} == {"run", "tasks"}
+    assert importers(HOUSE, "nornir_etcd.plan.planner") - {"plan"} == {"run", "runbooks"}
+    assert importers(HOUSE, "nornir_etcd.checks") - {"checks"} == {"run", "phases", "runbooks"}
+    assert importers(HOUSE, "nornir_etcd.apply") - {"apply"} == {"run", "phases", "tasks"}
+
+
+def test_phases_stand_between_the_run_and_the_runbooks() -> None:
+    assert importers(HOUSE, "nornir_etcd.run") - {"run"} == {"phases", "runbooks", "adoption", "cli"}
+    assert importers(HOUSE, "nornir_etcd.phases") - {"phases"} == {"runbooks", "cli"}
+    assert importers(HOUSE, "nornir_etcd.runbooks") - {"runbooks"} == {"cli"}
 
 
 def test_the_root_holds_few_modules() -> None:

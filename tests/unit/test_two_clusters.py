@@ -17,17 +17,15 @@ from nornir_etcd.report.problems import headline
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import explained
+from tests.unit.commands import BACKUP, MEMBERS
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
     from nornir_etcd.model.state import ClusterState
-    from nornir_etcd.plan.desired import Difference
     from nornir_etcd.plan.step import Plan
 
 LOST = 0x105
-BACKUP: frozenset[Difference] = frozenset({"backup"})
-MEMBERS: frozenset[Difference] = frozenset({"members"})
 
 
 def returned(  # noqa: PLR0913 - one keyword for each situation
@@ -127,7 +125,7 @@ def test_a_refused_run_also_begins_with_both_clusters() -> None:
 @pytest.mark.parametrize(("back", "own"), [((2, 3), "master-1"), ((1, 2), "master-3")])
 def test_a_backup_comes_from_the_recovered_cluster(back: tuple[int, ...], own: str) -> None:
     """Whatever the order of the hosts."""
-    assert [step.id for step in returned(3, back).plan(allowed=BACKUP).steps] == [f"{own}/save-backup"]
+    assert [step.id for step in returned(3, back).plan(command=BACKUP).steps] == [f"{own}/save-backup"]
 
 
 def test_only_members_of_the_recovered_cluster_are_a_quorum() -> None:
@@ -135,7 +133,7 @@ def test_only_members_of_the_recovered_cluster_are_a_quorum() -> None:
 
 
 def test_the_others_join_again_after_a_yes_and_all_of_them_stop_before_the_first_joins() -> None:
-    planned = returned().plan(allowed=MEMBERS)
+    planned = returned().plan(command=MEMBERS)
     steps = [(step.host, step.action.value) for step in planned.steps if step.action.touches in {"data", "membership"}]
     assert steps[:3] == [
         ("master-2", "set-data-aside"),
@@ -147,8 +145,8 @@ def test_the_others_join_again_after_a_yes_and_all_of_them_stop_before_the_first
 
 def test_without_the_replaced_data_it_is_unclear_which_one_to_keep_and_nothing_is_done() -> None:
     world = returned(kept=False)
-    for allowed in (MEMBERS, BACKUP):
-        (refused,) = world.plan(allowed=allowed).refusals
+    for command in (MEMBERS, BACKUP):
+        (refused,) = world.plan(command=command).refusals
         assert refused.startswith("example: two clusters run, and it is unclear which one has replaced the other (")
         assert "; if both are in use, set another deploy_name for the hosts of one of them; if one is left" in refused
     assert headline(report(world))[1].startswith("two clusters run, and it is unclear")
@@ -169,7 +167,7 @@ def test_a_recovered_cluster_that_does_not_run_is_started_and_never_the_lost_one
 
 def test_one_host_comes_home_while_another_is_still_without_power() -> None:
     world = returned(back=(2,), off=(3,))
-    assert "master-3: expected an empty data directory, found that it could" in world.plan(allowed=MEMBERS).refusals[0]
-    steps = world.plan({"master-2"}, allowed=MEMBERS).steps
+    assert "master-3: expected an empty data directory, found that it could" in world.plan(command=MEMBERS).refusals[0]
+    steps = world.plan({"master-2"}, command=MEMBERS).steps
     assert {step.host for step in steps} == {"master-2"}
     assert [step.action.value for step in steps][-1] == "await-member"

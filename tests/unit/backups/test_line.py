@@ -16,18 +16,22 @@ from nornir_etcd.backups.line import EMPTIED, RAISED, History, Present, present_
 from nornir_etcd.backups.manifest import BackedUpMember, Break, KeySample, Line, Manifest
 from nornir_etcd.plan.data.line import start_of
 from nornir_etcd.plan.data.restoration import BUMP, Restoration
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.run import changes, look
+from nornir_etcd.run import changes, reading
 from nornir_etcd.run.line import own_backups
 from tests.unit.backups.samples import database, manifest, sources
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.cli.test_backup import CONFIG, HOSTS, LAST, backup
+from tests.unit.commands import RESTORE, desired_by
 from tests.unit.run.test_upgrade import nornir
 
 if TYPE_CHECKING:
+    from collections.abc import Generator
     from pathlib import Path
 
     from nornir.core import Nornir
+
+    from nornir_etcd.apply.waves import Turn
+    from nornir_etcd.run.situation import Progress
 
 KEEP = Keep(last=1, hourly=0, daily=0, weekly=0)
 URL = "https://192.0.2.11:2380"
@@ -113,7 +117,7 @@ def test_a_restore_continues_the_line_of_its_backup(hours: int, expected: tuple[
     world = deployed(deploy_name="east")
     history = History((recorded(0, 40), recorded(1, 50), recorded(2, 1, GAP)))
     restoration = Restoration("backup", "token", 0, "", history.manifests[hours])
-    desired = Desired(world.cluster, {}, world.names, frozenset({"data"}), NOW, restoration=restoration)
+    desired = desired_by(RESTORE, world.cluster, {}, world.names, NOW).with_inputs(restoration)
     assert start_of(desired, world.state, history).breaks == expected
 
 
@@ -131,13 +135,18 @@ def test_a_backup_of_a_former_cluster_is_not_recent_enough_for_a_change(tmp_path
 @pytest.fixture
 def empty(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Nornir:
     """Hosts without anything on them. A run ends before it takes their locks."""
+
+    def attempt(_: changes.Change, prepared: Progress) -> Generator[Turn, None, Progress]:
+        yield from ()
+        return replace(prepared, notes=("carried out",)) if prepared.plan.steps else prepared
+
     world = World()
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(look, "observe", lambda *_, **__: world.observe())
-    monkeypatch.setattr(look, "observe_handshakes", lambda _nr, _cluster, _store, observation: observation)
-    monkeypatch.setattr(changes, "preflighted", lambda _desired, _observation, planned: (planned, []))
+    monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
+    monkeypatch.setattr(reading, "observe_handshakes", lambda _nr, _cluster, _store, observation: observation)
+    monkeypatch.setattr(changes, "preflighted", lambda _required, _desired, _observation, planned: (planned, []))
     monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
-    monkeypatch.setattr(changes, "_apply", lambda progress, _: replace(progress, notes=("carried out",)))
+    monkeypatch.setattr(changes.Change, "_attempt", attempt)
     nr = nornir()
     nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
     return nr

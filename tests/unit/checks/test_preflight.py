@@ -12,15 +12,16 @@ from nornir_etcd.checks.preflight import concern, preflight, preflight_refusals
 from nornir_etcd.model.observation import ClockOffset, HostDetails, Kubelet, Listener, Manifests, Volume
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment.images import image_difference
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.run.preflight import ready_to_start
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import NOT_READ, Unknown
-from tests.unit.builders import DEPLOY, NOW, World, deployed, differ
+from tests.unit.builders import NOW, World, deployed, differ
 from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING
+from tests.unit.commands import CERTS, DEPLOY, desired_by
 
 if TYPE_CHECKING:
-    from nornir_etcd.plan.desired import Difference
     from nornir_etcd.report.model import Finding, Severity
+    from nornir_etcd.run.command import Command
 
 IMAGE = "registry.ikubeops.local/ikubeops/etcd:3.5.16-0"
 ID = "ab" * 32
@@ -68,7 +69,7 @@ class Ground:
             self.listeners[name] = values.pop("listeners")  # type: ignore[assignment]  # by name
         self.hosts[name] = self.hosts[name]._replace(**values)  # type: ignore[arg-type]  # by name
 
-    def findings(self, allowed: frozenset[Difference] = DEPLOY) -> dict[tuple[str, str], Finding]:
+    def findings(self, command: Command = DEPLOY) -> dict[tuple[str, str], Finding]:
         """Return what preflight finds for the plan that the world wants, by code and subject; each is there once."""
         observation = self.world.observe()
         for name, host_details in self.hosts.items():
@@ -76,10 +77,11 @@ class Ground:
             containers = self.containers.get(name, host.containers)
             listeners = self.listeners.get(name, host.listeners)
             observation.hosts[name] = replace(host, containers=containers, listeners=listeners)
-        planned = self.world.plan(allowed=allowed)
-        desired = Desired(self.world.cluster, self.world.expected, self.world.names, allowed, NOW)
+        planned = self.world.plan(command=command)
+        desired = desired_by(command, self.world.cluster, self.world.expected, self.world.names, NOW)
         found = preflight(
-            ClusterFacts(cluster_state(self.world.cluster, observation), {}, NOW), concern(desired, planned)
+            ClusterFacts(cluster_state(self.world.cluster, observation), {}, NOW),
+            concern(desired, planned, starts_members=ready_to_start in command.preflight.checks),
         )
         by_subject = {(one.code, one.subject): one for one in found}
         assert len(by_subject) == len(found)
@@ -87,9 +89,9 @@ class Ground:
         assert len(preflight_refusals(found)) == sum(one.severity is CRITICAL for one in found)
         return by_subject
 
-    def bad(self, allowed: frozenset[Difference] = DEPLOY) -> dict[tuple[str, str], Severity]:
+    def bad(self, command: Command = DEPLOY) -> dict[tuple[str, str], Severity]:
         """Return every finding that is not ok."""
-        return {key: one.severity for key, one in self.findings(allowed).items() if one.severity is not OK}
+        return {key: one.severity for key, one in self.findings(command).items() if one.severity is not OK}
 
 
 def test_hosts_that_are_ready_for_a_bootstrap_have_every_finding_and_all_are_ok() -> None:
@@ -126,7 +128,7 @@ def test_only_hosts_with_steps_are_held_to_what_steps_need() -> None:
 def test_files_alone_need_no_kubelet_and_no_port() -> None:
     ground = Ground()
     ground.change("master-1", kubelets=(), manifests=Manifests(("x",), ("x",)), runtime=Unknown("no crictl"), peers={})
-    found = ground.findings(frozenset({"certificates"}))
+    found = ground.findings(CERTS)
     assert {code for code, _ in found} == {
         "preflight.clock",
         "preflight.tools",

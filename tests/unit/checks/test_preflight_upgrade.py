@@ -12,10 +12,10 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.preflight import concern, preflight
 from nornir_etcd.etcd.answers import Alarm, HashKv
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.desired import Desired
 from nornir_etcd.unknown import Unknown
-from tests.unit.builders import NOW, UPGRADE, World, deployed
+from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import endpoint, status
+from tests.unit.commands import UPGRADE, desired_by
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -127,9 +127,9 @@ def test_hosts_of_which_only_etcd_is_asked_are_held_to_nothing() -> None:
     """A snapshot and a downgrade are asked of the leader, which a selection may have left out."""
     world = deployed(3, etcd_version="3.6.14-0")
     world.want(etcd_version="3.5.33-0")
-    planned = world.plan({"master-1"}, allowed=UPGRADE)
+    planned = world.plan({"master-1"}, command=UPGRADE)
     assert {step.host for step in planned.steps} == {"master-1", "master-2", "master-3"}
-    desired = Desired(world.cluster, world.expected, frozenset({"master-1"}), UPGRADE, NOW)
+    desired = desired_by(UPGRADE, world.cluster, world.expected, frozenset({"master-1"}), NOW)
     concerned = concern(desired, planned)
     assert (concerned.written, concerned.started) == ({"master-1"}, {"master-1"})
     told = preflight(ClusterFacts(world.state, {}, NOW), concerned)

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from nornir_etcd.plan.desired import Rotation
+from nornir_etcd.plan.certificates.ca_rotation import Rotation
 from tests.unit.builders import World, deployed, empty_store
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, findings
 from tests.unit.plan.test_ca_rotation import next_plan

@@ -15,12 +15,27 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.member import NO_CERTIFICATE
 from nornir_etcd.plan.access import tls_refusal
 from nornir_etcd.report.model import Finding
+from nornir_etcd.run.preflight import Preflight
 from tests.unit.builders import deployed, make_cluster
 from tests.unit.checks.seen import ADVICE, CRITICAL, OK, WARNING, evidence
+from tests.unit.commands import (
+    APISERVERS,
+    BACKUP,
+    CERTS,
+    DEPLOY,
+    MAINTAIN,
+    MEMBERS,
+    MOVE_LEADER,
+    RECOVER,
+    RESTORE,
+    ROTATE,
+    UPGRADE,
+)
 
 if TYPE_CHECKING:
     from nornir_etcd.checks.facts import ClusterFacts
-    from nornir_etcd.plan.desired import Difference
+    from nornir_etcd.model.cluster import Cluster
+    from nornir_etcd.run.command import Command
 
 LIMITED = [pair for pair in product(get_args(Tls), repeat=2) if pair != ("mutual", "mutual")]
 
@@ -102,16 +117,20 @@ def test_advice_says_if_its_command_is_refused() -> None:
     assert transport.without_refused_advice(working, state) == working
 
 
-@pytest.mark.parametrize(
-    "change", ["certificates", "manifests", "members", "data", "quorum", "version", "apiservers", "authority"]
-)
-def test_only_backups_and_maintenance_are_allowed(change: Difference) -> None:
+def refusal_of(command: Command, cluster: Cluster) -> str:
+    """Return why a command does not work on a cluster with its kind of TLS."""
+    remedy = (command.preflight or Preflight()).without_tls
+    return "" if remedy is None else tls_refusal(cluster, "it", remedy)
+
+
+@pytest.mark.parametrize("command", [CERTS, DEPLOY, MEMBERS, RESTORE, RECOVER, UPGRADE, APISERVERS, ROTATE])
+def test_only_backups_and_maintenance_are_allowed(command: Command) -> None:
     cluster = make_cluster(etcd_preset="found", etcd_peer_tls="auto")
-    assert not tls_refusal(cluster, {"backup", "space", "leader"}, "maintain")
-    line = tls_refusal(cluster, {change}, "it")
+    assert not any(refusal_of(working, cluster) for working in (BACKUP, MAINTAIN, MOVE_LEADER))
+    line = refusal_of(command, cluster)
     assert line.startswith("example: it needs mutual TLS on all ports, found etcd_peer_tls: auto; ")
     assert "verify, backup, usage, maintain" in line
-    assert not tls_refusal(make_cluster(), {change}, "it")
+    assert not refusal_of(command, make_cluster())
 
 
 def test_no_cluster_is_deployed_without_tls() -> None:

@@ -22,25 +22,23 @@ from nornir_etcd.model.manifest import FirstStart, command_flags, image_of, rend
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, DataDirectory, EndpointObservation
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.members.planner import withdrawal
-from nornir_etcd.plan.planner import plan
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.settings.addresses import initial_cluster_entries
 from nornir_etcd.unknown import Unknown
 from tests.unit import builders
-from tests.unit.builders import ABSENT, DEPLOY, GUARD, NOW, SILENT, TEMPLATE, Node, bring_up, full_store
+from tests.unit.builders import ABSENT, GUARD, NOW, SILENT, TEMPLATE, Node, bring_up, full_store
+from tests.unit.commands import DEPLOY, MEMBERS, desired_by, plan_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from nornir_etcd.model.cluster import Member
     from nornir_etcd.model.observation import HostObservation
-    from nornir_etcd.plan.desired import Difference
     from nornir_etcd.plan.step import Plan, Step
+    from nornir_etcd.run.command import Command
 
 Numbers = tuple[int, ...]
-MEMBERS: frozenset[Difference] = frozenset({"members"})
 JOINS = ("start-learner", "promote-member")
 """As in nornir_etcd.apply.waves, which cannot be imported here: it knows the tasks."""
 ROUNDS = 100
@@ -169,14 +167,14 @@ class World(builders.World):
             if self.connected(node) and (info := self.info(node)) is not None and not info.is_learner
         )
 
-    def observed(self, allowed: frozenset[Difference]) -> ClusterObservation:
+    def observed(self, command: Command) -> ClusterObservation:
         """Return what the controller sees: of hosts that shall be members no more where membership is changed alone."""
-        asked = self.cluster.hosts if allowed == MEMBERS else self.cluster.members
+        asked = self.cluster.hosts if command == MEMBERS else self.cluster.members
         nodes = [self.nodes[host.name] for host in asked]
         hosts = {node.name: self._host(node) for node in nodes}
         endpoints = {node.name: self._endpoint(node) for node in nodes}
         unlisted = {}
-        if allowed == MEMBERS:
+        if command == MEMBERS:
             known = {host.peer_url for host in self.cluster.hosts}
             unlisted = {info.id: self._stranger(info) for info in self.live_list() if not known & set(info.peer_urls)}
         return ClusterObservation(NOW.timestamp(), hosts, endpoints, unlisted)
@@ -217,12 +215,12 @@ class World(builders.World):
 
     # What is planned.
 
-    def planned(self, allowed: frozenset[Difference]) -> Plan:
+    def planned(self, command: Command) -> Plan:
         """Return the plan, held to what holds for every plan."""
-        seen = self.observed(allowed)
+        seen = self.observed(command)
         self.expected = {member.name: self._wanted(member, seen.hosts[member.name]) for member in self.cluster.members}
         scope = frozenset(host.name for host in self.cluster.hosts)
-        found = plan(Desired(self.cluster, self.expected, scope, allowed, NOW), seen, self.store)
+        found = plan_of(command, desired_by(command, self.cluster, self.expected, scope, NOW), seen, self.store)
         assert not (found.refusals and found.steps)
         assert all(wave for wave in found.waves)
         assert len({step.id for step in found.steps}) == len(found.steps)
@@ -475,15 +473,15 @@ class World(builders.World):
         node.placed = None
 
 
-def run(world: World, kill: Kill | None = None, allowed: frozenset[Difference] = MEMBERS) -> End:
+def run(world: World, kill: Kill | None = None, command: Command = MEMBERS) -> End:
     """Run the command to its end, or until the controller is killed."""
     walk = _Walk(world, kill)
     for _ in range(ROUNDS):
-        planned = world.planned(allowed)
+        planned = world.planned(command)
         if planned.refusals:
             return End("failed" if walk.begun else "refused", "; ".join(planned.refusals))
         for step in (step for wave in planned.waves[: planned.horizon] for step in wave):
-            if end := walk.take(step, allowed):
+            if end := walk.take(step, command):
                 return end
         if not planned.again:
             return End("done")
@@ -503,14 +501,14 @@ class _Walk:
         self.parts = 0
         self.begun = False
 
-    def take(self, step: Step, allowed: frozenset[Difference]) -> End | None:
+    def take(self, step: Step, command: Command) -> End | None:
         """Carry out a step; return how the run ends by that, or None where it goes on."""
         try:
             self.carry_out(step)
         except _Killed:
             return End("killed")
         except Failed as error:
-            return self.fail(step, str(error), allowed)
+            return self.fail(step, str(error), command)
         return None
 
     def carry_out(self, step: Step) -> None:
@@ -535,43 +533,41 @@ class _Walk:
         self.world.assert_kept()
         raise _Killed
 
-    def fail(self, failed: Step, why: str, allowed: frozenset[Difference]) -> End:
+    def fail(self, failed: Step, why: str, command: Command) -> End:
         """Remove a learner again that did not come up."""
         world = self.world
         if failed.action in JOINS:
-            steps = withdrawal(cluster_state(world.cluster, world.observed(allowed)), failed)
+            steps = withdrawal(cluster_state(world.cluster, world.observed(command)), failed)
             if isinstance(steps, str):
                 return End("failed", f"{why}; {steps}")
             for step in steps:
-                if end := self.take(step, allowed):
+                if end := self.take(step, command):
                     return end
         return End("failed", why)
 
 
-def through(
-    world: World, kills: tuple[Kill, ...] = (), allowed: frozenset[Difference] = MEMBERS, *, patience: int = 3
-) -> End:
+def through(world: World, kills: tuple[Kill, ...] = (), command: Command = MEMBERS, *, patience: int = 3) -> End:
     """Run the same command again and again: killed so often, then to its end.
 
     Args:
         world: the cluster.
         kills: of the first runs.
-        allowed: what the command acts on.
+        command: the one that runs.
         patience: how often it may be refused, or fail, for what passes by itself.
     """
     for kill in kills:
-        run(world, kill, allowed)
+        run(world, kill, command)
     for _ in range(patience):
         for node in world.nodes.values():
             world.act(node)
         world.pass_on(30.0)
-        end = run(world, None, allowed)
+        end = run(world, None, command)
         if end.how == "done":
             break
     return end
 
 
-def assert_there(world: World, allowed: frozenset[Difference] = MEMBERS) -> None:
+def assert_there(world: World, command: Command = MEMBERS) -> None:
     """See that the live list is the inventory's, that all run, and that the same command does nothing more."""
     own = [info for info in world.live_list() if info not in world.foreign]
     assert {info.name: info.peer_urls for info in own} == {
@@ -583,5 +579,5 @@ def assert_there(world: World, allowed: frozenset[Difference] = MEMBERS) -> None
         node = world.nodes[host.name]
         assert (node.manifest, node.placed, node.up) == (None, None, False)
         assert node.data in {ABSENT, builders.EMPTY}
-    assert not world.planned(allowed).steps
+    assert not world.planned(command).steps
     assert not world.planned(DEPLOY).steps, "deploy has nothing to roll"

@@ -31,10 +31,11 @@ from nornir_etcd.pki.leaf import Leaf
 from nornir_etcd.pki.reissue import reissue
 from nornir_etcd.plan.certificates.copies import existing_certificates, host_not_in_inventory
 from nornir_etcd.plan.certificates.existing import CertificatePlan, plan_existing
-from nornir_etcd.plan.desired import AS_DUE, Desired, Renewal
+from nornir_etcd.plan.desired import AS_DUE, Renewal
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.signers.content import Pair, StoreContent
 from tests.unit.builders import NOW
+from tests.unit.commands import CERTS, desired_by
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -137,8 +138,8 @@ class Others:
         """Plan the certificates."""
         state = self.state()
         chosen = frozenset(self.hosts if scope is None else scope)
-        desired = Desired(state.cluster, {}, chosen, frozenset({"certificates"}), now, renewal=renewal)
-        return plan_existing(desired, state, self.store)
+        desired = desired_by(CERTS, state.cluster, {}, chosen, now).with_inputs(renewal)
+        return plan_existing(desired, state, self.store, required=True)
 
     def issue(self, renewal: Renewal = AS_DUE, *, now: datetime = NOW) -> None:
         """Issue what is due, as the steps do."""

@@ -12,16 +12,17 @@ from typing import TYPE_CHECKING
 from nornir_etcd.checks import upgrade
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.planner import judge_upgrade, unfinished
 from nornir_etcd.plan.upgrade.rollback import undo_manifest
-from tests.unit.builders import NOW, STARTING, UPGRADE
+from tests.unit.builders import NOW, STARTING
+from tests.unit.commands import UPGRADE, desired_by
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
+    from nornir_etcd.run.command import Command
     from tests.unit.builders import World
 
 
@@ -43,13 +44,17 @@ class End:
     why: str = ""
 
 
-def planned(world: World, scope: Collection[str] | None = None, *, accept_downtime: bool = False) -> Plan:
+def planned(
+    world: World, scope: Collection[str] | None = None, *, accept_downtime: bool = False, command: Command = UPGRADE
+) -> Plan:
     """Return the plan of an upgrade, refused where preflight finds something."""
-    found = world.plan(scope, allowed=UPGRADE, accept_downtime=accept_downtime)
+    found = world.plan(scope, command=command, accept_downtime=accept_downtime)
     if not found.steps and not found.refusals:
         return found
     state = cluster_state(world.cluster, world.seen or world.observe())
-    desired = Desired(world.cluster, world.expected, world.names if scope is None else frozenset(scope), UPGRADE, NOW)
+    desired = desired_by(
+        command, world.cluster, world.expected, world.names if scope is None else frozenset(scope), NOW
+    )
     begun = unfinished(desired, state)
     verdict = judge_upgrade(desired, state, begun)
     findings = list(upgrade.upgrade_findings(ClusterFacts(state, {}, NOW), begun, started=verdict.started))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, get_args
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -10,16 +10,30 @@ from nornir_etcd.etcd_client.access import refusal_in
 from nornir_etcd.etcd_client.errors import explain_rpc_error
 from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.state import ClusterState, cluster_state
-from nornir_etcd.plan.access import access_refusal
-from nornir_etcd.plan.desired import Difference
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.plan.step import Plan
+from nornir_etcd.run.preflight import Preflight
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import ABSENT, deployed
 from tests.unit.checks.seen import CRITICAL, endpoint, findings
+from tests.unit.commands import (
+    APISERVERS,
+    BACKUP,
+    CERTS,
+    DEPLOY,
+    MAINTAIN,
+    MEMBERS,
+    MOVE_LEADER,
+    RECOVER,
+    RESTORE,
+    ROTATE,
+    UPGRADE,
+    command_of,
+)
 
 if TYPE_CHECKING:
+    from nornir_etcd.run.command import Command
     from tests.unit.builders import World
 
 NO_USER = Denial("no user", "nornir-etcd")
@@ -41,6 +55,12 @@ def refusing(refusal: Denial, stopped: int = 0) -> World:
     return world
 
 
+def access_refusal(state: ClusterState, command: Command, planned: Plan) -> str:
+    """Return why the preflight of a command refuses a plan while etcd refuses the controller."""
+    access = (command.preflight or Preflight()).access
+    return access(state, planned) if access else ""
+
+
 def state_of(world: World) -> ClusterState:
     """Return the state as the controller sees it."""
     return cluster_state(world.cluster, world.seen)
@@ -50,9 +70,10 @@ def state_of(world: World) -> ClusterState:
 @pytest.mark.parametrize("refusal", REFUSALS)
 def test_every_change_but_of_certificates_is_refused_with_the_cause(refusal: Denial, stopped: int) -> None:
     state = state_of(refusing(refusal, stopped))
-    for change in get_args(Difference):
-        expected = "" if change == "certificates" else f"example: {refusal.fault}"
-        assert access_refusal(state, {change}, Plan()) == expected
+    for command in (DEPLOY, ROTATE, UPGRADE, MEMBERS, RESTORE, BACKUP, RECOVER, APISERVERS, MAINTAIN, MOVE_LEADER):
+        assert access_refusal(state, command, Plan()) == f"example: {refusal.fault}"
+    for command in (CERTS, command_of("certs")):
+        assert access_refusal(state, command, Plan()) == ""
     judgement = judge_stop(Question("machine", state, "master-1"), accept_unknown=True)
     assert not judgement.safe
     assert str(refusal.fault) in judgement.reason
@@ -68,30 +89,29 @@ def test_members_that_refuse_have_not_lost_their_quorum(refusal: Denial, stopped
 
 def test_refused_handshakes_keep_the_data_and_let_deploy_renew_the_certificates() -> None:
     state = state_of(refusing(TLS))
-    assert "it has expired" in access_refusal(state, {"data"}, Plan())
-    assert "it has expired" in access_refusal(state, {"quorum"}, Plan())
-    assert not access_refusal(state, {"certificates", "manifests"}, Plan())
+    assert "it has expired" in access_refusal(state, RESTORE, Plan())
+    assert "it has expired" in access_refusal(state, RECOVER, Plan())
+    assert not access_refusal(state, DEPLOY, Plan())
 
 
 @pytest.mark.parametrize("refusal", [NO_USER, BUSY, TLS])
 def test_a_cluster_that_is_really_down_can_still_be_started(refusal: Denial) -> None:
     """No user can be created without a quorum."""
     world = refusing(refusal, stopped=2)
-    assert not access_refusal(state_of(world), {"manifests"}, Plan())
+    assert not access_refusal(state_of(world), DEPLOY, Plan())
     assert findings(world)["cluster.quorum", "example"].severity is CRITICAL
 
 
 def test_no_repair_begins_that_only_root_could_finish() -> None:
     """Older releases give their status to anyone."""
     world = deployed()
-    members = frozenset({"members"})
     world[3].up = False
     world[3].data = ABSENT
     endpoint(world, "master-1", refusal=NO_USER)
-    repair = world.plan(allowed=members)
+    repair = world.plan(command=MEMBERS)
     assert repair.steps
-    assert access_refusal(state_of(world), members, repair) == f"example: {NO_USER.fault}"
-    assert not access_refusal(state_of(world), members, Plan())
+    assert access_refusal(state_of(world), MEMBERS, repair) == f"example: {NO_USER.fault}"
+    assert not access_refusal(state_of(world), MEMBERS, Plan())
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,8 @@ from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
-from tests.unit.builders import UPGRADE, World, authority, deployed, digest, full_store, make_cluster, pair
+from tests.unit.builders import World, authority, deployed, digest, full_store, make_cluster, pair
+from tests.unit.commands import CERTS, UPGRADE
 
 if TYPE_CHECKING:
     from nornir_etcd.plan.step import Step
@@ -147,7 +148,7 @@ def test_the_selected_host_alone_is_changed_and_the_rest_stays_the_roles() -> No
 
 
 def test_certificates_alone_are_served_after_deploy_and_that_is_reported() -> None:
-    planned = RolesWorld().plan(allowed=frozenset({"certificates"}))
+    planned = RolesWorld().plan(command=CERTS)
     assert [step.host for step in planned.steps if step.action == "place-files"] == ["master-1", "master-2", "master-3"]
     assert "they are served when deploy has replaced the manifests" in planned.notes[-1]
 
@@ -163,7 +164,7 @@ def test_what_would_cut_a_member_off_is_refused(flag: str, said: str) -> None:
     world = RolesWorld()
     flagged(world[1], flag)
     assert said in world.refusals()
-    assert said in "".join(world.plan(allowed=frozenset({"certificates"})).refusals)
+    assert said in "".join(world.plan(command=CERTS).refusals)
 
 
 def test_data_at_another_path_than_the_inventorys_is_refused() -> None:
@@ -186,9 +187,9 @@ def test_what_is_not_the_roles_is_not_taken_for_it(text: str) -> None:
 
 def test_an_upgrade_is_refused_until_the_members_are_brought_over() -> None:
     world = RolesWorld()
-    assert not world.plan(allowed=UPGRADE).refusals, "every member runs the version already"
+    assert not world.plan(command=UPGRADE).refusals, "every member runs the version already"
     world.want(etcd_version="3.5.33-0")
-    said = "\n".join(world.plan(allowed=UPGRADE).refusals)
+    said = "\n".join(world.plan(command=UPGRADE).refusals)
     assert "master-1, master-2, master-3: deployed by the Ansible role; run `nornir-etcd deploy` first" in said
 
 

@@ -7,17 +7,14 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.unit.builders import World, deployed
+from tests.unit.commands import BACKUP
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from nornir_etcd.plan.desired import Difference
-
-BACKUP: frozenset[Difference] = frozenset({"backup"})
-
 
 def senders(world: World, scope: Collection[str] = ("master-1", "master-2", "master-3")) -> list[str]:
-    return [step.id for step in world.plan(allowed=BACKUP, scope=scope).steps]
+    return [step.id for step in world.plan(command=BACKUP, scope=scope).steps]
 
 
 def test_a_follower_sends_it_and_the_leader_only_if_there_is_no_other() -> None:
@@ -31,7 +28,7 @@ def test_a_cluster_with_findings_is_saved_from_a_healthy_member() -> None:
     world = deployed(3)
     world[1].up = False
     assert senders(world) == ["master-3/save-backup"]
-    refused = world.plan(allowed=BACKUP, scope=["master-1"])
+    refused = world.plan(command=BACKUP, scope=["master-1"])
     assert refused.refusals == ("example: expected a healthy voter among the selected hosts, found none",)
 
 
@@ -46,5 +43,5 @@ def test_without_a_quorum_there_is_no_backup(size: int) -> None:
     world = deployed(size)
     for number in range(1, size + 1):
         world[number].up = False
-    (refusal,) = world.plan(allowed=BACKUP).refusals
+    (refusal,) = world.plan(command=BACKUP).refusals
     assert refusal.startswith("example: expected a cluster that answers with a quorum, found none; make a majority")

@@ -6,7 +6,8 @@ from datetime import timedelta
 
 import pytest
 
-from tests.unit.builders import NOW, UPGRADE
+from tests.unit.builders import NOW
+from tests.unit.commands import UPGRADE
 from tests.unit.plan.test_moves import served_by_services
 from tests.unit.plan.upgrade.test_planner import upgrading
 
@@ -23,7 +24,7 @@ def test_an_upgrade_names_what_is_wrong_with_the_newest_backup(age: int, reason:
     world = upgrading()
     world.backups = (NOW - timedelta(days=2), NOW - timedelta(seconds=age))
     world[3].manifest_age = world[3].late = 70
-    step = world.plan(allowed=UPGRADE).steps[0]
+    step = world.plan(command=UPGRADE).steps[0]
     assert (step.action, step.reason) == ("save-backup", reason)
 
 

@@ -12,14 +12,14 @@ from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.model.manifest import trusted_ca
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.pki.certificate import trust_anchors
+from nornir_etcd.plan.certificates.ca_rotation import Rotation
 from nornir_etcd.plan.certificates.issue import ca_to_make
-from nornir_etcd.plan.desired import Rotation
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
 from tests.unit.builders import World, authority, deployed, differ, empty_store, more_authorities
+from tests.unit.commands import command_of
 
 if TYPE_CHECKING:
-    from nornir_etcd.plan.desired import Difference
     from nornir_etcd.plan.step import Plan, Step
 
 KUBEADM = """\
@@ -43,7 +43,6 @@ spec:
     hostPath:
       path: /etc/kubernetes/pki
 """
-ROTATE: frozenset[Difference] = frozenset({"certificates", "manifests", "authority"})
 ALL = Rotation(clients_trust_new=True, clients_use_new=True)
 MAX_ROUNDS = 20
 
@@ -54,7 +53,7 @@ def rotating(size: int = 3) -> World:
 
 
 def next_plan(world: World, said: Rotation = ALL) -> Plan:
-    return world.plan(allowed=ROTATE, rotation=said, accept_downtime=len(world.nodes) == 1)
+    return world.plan(command=command_of("certs_rotate_ca", **said._asdict()), accept_downtime=len(world.nodes) == 1)
 
 
 def nobody_is_refused(world: World, step: Step) -> None:
@@ -246,7 +245,7 @@ def test_the_clusters_ca_is_not_replaced() -> None:
 
 def test_a_selection_that_leaves_out_a_member_is_refused() -> None:
     world = rotating()
-    planned = world.plan(["master-1"], allowed=ROTATE, rotation=ALL)
+    planned = world.plan(["master-1"], command=command_of("certs_rotate_ca", **ALL._asdict()))
     assert planned.refusals == (
         "example: a CA is rotated on all members, the selection leaves out master-2, master-3; select all",
     )

@@ -17,22 +17,22 @@ from nornir_etcd.plan.certificates.issue import controller_request, leaf_request
 from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
-from tests.unit.builders import DEPLOY, NOW, World, authority, deployed, differ, empty_store, full_store, pair
+from tests.unit.builders import NOW, World, authority, deployed, differ, empty_store, full_store, pair
+from tests.unit.commands import CERTS, DEPLOY, command_of
 
 if TYPE_CHECKING:
-    from nornir_etcd.plan.desired import Difference
+    from nornir_etcd.run.command import Command
 
-CERTS: frozenset[Difference] = frozenset({"certificates"})
 OTHER = make_authority("example CA", now=NOW)
 
 
 def ids(world: World, *scope: str) -> list[str]:
-    return [step.id for step in world.plan(scope or None, allowed=CERTS).steps]
+    return [step.id for step in world.plan(scope or None, command=CERTS).steps]
 
 
 def refusals(world: World) -> str:
     """Return why certs is refused; deploy must be refused for the same reasons."""
-    found = world.plan(allowed=CERTS).refusals
+    found = world.plan(command=CERTS).refusals
     assert found
     assert set(found) <= set(world.plan().refusals)
     return "\n".join(found)
@@ -54,7 +54,7 @@ def test_certs_makes_and_places_everything_and_restarts_nobody() -> None:
         *(f"master-{number}/issue-certificate" for number in (1, 2, 3)),
         *(f"master-{number}/place-files" for number in (1, 2, 3)),
     ]
-    world.carry_out(world.plan(allowed=CERTS))
+    world.carry_out(world.plan(command=CERTS))
     assert not ids(world)
 
 
@@ -260,7 +260,7 @@ def test_files_are_placed_before_a_manifest_that_differs_and_after_the_certifica
 
 def test_a_renewal_that_is_asked_for_is_of_every_certificate() -> None:
     world = deployed()
-    planned = world.plan(allowed=CERTS, renewal=Renewal(force=True))
+    planned = world.plan(command=command_of("certs_renew", force=True))
     assert [step.action for step in planned.steps] == [
         "issue-client",
         *(["issue-certificate"] * 3),
@@ -275,8 +275,8 @@ def test_a_renewal_within_days_is_of_those_that_have_fewer() -> None:
     soon = pair(authority(), leaf_request(world[2].member), NOW - timedelta(days=300))  # 65 days left
     world.store = world.store._replace(leaves=world.store.leaves | {"master-2": soon})
     world[2].placed = (soon, authority().pem)
-    assert not world.plan(allowed=CERTS).steps
-    planned = world.plan(allowed=CERTS, renewal=Renewal(within=100))
+    assert not world.plan(command=CERTS).steps
+    planned = world.plan(command=command_of("certs_renew", within=100))
     assert [step.id for step in planned.steps] == ["master-2/issue-certificate", "master-2/place-files"]
     assert "expires in 65 days, renewed below 100" in planned.steps[0].reason
 
@@ -288,7 +288,7 @@ def test_expired_certificates_are_renewed_side_by_side_if_no_quorum_answers() ->
         world.store = world.store._replace(leaves=world.store.leaves | {node.name: old})
         node.placed = (old, authority().pem)
         node.up = False
-    planned = world.plan(allowed=CERTS)
+    planned = world.plan(command=CERTS)
     assert [[step.action for step in wave] for wave in planned.waves] == [
         ["issue-certificate"] * 3,
         ["place-files"] * 3,  # one member alone cannot become healthy
@@ -300,29 +300,29 @@ def test_a_certificate_without_the_address_at_which_peers_see_a_member_is_refuse
     host = address.strip("[]")
     world = deployed()
     world.entries["master-1"] = replace(world.entry(world[1]), peer_urls=(f"https://{address}:2380",))
-    (refused,) = world.plan(allowed=CERTS).refusals
+    (refused,) = world.plan(command=CERTS).refusals
     assert refused == (
         f"master-1: its certificate would be for 192.0.2.11 and not for {host}, its address in the live member "
         "list: peers would refuse it; run `nornir-etcd members apply`, which also moves the member to its new address"
     )
     assert "run `nornir-etcd members apply`" in world.refusals()
-    assert world.plan(["master-2"], allowed=CERTS).refusals == ()
+    assert world.plan(["master-2"], command=CERTS).refusals == ()
     named = deployed(etcd_extra_sans=(host,))
     named.entries["master-1"] = replace(named.entry(named[1]), peer_urls=(f"https://{address}:2380",))
-    assert named.plan(allowed=CERTS).refusals == ()
+    assert named.plan(command=CERTS).refusals == ()
 
 
-@pytest.mark.parametrize("allowed", [CERTS, DEPLOY])
-def test_a_host_that_is_down_does_not_keep_the_others_from_new_certificates(allowed: frozenset[Difference]) -> None:
+@pytest.mark.parametrize("command", [CERTS, DEPLOY])
+def test_a_host_that_is_down_does_not_keep_the_others_from_new_certificates(command: Command) -> None:
     world = deployed()
     world.store = world.store._replace(leaves=world.store.leaves | dict.fromkeys(world.names, Pair()))
     world[3].error = Unknown("master-3: no route to host")
     world[3].up = False
-    down, others = world.plan(allowed=allowed).refusals
-    command = "certs renew" if allowed == CERTS else "deploy"
+    down, others = world.plan(command=command).refusals
+    name = "certs renew" if command == CERTS else "deploy"
     assert "no route" in down
-    assert f"run `nornir-etcd {command} --hosts master-1,master-2`" in others
-    planned = world.plan(["master-1", "master-2"], allowed=allowed)
+    assert f"run `nornir-etcd {name} --hosts master-1,master-2`" in others
+    planned = world.plan(["master-1", "master-2"], command=command)
     assert {step.host for step in planned.steps} == {"", "master-1", "master-2"} - {""}
 
 
@@ -331,7 +331,7 @@ def test_the_command_for_the_others_has_the_options_of_the_refused_one() -> None
     world[3].error = Unknown("master-3: no route to host")
     world[3].up = False
     renewal = Renewal(within=60, force=True)
-    *_, others = world.plan(allowed=CERTS, renewal=renewal).refusals
+    *_, others = world.plan(command=command_of("certs_renew", **renewal._asdict())).refusals
     assert "`nornir-etcd certs renew --hosts master-1,master-2 --within 60 --force`" in others
 
 
@@ -339,6 +339,6 @@ def test_a_command_for_the_others_is_only_named_if_it_works_and_changes_somethin
     world = deployed()
     world[3].error = Unknown("master-3: no route to host")
     world[3].up = False
-    assert world.plan(allowed=CERTS).refusals == ("master-3: no route to host",)
+    assert world.plan(command=CERTS).refusals == ("master-3: no route to host",)
     differ(world[1])  # its restart would cost the quorum
     assert world.plan().refusals == ("master-3: no route to host",)

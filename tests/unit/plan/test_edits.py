@@ -15,16 +15,17 @@ from nornir_etcd.model.observation import ClusterObservation, FileState, HostObs
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.model.uneditable import IN_TURN, Uneditable, by_hand
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.deployment.edits import READING, edit_refusals, join_refusals
-from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.deployment.edits import READING, join_refusals
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.texts.process import ON_THE_HOST
 from tests.unit.builders import NOW
+from tests.unit.commands import CERTS, DEPLOY, MAINTAIN, MEMBERS, MOVE_LEADER, RESTORE, UPGRADE, desired_by
 from tests.unit.texts.test_service import CONFIG, ETCD, READS, SHAPES, UNIT, VARIABLES, service
 
 if TYPE_CHECKING:
-    from nornir_etcd.plan.desired import Difference
+    from nornir_etcd.plan.desired import Desired
+    from nornir_etcd.run.command import Command
 
 SCRIPT = service(ETCD, program="#!/bin/sh\nexec /opt/etcd \\\n  --experimental-max-wals=1 \\\n  --max-wals=5\n")
 SHELL = service(f"/bin/sh -c '{ETCD} --name=m1 --data-dir=/data --initial-cluster=m1=https://192.0.2.1:2380'")
@@ -54,7 +55,7 @@ def member(text: str, flags: dict[str, str] | None = None, **data: Any) -> Membe
     return found(text, flags=flags, **data).members[0]
 
 
-def desired(state: ClusterState, *allowed: Difference) -> Desired:
+def desired(state: ClusterState, command: Command) -> Desired:
     """Return what a command expects."""
     texts = {}
     faults = {}
@@ -64,34 +65,34 @@ def desired(state: ClusterState, *allowed: Difference) -> Desired:
         except Uneditable as error:  # noqa: PERF203 - a few hosts
             texts[each.name] = each.manifest or ""
             faults[each.name] = error.fault
-    return Desired(state.cluster, texts, frozenset(texts), frozenset(allowed), NOW, uneditable=faults)
+    return desired_by(command, state.cluster, texts, frozenset(texts), NOW)._replace(uneditable=faults)
 
 
-def refusals(state: ClusterState, *allowed: Difference) -> list[str]:
+def refusals(state: ClusterState, command: Command) -> list[str]:
     """Return why a command is refused before it is planned."""
-    return list(edit_refusals(desired(state, *allowed), state))
+    return [line for guard in command.plans.refuses for line in guard(desired(state, command), state)]
 
 
 def test_a_script_only_stops_a_command_that_changes_its_flags() -> None:
     state = found(SCRIPT, flags={"max-wals": "5"}, etcd_extra_args={"max-wals": "7"})
-    assert refusals(state, "manifests") == [
+    assert refusals(state, DEPLOY) == [
         f"m1: {UNIT}: etcd is started by the script {ETCD}; by hand, set `--max-wals=7` in {ETCD} line 4; {IN_TURN}"
     ]
-    assert refusals(state, "space") == refusals(state, "certificates") == refusals(state, "members") == []
-    assert refusals(found(SCRIPT, flags={"max-wals": "7"}, etcd_extra_args={"max-wals": "7"}), "manifests") == []
+    assert refusals(state, MAINTAIN) == refusals(state, CERTS) == refusals(state, MEMBERS) == []
+    assert refusals(found(SCRIPT, flags={"max-wals": "7"}, etcd_extra_args={"max-wals": "7"}), DEPLOY) == []
 
 
 def test_a_release_behind_a_script_is_installed_by_hand() -> None:
-    (refusal,) = refusals(found(SCRIPT, flags={"name": "m1"}, etcd_version="3.6.5-0"), "version")
+    (refusal,) = refusals(found(SCRIPT, flags={"name": "m1"}, etcd_version="3.6.5-0"), UPGRADE)
     assert f"the script {ETCD}; by hand, install etcd 3.6.5; " in refusal
 
 
 def test_a_plain_process_is_never_stopped() -> None:
     state = found(None, None, flags={"name": "m"}, etcd_deploy_mode="process")
-    (refusal,) = refusals(state, "data")
+    (refusal,) = refusals(state, RESTORE)
     assert refusal.startswith("m1, m2: etcd_deploy_mode is process")
     assert refusal.endswith(READING)
-    assert refusals(state, "leader") == []
+    assert refusals(state, MOVE_LEADER) == []
 
 
 def test_a_change_by_hand_counts_in_the_spelling_of_a_configuration_file() -> None:
@@ -157,14 +158,14 @@ def test_an_upgrade_keeps_a_switch_on_and_an_empty_variable_off() -> None:
 def test_a_broken_configuration_file_is_a_refusal_and_no_error() -> None:
     state = found(service(f"{ETCD} --config-file={CONFIG}", files={CONFIG: "name: [\n"}))
     assert reasons(state.members) == ()
-    (refusal,) = refusals(state, "manifests")
+    (refusal,) = refusals(state, DEPLOY)
     assert f"{CONFIG}: expected etcd's configuration as YAML or JSON, found an error in line 2" in refusal
 
 
 def before_joining(state: ClusterState, host: str) -> list[str]:
     """Return why a plan is refused in which a host joins."""
     planned = Plan(waves=((Step(host, Action.ADD_LEARNER, "joins"),),))
-    return list(join_refusals(planned, desired(state, "members"), state))
+    return list(join_refusals(planned, desired(state, MEMBERS), state))
 
 
 def test_no_member_is_touched_whose_text_cannot_join_again() -> None:
@@ -174,7 +175,7 @@ def test_no_member_is_touched_whose_text_cannot_join_again() -> None:
 
 
 def test_no_host_is_made_after_a_script() -> None:
-    (refusal,) = refusals(found(SCRIPT, None), "members")
+    (refusal,) = refusals(found(SCRIPT, None), MEMBERS)
     assert refusal.startswith(f"m2: its files are made after those of m1: {UNIT}: etcd is started by the script")
 
 

@@ -13,15 +13,16 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.in_place import kept
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.plan.deployment.other_tools import former_files, notes_on_keys, program_refusals, tool_notes
-from nornir_etcd.plan.desired import Desired
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW
+from tests.unit.commands import UPGRADE, desired_by
 from tests.unit.forms.test_in_place import member
 from tests.unit.plan.others import PKI, Others, kubeadms, kubesprays
 from tests.unit.texts.test_unit import KUBESPRAY
 
 if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
+    from nornir_etcd.plan.desired import Desired
 
 
 def change(**data: object) -> tuple[MemberState, Desired]:
@@ -29,7 +30,7 @@ def change(**data: object) -> tuple[MemberState, Desired]:
     one = member(KUBESPRAY, etcd_preset="found", etcd_deploy_mode="systemd", **data)
     cluster = Cluster("example", (one,))
     names = frozenset({one.name})
-    return one, Desired(cluster, {one.name: kept(one)}, names, frozenset({"version"}), NOW)
+    return one, desired_by(UPGRADE, cluster, {one.name: kept(one)}, names, NOW)
 
 
 def told(**data: object) -> str:

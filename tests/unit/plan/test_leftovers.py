@@ -12,12 +12,10 @@ from nornir_etcd.model.observation import SpareFile
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.data.leftovers import leftovers, room_remedy
 from nornir_etcd.plan.data.restore import restore_token
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.planner import plan
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import found, host, status
+from tests.unit.commands import BACKUP, RESTORE, desired_by, plan_of
 from tests.unit.plan.test_maintenance import MIB, cluster, planned
-from tests.unit.plan.test_restore import BACKUP
 
 if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
@@ -55,8 +53,8 @@ def test_preflight_and_restore_name_them() -> None:
     remedies = {(finding.code, finding.subject): finding.remedy for finding in fitness.check(facts)}
     assert remedies["preflight.space", "master-1"].startswith(DELETE)
     restoration = BACKUP._replace(token=restore_token(state, BACKUP, "1"))
-    desired = Desired(world.cluster, world.expected, frozenset(), frozenset({"data"}), NOW, restoration=restoration)
-    assert DELETE in plan(desired, world.seen, world.store).refusals[0]
+    desired = desired_by(RESTORE, world.cluster, world.expected, frozenset(), NOW).with_inputs(restoration)
+    assert DELETE in plan_of(RESTORE, desired, world.seen, world.store).refusals[0]
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import given
@@ -15,17 +16,21 @@ from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo
 from nornir_etcd.model.observation import Volume
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data.maintenance import step_refusal
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.members.leaders import spread
-from nornir_etcd.plan.planner import plan
+from nornir_etcd.plan.data.backup_reason import OwnBackups
+from nornir_etcd.plan.data.maintenance import Maintenance, step_refusal
+from nornir_etcd.plan.members.leaders import Leaders, spread
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import endpoint, found, host, status
+from tests.unit.commands import MAINTAIN, MOVE_LEADER, desired_by, plan_of
 from tests.unit.plan.test_apiserver_endpoints import OWN
 from tests.unit.plan.test_restarts import ALL, with_apiservers
+
+if TYPE_CHECKING:
+    from nornir_etcd.plan.desired import Desired
+    from nornir_etcd.run.command import Command
 
 MIB = 2**20
 QUOTA = 2048
@@ -42,19 +47,21 @@ def cluster(total: int, in_use: int, *, size: int = 3, alarm: bool = False, worl
     return world
 
 
-def desired(world: World, **options: object) -> Desired:
-    return Desired(world.cluster, world.expected, world.names, frozenset({"space", "leader"}), NOW)._replace(**options)
+def desired(world: World, *inputs: object, command: Command = MAINTAIN, **options: object) -> Desired:
+    return desired_by(command, world.cluster, world.expected, world.names, NOW).with_inputs(*inputs)._replace(**options)
 
 
-def planned(world: World, **options: object) -> Plan:
-    result = plan(desired(world, **options), world.seen or world.observe(), world.store)
+def planned(world: World, *inputs: object, command: Command = MAINTAIN, **options: object) -> Plan:
+    result = plan_of(
+        command, desired(world, *inputs, command=command, **options), world.seen or world.observe(), world.store
+    )
     assert all(len(wave) == 1 for wave in result.waves)
     assert not (result.steps and result.refusals)
     return result
 
 
-def ids(world: World, **options: object) -> list[str]:
-    return [step.id for step in planned(world, **options).steps]
+def ids(world: World, *inputs: object, **options: object) -> list[str]:
+    return [step.id for step in planned(world, *inputs, **options).steps]
 
 
 def test_nothing_is_due_in_a_normal_cluster() -> None:
@@ -66,7 +73,7 @@ def test_the_leader_is_last_and_hands_over_first() -> None:
     assert ids(world) == IN_TURN
     assert planned(world).steps[0].reason == "700 MiB of 1000 MiB are free (70 %) (a follower)"
     assert ids(world, scope=frozenset({"master-3"})) == ["master-3/defragment"]
-    assert ids(world, leaders={"master-2": "why"}) == [*IN_TURN, "master-2/make-leader"]
+    assert ids(world, Leaders({"master-2": "why"})) == [*IN_TURN, "master-2/make-leader"]
 
 
 @examples(200)
@@ -74,7 +81,7 @@ def test_the_leader_is_last_and_hands_over_first() -> None:
 def test_it_defragments_exactly_if_verify_warns(total: int, percent: int) -> None:
     world = cluster(total, total * percent // 100)
     warns = found(world, "member.db.fragmentation").severity == "warning"
-    assert ("master-1/defragment" in ids(world, is_compacted_by_clients=True)) == warns
+    assert ("master-1/defragment" in ids(world, Maintenance(is_compacted_by_clients=True))) == warns
 
 
 @pytest.mark.parametrize(
@@ -202,7 +209,7 @@ def test_only_the_members_own_addresses_refuse_clients(flag: str, addresses: lis
 
 def test_a_full_database_is_saved_compacted_and_defragmented_before_the_alarm_ends() -> None:
     world = cluster(QUOTA, QUOTA, alarm=True)
-    assert ids(world, backups=(NOW,)) == [*COMPACTION, *IN_TURN, "master-2/disarm-nospace"]
+    assert ids(world, OwnBackups((NOW,))) == [*COMPACTION, *IN_TURN, "master-2/disarm-nospace"]
     assert {step.revision for step in planned(world).steps if step.action in {"compact", "defragment"}} == {5000}
     assert "select all" in planned(world, scope=frozenset({"master-1"})).refusals[0]
     stays = step_refusal(planned(world).steps[-1], cluster_state(world.cluster, world.seen), desired(world))
@@ -223,7 +230,7 @@ def test_revisions_are_only_dropped_near_the_quota_and_if_nothing_else_does_it()
     world = cluster(1700, 1700)
     assert ids(world) == [*COMPACTION, *IN_TURN]
     assert planned(world).steps[1].revision == 4000
-    assert ids(cluster(1600, 1600)) == ids(world, is_compacted_by_clients=True) == []
+    assert ids(cluster(1600, 1600)) == ids(world, Maintenance(is_compacted_by_clients=True)) == []
     assert ids(world, scope=frozenset({"master-1"})) == []
     endpoint(world, "master-1", hash=HashKv(1, 5000, 3001))
     assert ids(world) == [], "there are not twice as many as it keeps"
@@ -235,13 +242,12 @@ def test_revisions_are_only_dropped_near_the_quota_and_if_nothing_else_does_it()
 def test_the_leader_moves_to_a_healthy_voter_also_while_a_member_is_down() -> None:
     world = deployed()
     world[3].up = False
-    options = {"allowed": frozenset({"leader"})}
-    assert ids(world, **options, leaders={"master-1": "why"}) == ["master-1/make-leader"]
-    assert ids(world, **options, leaders={"master-2": "why"}) == []
-    assert "expected a healthy voter" in planned(world, **options, leaders={"master-3": "why"}).refusals[0]
+    assert ids(world, Leaders({"master-1": "why"}), command=MOVE_LEADER) == ["master-1/make-leader"]
+    assert ids(world, Leaders({"master-2": "why"}), command=MOVE_LEADER) == []
+    assert "expected a healthy voter" in planned(world, Leaders({"master-3": "why"}), command=MOVE_LEADER).refusals[0]
     world[3].up = True
     world.entries["master-3"] = replace(world.entry(world[3]), is_learner=True)
-    assert "expected a healthy voter" in planned(world, **options, leaders={"master-3": "why"}).refusals[0]
+    assert "expected a healthy voter" in planned(world, Leaders({"master-3": "why"}), command=MOVE_LEADER).refusals[0]
 
 
 @examples(300)

@@ -14,6 +14,7 @@ from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.step import Step
 from nornir_etcd.texts import unit
 from tests.unit.builders import NOW, World, deployed
+from tests.unit.commands import UPGRADE
 
 if TYPE_CHECKING:
     from nornir_etcd.model.observation import HostObservation
@@ -140,7 +141,7 @@ def test_the_service_of_another_tool_is_left_alone_without_its_settings() -> Non
 
 def test_a_cluster_is_moved_before_an_upgrade() -> None:
     world = served_by_services(1)
-    planned = world.plan(allowed=frozenset({"version"}))
+    planned = world.plan(command=UPGRADE)
     expected = f"etcd_deploy_mode: expected systemd, since {UNIT} starts etcd, found manifest"
     assert planned.refusals == (f"master-1: {expected}; correct it, or run `nornir-etcd deploy` first",)
 

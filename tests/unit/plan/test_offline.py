@@ -12,7 +12,8 @@ from nornir_etcd.model.observation import FileState, Kubelet, Manifests
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.offline.base import StartReading, tools_of
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.data.maintenance import hosts_to_stop, step_refusal
+from nornir_etcd.plan.data.backup_reason import OwnBackups
+from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, step_refusal
 from nornir_etcd.plan.data.offline import stop_obstacle
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
@@ -38,7 +39,7 @@ def obstacle(world: World, text: str | None) -> str:
 def test_free_space_is_only_worth_a_restart_if_that_is_asked_and_a_backup_comes_first() -> None:
     assert ids(old()) == []
     assert "accept" in planned(old()).notes[0]
-    assert ids(old(), accept_restart=True, backups=(NOW,)) == ["master-1/save-backup", *STOPS]
+    assert ids(old(), Maintenance(accept_restart=True), OwnBackups((NOW,))) == ["master-1/save-backup", *STOPS]
 
 
 def test_a_full_database_is_repaired_unasked() -> None:
@@ -60,9 +61,9 @@ def test_one_or_two_members_need_accepted_downtime(size: int) -> None:
 
 def test_one_member_that_may_not_start_again_refuses_a_whole_repair_but_not_the_others_free_space() -> None:
     starts = {"master-3": Unknown("no route")}
-    (refusal,) = planned(old(full=True), starts=starts).refusals
+    (refusal,) = planned(old(full=True), Maintenance(starts=starts)).refusals
     assert refusal.endswith("it is not known whether it would start again: no route")
-    assert ids(old(), accept_restart=True, starts=starts) == ["master-1/save-backup", STOPS[0], *STOPS[2:]]
+    assert ids(old(), Maintenance(accept_restart=True, starts=starts)) == ["master-1/save-backup", STOPS[0], *STOPS[2:]]
 
 
 def test_a_member_that_went_back_to_an_old_release_since_the_plan_is_not_defragmented_while_it_runs() -> None:
@@ -165,9 +166,12 @@ def test_what_systemd_shows_keeps_a_service_running(line: str, cause: str) -> No
 
 def test_a_service_gets_a_missing_tool_only_from_the_programs_that_the_inventory_names() -> None:
     starts = {"master-3": StartReading.parse(SERVICE)}
-    assert "set etcd_programs" in planned(old(full=True, etcd_deploy_mode="systemd"), starts=starts).refusals[0]
+    assert (
+        "set etcd_programs"
+        in planned(old(full=True, etcd_deploy_mode="systemd"), Maintenance(starts=starts)).refusals[0]
+    )
     world = old(full=True, etcd_deploy_mode="systemd", etcd_programs="/srv/etcd")
-    assert ids(world, starts=starts)[:3] == ["master-3/pull-image", *COMPACTION]
+    assert ids(world, Maintenance(starts=starts))[:3] == ["master-3/pull-image", *COMPACTION]
     assert "found none" in obstacle(world, SERVICE), "right before the stop, it must be there"
 
 

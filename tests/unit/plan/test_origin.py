@@ -15,11 +15,12 @@ from nornir_etcd.plan.deployment import origin
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
-from tests.unit.builders import DEPLOY, Node, World, deployed, differ
+from tests.unit.builders import Node, World, deployed, differ
+from tests.unit.commands import CERTS, DEPLOY, MEMBERS, RECOVER, RESTORE, ROTATE, UPGRADE
 from tests.unit.simulation.truth import KUBEADM
 
 if TYPE_CHECKING:
-    from nornir_etcd.plan.desired import Difference
+    from nornir_etcd.run.command import Command
 
 UNIT = "0::/system.slice/etcd.service"
 DOCKER = f"0::/docker/{'d' * 64}"
@@ -76,15 +77,15 @@ def test_a_manifest_of_kubeadm_is_refused_with_the_command_that_adopts_it() -> N
     assert "run `nornir-etcd adopt root@192.0.2." in refused
 
 
-@pytest.mark.parametrize("allowed", ["manifests", "version", "members", "data", "quorum"])
-def test_data_of_another_volume_is_not_looked_for_at_its_former_path(allowed: Difference) -> None:
+@pytest.mark.parametrize("command", [DEPLOY, UPGRADE, MEMBERS, RESTORE, RECOVER])
+def test_data_of_another_volume_is_not_looked_for_at_its_former_path(command: Command) -> None:
     world = deployed()
     assert world[2].manifest is not None
     world[2].manifest = re.sub(r"(\n +path: .?)/var/lib/etcd", r"\1/data/etcd", world[2].manifest)
     expected = "etcd_data_dir: expected /data/etcd, the data directory of its etcd, found /var/lib/etcd; correct it"
-    assert world.plan(allowed=frozenset({allowed})).refusals == (f"master-2: {expected}",)
+    assert world.plan(command=command).refusals == (f"master-2: {expected}",)
     assert list(data_directory.data_refusals(world.state.member("master-2"), world.state)) == [f"master-2: {expected}"]
-    assert not world.plan(allowed=frozenset({"certificates"})).refusals  # they must not expire meanwhile
+    assert not world.plan(command=CERTS).refusals  # they must not expire meanwhile
 
 
 def test_data_that_is_lost_with_the_container_is_refused_with_a_remedy() -> None:
@@ -106,17 +107,17 @@ def test_any_other_manifest_is_left_alone(text: str) -> None:
 def test_data_without_any_file_of_ours_are_started_only_with_a_marker_on_the_host() -> None:
     world = deployed()
     bare(world[2])
-    for allowed in (DEPLOY, frozenset({"certificates"})):
-        (refusal,) = world.plan(allowed=allowed).refusals
+    for command in (DEPLOY, CERTS):
+        (refusal,) = world.plan(command=command).refusals
         assert "run `touch /etc/kubernetes/etcd.yaml.former` on the host" in refusal
     world[2].files[layout(world[2].member.settings).former] = FileState("file", 0o600, "0:0")
     assert [step.action for step in world.plan().steps if step.host == "master-2"][-1] == "start-member"
 
 
-@pytest.mark.parametrize("allowed", [DEPLOY, frozenset({"members"})])
-def test_an_address_that_the_host_does_not_have_is_refused(allowed: frozenset[Difference]) -> None:
+@pytest.mark.parametrize("command", [DEPLOY, MEMBERS])
+def test_an_address_that_the_host_does_not_have_is_refused(command: Command) -> None:
     """Of another machine, maybe: no peer finds anything wrong with it, and etcd could not listen there."""
-    planned = seen(deployed(), has_address=False, listeners=()).plan(allowed=allowed)
+    planned = seen(deployed(), has_address=False, listeners=()).plan(command=command)
     assert planned.refusals == tuple(
         f"master-{number}: etcd_address: expected an address of this host, found 192.0.2.1{number}; correct it"
         for number in (1, 2, 3)
@@ -159,7 +160,7 @@ def test_for_a_second_controller_with_an_old_folder_the_error_names_what_to_fetc
     """The host trusts two CAs, as after the first phase of a rotation; the folder has one of them."""
     world = deployed(etcd_ca="dedicated")
     old = world.store
-    (step,) = world.plan(allowed=frozenset({"certificates", "manifests", "authority"})).steps
+    (step,) = world.plan(command=ROTATE).steps
     assert step.action == "add-ca"
     world.carry_out_step(step)
     for node in world.nodes.values():

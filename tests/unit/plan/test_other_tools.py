@@ -2,21 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import pytest
 
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.model.state import cluster_state
+from nornir_etcd.plan.apiserver.planner import KubeadmConfig
 from nornir_etcd.plan.deployment.other_tools import with_kubeadm_config
-from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.settings import HostVariables
 from tests.unit.builders import NOW
-
-if TYPE_CHECKING:
-    from nornir_etcd.plan.desired import Difference
+from tests.unit.commands import command_of, desired_by
 
 CONFIGURATION = """\
 etcd:
@@ -26,7 +22,6 @@ etcd:
 imageRepository: registry.k8s.io
 kubernetesVersion: {}
 """
-VERSION: frozenset[Difference] = frozenset({"version"})
 
 
 def planned(kubernetes: str, version: str) -> Plan:
@@ -35,7 +30,8 @@ def planned(kubernetes: str, version: str) -> Plan:
     (cluster,), _ = load_clusters([HostVariables("cp1", "192.0.2.1", (("data", data),))])
     state = cluster_state(cluster, ClusterObservation(0.0, {"cp1": HostObservation("cp1")}, {}))
     config = CONFIGURATION.format(kubernetes)
-    return with_kubeadm_config(Plan(), Desired(cluster, {}, frozenset(), VERSION, NOW, kubeadm_config=config), state)
+    desired = desired_by(command_of("upgrade", update_kubeadm_config=True), cluster, {}, frozenset(), NOW)
+    return with_kubeadm_config(Plan(), desired.with_inputs(desired.get(KubeadmConfig)._replace(text=config)), state)
 
 
 def test_a_version_that_kubeadm_cannot_start_is_refused_before_anything_changes() -> None:

@@ -16,6 +16,7 @@ from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import ABSENT, World, deployed, make_cluster
 from tests.unit.checks.seen import DEAD, OK, UNKNOWN, endpoint, findings, found, host, status
+from tests.unit.commands import MEMBERS
 
 KUBEADM = {"etcd_preset": "kubeadm"}
 UNIT = "/etc/systemd/system/etcd.service"
@@ -88,7 +89,7 @@ def test_data_that_a_stopped_member_needs_is_not_to_be_moved_away() -> None:
 def test_a_member_that_is_only_stopped_keeps_its_data() -> None:
     world = deployed()
     world[3].up = False
-    (note,) = world.plan(allowed=frozenset({"members"})).notes
+    (note,) = world.plan(command=MEMBERS).notes
     assert "is not healthy, and has its data" in note
     assert "away" not in note
 

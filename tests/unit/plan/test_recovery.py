@@ -13,11 +13,10 @@ from nornir_etcd.model.ids import cluster_id, member_id
 from nornir_etcd.model.observation import DataDirectory, Disk, FileState
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.data.recovery import disk_lines
-from nornir_etcd.plan.desired import Desired, Recovery
-from nornir_etcd.plan.planner import plan
+from nornir_etcd.plan.data.recovery import Recovery, disk_lines
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import ABSENT, NOW, Node, World, deployed
+from tests.unit.commands import RECOVER, desired_by, plan_of
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -50,8 +49,8 @@ def seen(world: World, disks: dict[int, Disk | Unknown]) -> ClusterObservation:
 
 def planned(world: World, disks: dict[int, Disk | Unknown], *, gone: Collection[str] = (), again: bool = False) -> Plan:
     recovery = Recovery(frozenset(gone), again)
-    desired = Desired(world.cluster, world.expected, world.names, frozenset({"quorum"}), NOW, recovery=recovery)
-    return plan(desired, seen(world, disks), world.store)
+    desired = desired_by(RECOVER, world.cluster, world.expected, world.names, NOW).with_inputs(recovery)
+    return plan_of(RECOVER, desired, seen(world, disks), world.store)
 
 
 def actions(found: Plan) -> list[tuple[str, int]]:

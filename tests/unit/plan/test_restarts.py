@@ -17,6 +17,7 @@ from nornir_etcd.model.kubeadm_config import etcd_servers, with_etcd_servers
 from nornir_etcd.model.observation import ApiServerState, FileState
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.pki.leaf import apiserver_request
+from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.apiserver.planner import stopping_apiservers
 from nornir_etcd.plan.deployment.restart_method import restart_method
 from nornir_etcd.plan.gate.question import Question
@@ -24,6 +25,7 @@ from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, World, deployed, differ, pair
+from tests.unit.commands import APISERVERS
 from tests.unit.model.test_apiserver import KUBEADM
 from tests.unit.plan.gate.situations import ENABLED, with_host
 from tests.unit.plan.test_apiserver_endpoints import BALANCER, M1, M2, M3, OWN, with_manifest
@@ -145,7 +147,7 @@ def test_a_deploy_changes_no_endpoints_unasked(setting: str, *, is_suggested: bo
     assert stopping_apiservers(plan, state).startswith(notice) == is_suggested
     findings = [(finding.subject, finding.severity) for finding in check(ClusterFacts(state, {}, NOW))]
     assert findings == [("master-1", "advice"), ("master-2", "advice"), ("master-3", "ok")] * is_suggested
-    world.options = {"all_members": True}
+    world.inputs = (EndpointOptions(all_members=True),)
     assert changed(world.plan()) == ["master-1", "master-2"] * is_suggested
 
 
@@ -159,14 +161,13 @@ def test_with_the_setting_api_servers_get_all_members_before_one_restarts() -> N
 
 def test_the_command_needs_healthy_members_and_leaves_a_load_balancer_alone() -> None:
     world = with_apiservers(deployed(), M1, BALANCER, ALL)
-    world.options = {"all_members": True}
-    plan = world.plan(allowed=frozenset({"apiservers"}))
+    plan = world.plan(command=APISERVERS)
     assert changed(plan) == ["master-1"]
     assert plan.notes == (
         f"master-2: the API server is left alone: it uses another etcd or a load balancer ({BALANCER})",
     )
     world[3].up = False
-    assert "found master-3 not" in with_apiservers(world, M1).plan(allowed=frozenset({"apiservers"})).refusals[0]
+    assert "found master-3 not" in with_apiservers(world, M1).plan(command=APISERVERS).refusals[0]
 
 
 CONFIG = "apiVersion: kubeadm.k8s.io/{version}\netcd:\n  local: {{}}  # stays\n"

@@ -16,9 +16,8 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.progress import interrupted_hosts, source_in_progress
 from nornir_etcd.plan.data.restoration import BUMP, Restoration
 from nornir_etcd.plan.data.restore import EXCHANGE, restore_token, undo_restore
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.planner import plan
 from tests.unit.builders import NOW, Node, World, deployed, empty_store
+from tests.unit.commands import RESTORE, desired_by, plan_of
 
 if TYPE_CHECKING:
     from nornir_etcd.plan.step import Plan, Step
@@ -57,8 +56,8 @@ def running() -> World:
 
 def planned(world: World, restoration: Restoration = BACKUP, chosen: str = "1") -> tuple[Restoration, Plan]:
     restoration = restoration._replace(token=restore_token(world.state, restoration, chosen))
-    desired = Desired(world.cluster, world.expected, frozenset(), frozenset({"data"}), NOW, restoration=restoration)
-    return restoration, plan(desired, world.observe(), world.store)
+    desired = desired_by(RESTORE, world.cluster, world.expected, frozenset(), NOW).with_inputs(restoration)
+    return restoration, plan_of(RESTORE, desired, world.observe(), world.store)
 
 
 def carry_out(world: World, step: Step, token: str) -> None:

@@ -8,10 +8,10 @@ from dataclasses import replace
 import pytest
 
 from nornir_etcd.plan.deployment.extra_flags import flag_refusals
-from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.upgrade.tags import with_running_tags
 from nornir_etcd.run.preflight import preflighted
-from tests.unit.builders import DEPLOY, NOW, deployed
+from tests.unit.builders import NOW, deployed
+from tests.unit.commands import DEPLOY, desired_by
 
 IMAGE = "registry.ikubeops.local/ikubeops/etcd"
 
@@ -58,7 +58,7 @@ def test_a_version_stays_if_a_host_has_that_very_image() -> None:
 def test_no_member_is_restarted_with_a_flag_that_its_release_rejects(flags: dict[str, object], fault: str) -> None:
     world = deployed()
     world.want(etcd_extra_args=json.dumps(flags))
-    desired = Desired(world.cluster, world.expected, world.names, DEPLOY, NOW)
+    desired = desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW)
     plan, _ = preflighted(desired, world.observe(), world.plan())
     assert not plan.steps
     (refusal,) = plan.refusals
@@ -70,4 +70,4 @@ def test_a_flag_that_is_not_known_here_is_left_to_etcd() -> None:
     world.want(etcd_extra_args="{a-later-flag: 1d, log-level: debug}")
     plan = world.plan()
     assert plan.steps
-    assert flag_refusals(Desired(world.cluster, world.expected, world.names, DEPLOY, NOW), plan) == []
+    assert flag_refusals(desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW), plan) == []

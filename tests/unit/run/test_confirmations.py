@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pytest
-from nornir_etcd.run.runbook import Confirmations
 
 from nornir_etcd.plan.step import Consent
+from nornir_etcd.run.options import Confirmations
 
 NO_MARGIN = Consent("no-margin", "example", "one more failure would stop the cluster at m2: add-learner")
 REPAIR = Consent("repair", "master-3", "the data of member 3 are lost: it is removed and joins again as a learner")

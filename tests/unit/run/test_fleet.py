@@ -31,9 +31,9 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from nornir.core import Nornir
-    from nornir_etcd.run.runbook import Run
 
     from nornir_etcd.model.cluster import Cluster
+    from nornir_etcd.run.context import RunContext
 
 COUNT = 24
 
@@ -45,7 +45,7 @@ class Clusters:
         self.states: dict[str, str] = {}
         self.begun: list[str] = []
 
-    def run(self, _: Nornir, cluster: Cluster, _run: Run) -> ClusterReport:
+    def run(self, _command: object, _: Nornir, cluster: Cluster, _run: RunContext) -> ClusterReport:
         self.begun.append(cluster.name)
         state = self.states.get(cluster.name, "changed")
         name = cluster.members[0].name

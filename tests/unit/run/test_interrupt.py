@@ -23,9 +23,8 @@ from nornir_etcd.run import fleet, one_cluster
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from nornir_etcd.run.runbook import Run
-
     from nornir_etcd.model.cluster import Cluster
+    from nornir_etcd.run.context import RunContext
 
 CLUSTERS = ("east", "north", "west")
 
@@ -53,7 +52,7 @@ class Steps:
         self.begun: list[str] = []
         self.may_end = threading.Event()
 
-    def run(self, _: Nornir, cluster: Cluster, run: Run) -> ClusterReport:
+    def run(self, _command: object, _: Nornir, cluster: Cluster, run: RunContext) -> ClusterReport:
         for _number in range(3):
             if run.interrupted():
                 break

@@ -1,9 +1,8 @@
 """What the nightly job mails: changes, and failures that are new."""
 
-from nornir_etcd.report.night import PROOF
-
 from nornir_etcd.report.model import ClusterReport, Outcome, Report, StepReport, StepStatus
 from nornir_etcd.report.news import news
+from nornir_etcd.report.parts import PROOF
 from tests.unit.report import samples
 
 

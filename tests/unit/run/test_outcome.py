@@ -15,25 +15,27 @@ from nornir_etcd.etcd.answers import Alarm
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.model import StepStatus
-from nornir_etcd.run import changes, look
+from nornir_etcd.run import changes, reading
 from tests.unit.builders import World, deployed
 from tests.unit.run.test_upgrade import nornir
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Generator
 
+    from nornir_etcd.apply.waves import Turn
     from nornir_etcd.report.model import ClusterReport
 
 
 def run(monkeypatch: pytest.MonkeyPatch, world: World, effect: Callable[[], object]) -> ClusterReport:
     """Run `move-leader`, which has no checks of its own. Its steps only have this effect."""
 
-    def apply(_context: object, planned: Plan, _observation: object) -> Applied:
+    def apply(_context: object, planned: Plan, _observation: object) -> Generator[Turn, None, Applied]:
+        yield from ()
         effect()
         return Applied([step_report(step, status=StepStatus.DONE) for step in planned.steps])
 
-    monkeypatch.setattr(look, "observe", lambda *_, **__: world.observe())
-    monkeypatch.setattr(changes, "apply", apply)
+    monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
+    monkeypatch.setattr(changes, "apply_in_turns", apply)
     monkeypatch.setattr(changes, "hold_refusal", lambda *_: "")
     monkeypatch.setattr(changes, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks([])))
     monkeypatch.setattr(changes, "SETTLES", 0, raising=False)

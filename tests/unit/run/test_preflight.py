@@ -7,11 +7,10 @@ from dataclasses import replace
 import pytest
 
 from nornir_etcd.model.observation import Kubelet
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.planner import plan
 from nornir_etcd.run.preflight import preflighted
 from nornir_etcd.unknown import Unknown
-from tests.unit.builders import DEPLOY, NOW, deployed
+from tests.unit.builders import NOW, deployed
+from tests.unit.commands import DEPLOY, desired_by, plan_of
 
 DEAF = Unknown("Cannot connect to the Docker daemon")
 
@@ -30,8 +29,8 @@ def test_a_runtime_that_is_not_the_kubelets_is_reported_once_per_host(named: boo
         replace(one, settings=one.settings.model_copy(update={"container_runtime": "docker"}))
         for one in world.cluster.members
     )
-    desired = Desired(replace(world.cluster, members=members), world.expected, world.names, DEPLOY, NOW)
-    refused, _ = preflighted(desired, seen, plan(desired, seen, world.store))
+    desired = desired_by(DEPLOY, replace(world.cluster, members=members), world.expected, world.names, NOW)
+    refused, _ = preflighted(DEPLOY.preflight, desired, seen, plan_of(DEPLOY, desired, seen, world.store))
     assert [line.partition(":")[0] for line in refused.refusals] == ["master-1", "master-2", "master-3"]
     assert all("(preflight.runtime)" in line for line in refused.refusals)
     assert all(("set container_runtime" in line) is named for line in refused.refusals)

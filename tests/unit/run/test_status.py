@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nornir_etcd import WholeInventory, members_status
-from nornir_etcd.run import look
+from nornir_etcd.run import reading
 from tests.unit.builders import deployed
 from tests.unit.run.test_upgrade import nornir
 
@@ -15,8 +15,8 @@ if TYPE_CHECKING:
 
 def test_it_shows_the_members_and_changes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     world = deployed()
-    monkeypatch.setattr(look, "observe", lambda *_, **__: world.observe())
-    monkeypatch.setattr("nornir_etcd.observe.peers.observe_unlisted", lambda *_: {})
+    monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
+    monkeypatch.setattr(reading, "observe_unlisted", lambda *_: {})
     nr = nornir()
     nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
     (cluster,) = members_status(nr).clusters

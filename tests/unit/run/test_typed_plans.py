@@ -12,7 +12,7 @@ from nornir_etcd import WholeInventory, deploy, restore, upgrade
 from nornir_etcd.backups.archive import save_archive
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.run import changes, look, sources
+from nornir_etcd.run import changes, reading
 from nornir_etcd.signers.store import store_of
 from tests.unit.backups import samples
 from tests.unit.backups.test_snapshot import SNAPSHOT, WHOLE
@@ -32,13 +32,13 @@ def _hosts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """A healthy cluster on hosts with the byte order of the sample."""
     world = deployed()
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(look, "observe", lambda *_, **__: world.observe())
+    monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
     monkeypatch.setattr(type(store_of(world.cluster)), "read", lambda *_, **__: world.store)
-    monkeypatch.setattr(look, "observe_handshakes", lambda _nr, _cluster, _store, observation: observation)
+    monkeypatch.setattr(reading, "observe_handshakes", lambda _nr, _cluster, _store, observation: observation)
     monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
-    monkeypatch.setattr(changes, "observe_v2store", lambda *_: {})
+    monkeypatch.setattr("nornir_etcd.phases.upgrade.observe_v2store", lambda *_: {})
     monkeypatch.setattr(changes, "write_refusals", lambda *_: [])
-    monkeypatch.setattr(sources, "platform_of", lambda *_: "linux/s390x")
+    monkeypatch.setattr("nornir_etcd.phases.restore.platform_of", lambda *_: "linux/s390x")
     monkeypatch.setattr(Host, "open_connection", lambda *_, **__: pytest.fail("a host was contacted"))
     monkeypatch.setattr(socket.socket, "connect", lambda *_: pytest.fail("a host was contacted"))
 
@@ -78,7 +78,7 @@ def test_newest_is_the_last_backup_and_an_oversized_manifest_does_not_hide_it(tm
 
 
 def test_hosts_of_the_other_byte_order_are_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sources, "platform_of", lambda *_: "linux/amd64")
+    monkeypatch.setattr("nornir_etcd.phases.restore.platform_of", lambda *_: "linux/amd64")
     (tmp_path / "packed").write_bytes(WHOLE["gzip"])
     report = planned(file="packed")
     assert not report.plan

@@ -15,29 +15,29 @@ from nornir.core import Nornir
 from nornir.core.inventory import Defaults, Group, Groups, Host, Hosts, Inventory, ParentGroups
 from nornir.core.task import Result, Task
 from nornir.plugins.runners import SerialRunner
-from nornir_etcd.run.look import Progress
-from nornir_etcd.run.runbook import Options, Run, Runbook
 
 from nornir_etcd.apply import steps, waves
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.steps import Context
-from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.checks.selection import Selection
 from nornir_etcd.exceptions import CommandFailed, EtcdError, LocksRefused, StepFailed
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
-from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Step
+from nornir_etcd.plan.upgrade.rehearsal import Rehearsal
 from nornir_etcd.plan.upgrade.rollback import undo_manifest
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import Severity, StepStatus
-from nornir_etcd.run import changes, one_cluster
-from nornir_etcd.run import look as looks
-from nornir_etcd.run.changes import look_again, look_for_changes, planned_for
+from nornir_etcd.run import changes, one_cluster, outcome, reading, situation
+from nornir_etcd.run.context import RunContext
 from nornir_etcd.run.inventory import clusters_in
-from nornir_etcd.run.one_cluster import cluster_report, final_findings
+from nornir_etcd.run.options import Options
+from nornir_etcd.run.outcome import cluster_report
+from nornir_etcd.run.situation import Progress, Situation
 from nornir_etcd.workspace import templates
-from tests.unit.builders import NOW, UPGRADE, World, deployed, differ
+from tests.unit.builders import NOW, World, deployed, differ
+from tests.unit.commands import UPGRADE, desired_by
 from tests.unit.plan.rollout import planned
 
 if TYPE_CHECKING:
@@ -52,8 +52,6 @@ if TYPE_CHECKING:
 DONE = StepStatus.DONE
 FAILED = StepStatus.FAILED
 SKIPPED = StepStatus.SKIPPED
-
-RUNBOOK = Runbook("upgrade", UPGRADE, SUBJECTS)
 
 
 def nornir(size: int = 3, **data: Any) -> Nornir:
@@ -111,7 +109,9 @@ class Ground:
     def apply(self, pause: Callable[[str], bool] | None = None) -> Applied:
         """Carry the plan out, and return what became of it."""
         world = self.world
-        desired = Desired(world.cluster, world.expected, world.names, UPGRADE, NOW, backups=world.backups)
+        desired = desired_by(UPGRADE, world.cluster, world.expected, world.names, NOW).with_inputs(
+            OwnBackups(world.backups)
+        )
         plan = planned(world)
         assert not plan.refusals
         announce = Announcer(None, "upgrade", world.cluster.name)
@@ -129,7 +129,7 @@ def ground(monkeypatch: pytest.MonkeyPatch) -> Ground:
     world = deployed(etcd_version="3.5.30-0")
     world.want(etcd_version="3.5.36-0")
     world.backups = (NOW,)
-    world.options = {"rehearsal": "skip"}
+    world.inputs = (Rehearsal("skip"),)
     for node in world.nodes.values():
         node.images = frozenset({node.image, node.member.settings.etcd_image})
     return Ground(monkeypatch, world)
@@ -328,14 +328,14 @@ def test_locks_that_are_lost_while_the_operator_thinks_end_the_run(ground: Groun
 
 def look(
     monkeypatch: pytest.MonkeyPatch, world: World, overrides: dict[str, str] | None = None, **data: Any
-) -> looks.Look:
+) -> Situation:
     """Return the first look of a run; the controller's folder is empty."""
-    monkeypatch.setattr(looks, "observe", lambda *_, **__: world.observe())
+    monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
     nr = nornir(**data)
     options = Options(overrides=overrides)
-    run = Run(RUNBOOK, options, world.names, False, templates(), Selection(), {})
+    run = RunContext(UPGRADE.name, options, world.names, False, templates(), Selection(), {}, changes_hosts=True)
     (cluster,), _ = clusters_in(nr.inventory, overrides)
-    return look_for_changes(nr, cluster, run, deep=True)
+    return reading.read_cluster(UPGRADE, nr, cluster, run, deep=True)
 
 
 @pytest.fixture
@@ -351,13 +351,15 @@ def test_a_long_path_advances_one_stage_per_run(monkeypatch: pytest.MonkeyPatch)
     assert [member.settings.etcd_version for member in found.cluster.members] == ["3.5.36-0"] * 3
     assert all("ikubeops/etcd:3.5.36-0" in text for text in found.desired.manifests.values())
     assert found.notes == ("stage 1 of 2: 3.4.35 -> 3.5.36 -> 3.6.14; run the same command again for the next one",)
-    assert look_again(found, deep=True).notes == found.notes, "the second look, with the locks, is at the stage"
+    assert reading.read_again(UPGRADE, found, deep=True).notes == found.notes, (
+        "the second look, with the locks, is at the stage"
+    )
 
 
 @pytest.mark.usefixtures("folder")
 def test_the_step_that_kubeadm_takes_to_3_7_is_refused_with_the_right_releases(monkeypatch: pytest.MonkeyPatch) -> None:
     found = look(monkeypatch, deployed(etcd_version="3.6.8-0"), {"etcd_version": "3.7.0-0"})
-    planned, _ = planned_for(found)
+    planned, _ = changes.Change(UPGRADE, UPGRADE.plans).planned_for(found)
     assert planned.steps == ()
     told = " ".join(planned.refusals)
     assert "upgrade to 3.6.11 or later first" in told
@@ -395,7 +397,7 @@ def test_a_stage_that_the_inventory_does_not_allow_is_refused_with_its_reason(mo
     """An image that is written out names the last stage alone."""
     image = {"etcd_image": "registry.ikubeops.local/ikubeops/etcd:3.6.14-0", "etcd_version": "3.6.14-0"}
     found = look(monkeypatch, deployed(etcd_version="3.4.35-0"), **image)
-    planned, _ = planned_for(found)
+    planned, _ = changes.Change(UPGRADE, UPGRADE.plans).planned_for(found)
     assert planned.steps == ()
     said = [line for line in planned.refusals if line.startswith("example: upgrade stage 3.5.36-0: ")]
     assert len(said) == 1
@@ -406,12 +408,13 @@ def test_a_stage_that_the_inventory_does_not_allow_is_refused_with_its_reason(mo
 def test_a_version_that_all_members_run_is_to_be_set_in_the_inventory_as_well(monkeypatch: pytest.MonkeyPatch) -> None:
     expected = "set etcd_version to 3.5.36-0 in the inventory as well: all commands use it"
     named = {"etcd_version": "3.5.36-0"}
+    unchecked = UPGRADE._replace(checks=())
     world = deployed(etcd_version="3.5.36-0")
     for inventory, shown in (({}, True), ({"etcd_version": "3.5.30-0"}, True), (named, False)):
         seen = look(monkeypatch, world, named, **inventory)
-        assert (expected in cluster_report(Progress(seen), []).notes) == shown
+        assert (expected in cluster_report(unchecked, Progress(seen)).notes) == shown
     world[1].version = "3.5.30"
-    assert expected not in cluster_report(Progress(look(monkeypatch, world, named)), []).notes, (
+    assert expected not in cluster_report(unchecked, Progress(look(monkeypatch, world, named))).notes, (
         "the upgrade is not complete"
     )
 
@@ -428,7 +431,8 @@ def test_members_that_an_upgrade_has_not_reached_are_held_to_their_own_release(
         if number < upgraded:
             world.write(node)
             world.settle()
-    findings = final_findings(look(monkeypatch, world, {"etcd_version": "3.5.36-0"}))
+    facts = look(monkeypatch, world, {"etcd_version": "3.5.36-0"}).evidence
+    findings = [finding for check in UPGRADE.checks for finding in check(facts)]
     codes = {one.code for one in findings if one.severity in (Severity.WARNING, Severity.CRITICAL)}
     assert not codes & {"manifest.drift", "flags.unequal", "member.version", "container.image", "image.digest"}
     assert ("version.skew" in codes) == (upgraded in (1, 2))
@@ -442,22 +446,24 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
     """Return a function that upgrades the cluster in memory, with locks and a controller's folder that are fakes."""
     store = SimpleNamespace(read=lambda: ground.world.store, controller_files=lambda _: {})
     saved = SimpleNamespace(lines=(), report=None)
-    for module in (looks, one_cluster):
+    for module in (reading, outcome):
         monkeypatch.setattr(module, "store_of", lambda _: store)
-    monkeypatch.setattr(looks, "observe", ground.observe)
-    monkeypatch.setattr(looks, "observe_handshakes", lambda *given: given[-1])
-    monkeypatch.setattr(looks, "named_ca", lambda *_: None)
+    monkeypatch.setattr(reading, "observe", ground.observe)
+    monkeypatch.setattr(reading, "observe_handshakes", lambda *given: given[-1])
+    monkeypatch.setattr(situation, "named_ca", lambda *_: None)
     monkeypatch.setattr(changes, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks([], ("a note",))))
     monkeypatch.setitem(steps.FUNCTIONS, Action.SAVE_BACKUP, lambda task, **_: Result(task.host, result=saved))
 
     def run(**expected: Any) -> ClusterReport:
         nr = nornir(etcd_version="3.5.36-0")
-        ground.world.options = {}
+        ground.world.inputs = ()
         (cluster,), _ = clusters_in(nr.inventory)
         dry_run = expected.get("dry_run", False)
         names = ground.world.names
-        common = Run(RUNBOOK, Options(**expected), names, dry_run, templates(), Selection(), {})
-        return one_cluster.run_cluster(nr, cluster, common)
+        common = RunContext(
+            UPGRADE.name, Options(**expected), names, dry_run, templates(), Selection(), {}, changes_hosts=True
+        )
+        return one_cluster.run_cluster(UPGRADE, nr, cluster, common)
 
     return run
 

@@ -28,13 +28,12 @@ from nornir_etcd.model.manifest import image_of, render
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan.desired import Desired, Difference, Renewal, Rotation
-from nornir_etcd.plan.planner import plan
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepStatus
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
-from tests.unit.builders import DEPLOY, NOW, SILENT, STARTING, TEMPLATE, UPGRADE, World, bring_up, full_store
+from tests.unit.builders import NOW, SILENT, STARTING, TEMPLATE, World, bring_up, full_store
+from tests.unit.commands import CERTS, DEPLOY, MEMBERS, UPGRADE, command_of, desired_by, plan_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -236,13 +235,13 @@ class Truth(World):
             self.rest(command.dying)
 
     def _rounds(self) -> str:
-        allowed: frozenset[Difference] = {
-            "certs": frozenset({"certificates"}),
-            "force": frozenset({"certificates"}),
-            "rotate": frozenset({"certificates", "manifests", "authority"}),
+        described = {
+            "certs": CERTS,
+            "force": command_of("certs_renew", force=True),
+            "rotate": command_of("certs_rotate_ca", clients_trust_new=True, clients_use_new=True, force=True),
             "upgrade": UPGRADE,
-            "members": frozenset({"members"}),
-        }.get(self.command.name, DEPLOY)  # type: ignore[assignment]  # of literals
+            "members": MEMBERS,
+        }.get(self.command.name, DEPLOY)
         applied = Applied()
         cluster = self.believed()
         for _ in range(ROUNDS):
@@ -253,12 +252,8 @@ class Truth(World):
                     one.name: render(one, cluster, template=TEMPLATE, trusted=trusted) for one in cluster.members
                 }
             seen = self.observe()
-            renewal = Renewal(force=self.command.name == "force")
-            rotation = Rotation(True, True, True)
-            desired = Desired(
-                cluster, expected, self.names, allowed, NOW, renewal=renewal, rotation=rotation,
-            )  # fmt: skip
-            planned = plan(desired, seen, self.store)
+            desired = desired_by(described, cluster, expected, self.names, NOW)
+            planned = plan_of(described, desired, seen, self.store)
             faults = preflight.preflight(
                 ClusterFacts(cluster_state(cluster, seen), {}, NOW), preflight.concern(desired, planned)
             )

@@ -12,7 +12,6 @@ from nornir_etcd.apply import waves
 from nornir_etcd.apply.steps import Context, step_report
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.gate.dangers import DANGERS
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.steps import gated
@@ -20,7 +19,8 @@ from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepStatus
-from tests.unit.builders import DEPLOY, NOW
+from tests.unit.builders import NOW
+from tests.unit.commands import DEPLOY, desired_by
 from tests.unit.plan.gate.situations import FOLLOWER, LEADER, OTHER, SITUATIONS, cluster, observed, with_probe
 
 if TYPE_CHECKING:
@@ -67,7 +67,7 @@ def refusal(step: Step, world: World, seen: ClusterObservation) -> str:
         begun.extend(wave)
         applied.steps += [step_report(each, status=StepStatus.DONE) for each in wave]
 
-    desired = Desired(world.cluster, world.expected, world.names, DEPLOY, NOW)
+    desired = desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW)
     context = Context(None, desired, Announcer(None, "any"), lambda: "")  # type: ignore[arg-type]  # no host is reached
     with (
         patch.object(waves, "observe_for_gate", lambda *_, **__: seen),

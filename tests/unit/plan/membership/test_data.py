@@ -10,6 +10,7 @@ from nornir_etcd.etcd.answers import HashKv, MemberInfo
 from nornir_etcd.plan.members.order import ACTIONS
 from tests.unit.builders import ABSENT, EMPTY, World, deployed, differ
 from tests.unit.checks.seen import found as finding
+from tests.unit.commands import CERTS, MEMBERS, command_of
 
 STRANGER = MemberInfo(0x77, "old-4", ("https://192.0.2.99:2380",), ("https://192.0.2.99:2379",), is_learner=False)
 
@@ -180,13 +181,13 @@ def test_a_member_of_another_version_is_joined_by_nobody() -> None:
     said = world.refusals()
     assert "master-1: etcd_version: expected 3.5.30-0, found 3.5.16; run `nornir-etcd upgrade --to 3.5.30-0`" in said
     assert "master-4" not in said
-    assert world.plan(allowed=frozenset({"members"})).refusals == tuple(said.splitlines())
+    assert world.plan(command=MEMBERS).refusals == tuple(said.splitlines())
 
 
 def test_certificates_are_still_renewed_if_membership_differs() -> None:
     world = deployed()
     world.more = (STRANGER,)
-    assert not world.plan(allowed=frozenset({"certificates"})).refusals
+    assert not world.plan(command=CERTS).refusals
 
 
 def behind() -> World:
@@ -219,7 +220,7 @@ def test_a_member_that_is_down_with_an_older_release_starts_with_that_of_the_oth
 def test_a_member_is_repaired_during_an_upgrade() -> None:
     world = behind()
     world[3].hash = HashKv(1, 7, 3)
-    planned = world.plan(allowed=frozenset({"members"}))
+    planned = world.plan(command=MEMBERS)
     assert {f"master-3/{action}" for action in ACTIONS["add"]} <= {step.id for step in planned.steps}
     assert "run `nornir-etcd members apply --hosts" in finding(world, "cluster.hash", "example").remedy
 
@@ -235,7 +236,7 @@ def test_no_member_starts_with_an_older_release_than_the_others_run(found: str) 
     assert finding(world, "member.version").remedy == f"{remedy}, and run `nornir-etcd upgrade`"
     world[3].data = ABSENT
     world[3].up = False
-    assert said in world.plan(allowed=frozenset({"members"})).refusals[0]
+    assert said in world.plan(command=MEMBERS).refusals[0]
 
 
 def test_an_upgrade_that_a_power_failure_has_interrupted_is_continued_by_the_start() -> None:
@@ -297,6 +298,6 @@ def test_a_first_start_may_be_of_any_version() -> None:
 
 
 def test_what_verify_may_act_on_is_nothing() -> None:
-    world = deployed()
-    differ(world[1])
-    assert not world.plan(allowed=frozenset()).steps
+    verify = command_of("verify")
+    assert verify.plans is None
+    assert not verify.changes_hosts

@@ -11,13 +11,14 @@ from hypothesis import strategies as st
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.model.observation import DataDirectory
 from tests.effort import APART, examples
-from tests.unit.builders import ABSENT, DEPLOY, EMPTY, differ
-from tests.unit.plan.joining import MEMBERS, End, Kill, Numbers, World, assert_there, run, through
+from tests.unit.builders import ABSENT, EMPTY, differ
+from tests.unit.commands import DEPLOY, MEMBERS
+from tests.unit.plan.joining import End, Kill, Numbers, World, assert_there, run, through
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from nornir_etcd.plan.desired import Difference
+    from nornir_etcd.run.command import Command
 
 FOREIGN = MemberInfo(0xF0, "backup", ("https://192.0.2.200:2380",), ("https://192.0.2.200:2379",), is_learner=True)
 
@@ -82,7 +83,7 @@ def all_at_once() -> World:
     return world
 
 
-SCENARIOS: dict[str, tuple[Callable[[], World], frozenset[Difference]]] = {
+SCENARIOS: dict[str, tuple[Callable[[], World], Command]] = {
     "1 to 3": (lambda: grow(1, 3), MEMBERS),
     "3 to 5": (lambda: grow(3, 5), MEMBERS),
     "1 to 3 by deploy": (lambda: grow(1, 3), DEPLOY),
@@ -106,22 +107,20 @@ kills = st.lists(
 
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_undisturbed_it_comes_to_the_inventory_and_a_second_run_does_nothing(name: str) -> None:
-    make, allowed = SCENARIOS[name]
+    make, command = SCENARIOS[name]
     world = make()
-    assert run(world, None, allowed) == End("done")
-    assert_there(world, allowed)
+    assert run(world, None, command) == End("done")
+    assert_there(world, command)
     done = len(world.done)
-    assert run(world, None, allowed) == End("done")
+    assert run(world, None, command) == End("done")
     assert len(world.done) == done
 
 
-def killed_everywhere(
-    make: Callable[[], World], allowed: frozenset[Difference], *, acts: bool
-) -> Iterator[tuple[World, int]]:
+def killed_everywhere(make: Callable[[], World], command: Command, *, acts: bool) -> Iterator[tuple[World, int]]:
     """Yield worlds in which a run was ended, one for each part of each step before which it may be."""
     for after in range(0, 1000, APART):
         world = make()
-        if run(world, Kill(after, acts=acts), allowed).how != "killed":
+        if run(world, Kill(after, acts=acts), command).how != "killed":
             assert after > 1
             return
         yield world, after
@@ -132,10 +131,10 @@ def killed_everywhere(
 @pytest.mark.parametrize("acts", [True, False], ids=["kubelets act", "kubelets sleep"])
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_a_controller_killed_once_at_every_boundary_and_within_every_step_resumes(name: str, *, acts: bool) -> None:
-    make, allowed = SCENARIOS[name]
-    for world, after in killed_everywhere(make, allowed, acts=acts):
-        assert run(world, None, allowed) == End("done"), after
-        assert_there(world, allowed)
+    make, command = SCENARIOS[name]
+    for world, after in killed_everywhere(make, command, acts=acts):
+        assert run(world, None, command) == End("done"), after
+        assert_there(world, command)
 
 
 def test_a_host_that_is_not_cleared_yet_is_reported_as_such() -> None:
@@ -155,13 +154,13 @@ def test_a_host_that_is_not_cleared_yet_is_reported_as_such() -> None:
 @pytest.mark.parametrize("leads", [3, 4])
 def test_the_leader_is_stopped_or_removed_only_when_another_one_leads(name: str, leads: int) -> None:
     """The world asserts that, at each step."""
-    make, allowed = SCENARIOS[name]
+    make, command = SCENARIOS[name]
     world = make()
     world.leads = f"master-{leads}"
     led = world.leader == world.leads
     gone = {("remove-member", False), ("update-peer-url", False)}
-    assert run(world, None, allowed) == End("done")
-    assert_there(world, allowed)
+    assert run(world, None, command) == End("done")
+    assert_there(world, command)
     affected = {step.host for step in world.done if (step.action, step.peer_url == "") in gone}
     moved_away = [step.host for step in world.done if step.action == "move-leader"]
     assert moved_away == ([f"master-{leads}"] if led and f"master-{leads}" in affected else [])
@@ -172,17 +171,17 @@ def test_the_leader_is_stopped_or_removed_only_when_another_one_leads(name: str,
 def test_however_often_it_is_killed_the_same_command_resumes(
     name: str, killed: list[Kill], order: bool, leads: int
 ) -> None:
-    make, allowed = SCENARIOS[name]
+    make, command = SCENARIOS[name]
     world = make()
     world.certificates_first = order
     world.leads = f"master-{leads}"
-    assert through(world, tuple(killed), allowed) == End("done")
-    assert_there(world, allowed)
+    assert through(world, tuple(killed), command) == End("done")
+    assert_there(world, command)
 
 
 # A host on which the member never comes up.
 
-BROKEN: dict[str, tuple[Callable[[], World], frozenset[Difference], str]] = {
+BROKEN: dict[str, tuple[Callable[[], World], Command, str]] = {
     "1 to 3": (lambda: grow(1, 3), MEMBERS, "master-2"),
     "3 to 5": (lambda: grow(3, 5), MEMBERS, "master-4"),
     "3 to 5 by deploy": (lambda: grow(3, 5), DEPLOY, "master-4"),
@@ -191,11 +190,11 @@ BROKEN: dict[str, tuple[Callable[[], World], frozenset[Difference], str]] = {
 FAILS = ["without data", "with data", "before it has published", "when it has published"]
 
 
-def broken(name: str, fails: str) -> tuple[World, frozenset[Difference], dict[int, MemberInfo]]:
-    make, allowed, host = BROKEN[name]
+def broken(name: str, fails: str) -> tuple[World, Command, dict[int, MemberInfo]]:
+    make, command, host = BROKEN[name]
     world = make()
     world.fails[host] = fails
-    return world, allowed, dict(world.live)
+    return world, command, dict(world.live)
 
 
 def assert_as_before(world: World, live: dict[int, MemberInfo], host: str) -> None:
@@ -208,18 +207,18 @@ def assert_as_before(world: World, live: dict[int, MemberInfo], host: str) -> No
 @pytest.mark.parametrize("fails", FAILS)
 @pytest.mark.parametrize("name", BROKEN)
 def test_a_learner_that_does_not_come_up_is_removed_again_and_the_cluster_is_as_before(name: str, fails: str) -> None:
-    world, allowed, live = broken(name, fails)
+    world, command, live = broken(name, fails)
     host = BROKEN[name][2]
-    end = run(world, None, allowed)
+    end = run(world, None, command)
     assert end.how == "failed"
     assert host in end.why
     assert_as_before(world, live, host)
     assert [step.action for step in world.done if step.host == host][-2:] == ["set-data-aside", "remove-member"]
-    assert run(world, None, allowed) == end, "the same command does the same"
+    assert run(world, None, command) == end, "the same command does the same"
     assert_as_before(world, live, host)
     world.fails.clear()
-    assert run(world, None, allowed) == End("done"), "and when the host is mended, it joins"
-    assert_there(world, allowed)
+    assert run(world, None, command) == End("done"), "and when the host is mended, it joins"
+    assert_there(world, command)
 
 
 @pytest.mark.costly
@@ -229,13 +228,13 @@ def test_a_learner_that_does_not_come_up_is_removed_again_and_the_cluster_is_as_
 def test_a_withdrawal_that_is_ended_anywhere_is_taken_up_by_the_same_command(
     name: str, fails: str, *, acts: bool
 ) -> None:
-    _, allowed, live = broken(name, fails)
-    for world, after in killed_everywhere(lambda: broken(name, fails)[0], allowed, acts=acts):
-        assert run(world, None, allowed).how == "failed", after
+    _, command, live = broken(name, fails)
+    for world, after in killed_everywhere(lambda: broken(name, fails)[0], command, acts=acts):
+        assert run(world, None, command).how == "failed", after
         assert_as_before(world, live, BROKEN[name][2])
         world.fails.clear()
-        assert run(world, None, allowed) == End("done"), after
-        assert_there(world, allowed)
+        assert run(world, None, command) == End("done"), after
+        assert_there(world, command)
 
 
 @pytest.mark.costly
@@ -245,12 +244,12 @@ def test_a_withdrawal_that_is_ended_anywhere_is_taken_up_by_the_same_command(
 def test_a_host_that_is_repaired_while_its_learner_is_withdrawn_joins(name: str, fails: str, *, acts: bool) -> None:
     """What comes up late, and has no manifest any more, must not be made a voter."""
     for after in range(0, 100, APART):
-        world, allowed, _ = broken(name, fails)
-        end = run(world, Kill(after, acts=acts), allowed)
+        world, command, _ = broken(name, fails)
+        end = run(world, Kill(after, acts=acts), command)
         world.fails.clear()
         world.come_up_late(BROKEN[name][2])
-        assert run(world, None, allowed) == End("done"), after
-        assert_there(world, allowed)
+        assert run(world, None, command) == End("done"), after
+        assert_there(world, command)
         if end.how != "killed":
             return
 
@@ -261,29 +260,29 @@ def test_a_host_that_is_repaired_while_its_learner_is_withdrawn_joins(name: str,
 def test_however_often_a_join_that_fails_is_killed_it_is_withdrawn_or_resumed(
     name: str, fails: str, first: list[Kill], later: list[Kill]
 ) -> None:
-    world, allowed, live = broken(name, fails)
-    assert through(world, tuple(first), allowed).how == "failed"
+    world, command, live = broken(name, fails)
+    assert through(world, tuple(first), command).how == "failed"
     assert_as_before(world, live, BROKEN[name][2])
     for kill in later:
-        run(world, kill, allowed)
+        run(world, kill, command)
     world.fails.clear()
-    assert through(world, (), allowed) == End("done")
-    assert_there(world, allowed)
+    assert through(world, (), command) == End("done")
+    assert_there(world, command)
 
 
 # What is nobody's business.
 
 
-@pytest.mark.parametrize("allowed", [MEMBERS, DEPLOY], ids=["members", "deploy"])
+@pytest.mark.parametrize("command", [MEMBERS, DEPLOY], ids=["members", "deploy"])
 @pytest.mark.parametrize("numbers", [(1, 2, 3), (1, 2, 3, 6)], ids=["alone", "beside a new host"])
-def test_members_that_the_inventory_does_not_name_stay(numbers: Numbers, allowed: frozenset[Difference]) -> None:
+def test_members_that_the_inventory_does_not_name_stay(numbers: Numbers, command: Command) -> None:
     world = World(5, numbers)
     live = dict(world.live)
-    run(world, None, allowed)
+    run(world, None, command)
     assert live.items() <= world.live.items()
 
 
-@pytest.mark.parametrize("allowed", [MEMBERS, DEPLOY], ids=["members", "deploy"])
+@pytest.mark.parametrize("command", [MEMBERS, DEPLOY], ids=["members", "deploy"])
 @pytest.mark.parametrize(
     "data",
     [
@@ -292,13 +291,11 @@ def test_members_that_the_inventory_does_not_name_stay(numbers: Numbers, allowed
     ],
     ids=["no data of etcd's", "another cluster's"],
 )
-def test_a_host_with_other_data_is_refused_and_nothing_is_touched(
-    data: DataDirectory, allowed: frozenset[Difference]
-) -> None:
+def test_a_host_with_other_data_is_refused_and_nothing_is_touched(data: DataDirectory, command: Command) -> None:
     world = grow(3, 5)
     world[5].data = world.untouched["master-5"] = data
     live = dict(world.live)
-    end = run(world, None, allowed)
+    end = run(world, None, command)
     assert end.how == "refused"
     assert "master-5" in end.why
     assert world.live == live
@@ -316,27 +313,27 @@ def test_a_former_member_comes_back_only_by_members_apply_and_its_data_are_kept(
     assert_there(world, MEMBERS)
 
 
-@pytest.mark.parametrize("allowed", [MEMBERS, DEPLOY], ids=["members", "deploy"])
+@pytest.mark.parametrize("command", [MEMBERS, DEPLOY], ids=["members", "deploy"])
 @pytest.mark.parametrize("numbers", [(1, 2, 3, 4), (1, 2, 4)], ids=["beside it", "in its place"])
 def test_a_host_with_a_copy_of_a_members_data_is_refused_and_nothing_is_touched(
-    numbers: tuple[int, ...], allowed: frozenset[Difference]
+    numbers: tuple[int, ...], command: Command
 ) -> None:
     world = World(3, numbers)
     data = world[3].data
     assert isinstance(data, DataDirectory)
     world[4].data = world.untouched["master-4"] = data._replace()
     live = dict(world.live)
-    end = run(world, None, allowed)
+    end = run(world, None, command)
     assert end.how == "refused"
     assert "master-4" in end.why
     assert world.live == live
     assert not world.done
 
 
-@pytest.mark.parametrize("allowed", [MEMBERS, DEPLOY], ids=["members", "deploy"])
-def test_nobody_is_added_beside_a_foreign_learner(allowed: frozenset[Difference]) -> None:
+@pytest.mark.parametrize("command", [MEMBERS, DEPLOY], ids=["members", "deploy"])
+def test_nobody_is_added_beside_a_foreign_learner(command: Command) -> None:
     world = World(3, (1, 2, 3, 4), foreign=(FOREIGN,))
-    end = run(world, None, allowed)
+    end = run(world, None, command)
     assert end.how == "refused"
     assert "is a learner" in end.why or "is live and not in the inventory" in end.why
     assert not world.done

@@ -11,15 +11,15 @@ from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo, MemberStatus
 from nornir_etcd.model.ids import bootstrap_ids
 from nornir_etcd.model.observation import ClusterObservation, DataDirectory, EndpointObservation
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.plan import planner
-from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.members.planner import member_lines, plan_members
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import EMPTY, NOW, World, deployed
+from tests.unit.commands import MEMBERS, desired_by, plan_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from nornir_etcd.plan.desired import Desired
     from nornir_etcd.plan.step import Plan
 
 OLD = MemberInfo(0x77, "old", ("https://192.0.2.99:2380",), ("https://192.0.2.99:2379",), is_learner=False)
@@ -49,7 +49,7 @@ def grown(*new: int, size: int = 3) -> World:
 
 def expected(world: World, *names: str) -> Desired:
     """Return what is expected of the hosts of these names, or of all."""
-    return Desired(world.cluster, world.expected, frozenset(names) or world.names, frozenset({"members"}), NOW)
+    return desired_by(MEMBERS, world.cluster, world.expected, frozenset(names) or world.names, NOW)
 
 
 def plan(world: World, **unlisted: EndpointObservation) -> Plan:
@@ -313,7 +313,7 @@ def test_who_owns_data_that_are_moved_away_does_not_matter() -> None:
     hosts = {name: replace(host, data_owners=frozenset({995})) for name, host in observation.hosts.items()}
     strict = {name: text.replace("add:\n", "drop:\n") for name, text in world.expected.items()}
     wanted = expected(world)._replace(manifests=strict)
-    assert not planner.plan(wanted, replace(observation, hosts=hosts), world.store).refusals
+    assert not plan_of(MEMBERS, wanted, replace(observation, hosts=hosts), world.store).refusals
 
 
 def test_a_corrupt_alarm_alone_is_reported_and_repairs_nobody() -> None:

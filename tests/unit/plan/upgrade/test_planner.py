@@ -13,19 +13,19 @@ from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment.releases import downgrade_refusal, tag_of
-from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.planner import FRESH, judge_upgrade
 from nornir_etcd.plan.upgrade.rollback import by_hand, undo_manifest
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import NOT_READ, Unknown
-from tests.unit.builders import NOW, UPGRADE, World, deployed, empty_store
+from tests.unit.builders import NOW, World, deployed, empty_store
+from tests.unit.commands import MEMBERS, ROTATE, UPGRADE, desired_by
 from tests.unit.plan.rollout import End, planned, run
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from nornir_etcd.plan.desired import Difference
+    from nornir_etcd.run.command import Command
 
 OLD = "3.5.30-0"
 NEW = "3.5.36-0"
@@ -66,7 +66,7 @@ def steps(world: World, *scope: str) -> list[str]:
 
 def refused(world: World, scope: Collection[str] | None = None, *, accept_downtime: bool = False) -> str:
     """Return the planner's own refusals, without those of preflight."""
-    found = world.plan(scope, allowed=UPGRADE, accept_downtime=accept_downtime)
+    found = world.plan(scope, command=UPGRADE, accept_downtime=accept_downtime)
     assert found.refusals
     return "\n".join(found.refusals)
 
@@ -202,7 +202,7 @@ def test_a_backup_is_saved_from_a_healthy_member_if_no_leader_is_known() -> None
         assert not isinstance(one.status, Unknown)
         seen.endpoints[name] = one._replace(status=one.status._replace(leader=99))
     world.seen = seen
-    assert world.plan(allowed=UPGRADE).steps[0].id == "master-1/save-backup"
+    assert world.plan(command=UPGRADE).steps[0].id == "master-1/save-backup"
 
 
 def test_only_the_hosts_that_differ_are_changed() -> None:
@@ -443,7 +443,7 @@ def test_an_only_member_that_lost_its_data_is_not_waited_for() -> None:
 def test_every_refusal_and_every_warning_is_reported_once() -> None:
     world = upgrading(3, "3.5.16-0", "3.6.11-0")
     world.auth = True
-    found = world.plan(allowed=UPGRADE)
+    found = world.plan(command=UPGRADE)
     assert len(found.refusals) == 1
     assert "3.5.32 or later beside 3.6" in found.refusals[0]
     assert "master-1, master-2, master-3" in found.refusals[0]
@@ -483,21 +483,21 @@ def test_files_that_differ_on_a_host_are_refused_with_the_runbook() -> None:
     said = refused(world)
     assert said.startswith("example: certificates: expected nothing to do, found master-1: ")
     assert said.endswith("; run `nornir-etcd certs` first")
-    assert world.plan({"master-3"}, allowed=UPGRADE).steps, "what is not selected is not looked at"
+    assert world.plan({"master-3"}, command=UPGRADE).steps, "what is not selected is not looked at"
 
 
 def test_a_host_that_cannot_be_asked_is_refused_only_if_it_is_selected() -> None:
     world = upgrading()
     world[3].error = Unknown("master-3: no SSH session")
     assert "master-3: no SSH session" in refused(world)
-    assert ids(world.plan({"master-1"}, allowed=UPGRADE)) == ["1/upgrade-member"]
+    assert ids(world.plan({"master-1"}, command=UPGRADE)) == ["1/upgrade-member"]
 
 
 def test_each_stage_of_a_long_path_is_judged_as_an_upgrade_of_its_own() -> None:
     world = upgrading(3, "3.4.35-0", "3.6.14-0")
     seen = world.observe()
     way = judge_upgrade(
-        Desired(world.cluster, world.expected, world.names, UPGRADE, NOW), cluster_state(world.cluster, seen)
+        desired_by(UPGRADE, world.cluster, world.expected, world.names, NOW), cluster_state(world.cluster, seen)
     ).stages
     assert way == (Version(3, 4, 35), Version(3, 5, 36), Version(3, 6, 14))
     assert "go in stages, each a change of its own: 3.4.35 -> 3.5.36 -> 3.6.14" in refused(world)
@@ -511,7 +511,7 @@ def test_a_stage_is_the_image_that_hosts_have() -> None:
         node.images |= {node.member.settings.etcd_image.replace("3.6.14-0", tag)}
     seen = world.observe()
     stop = judge_upgrade(
-        Desired(world.cluster, world.expected, world.names, UPGRADE, NOW), cluster_state(world.cluster, seen)
+        desired_by(UPGRADE, world.cluster, world.expected, world.names, NOW), cluster_state(world.cluster, seen)
     ).stages[1]
     assert stop == Version(3, 5, 34)
     assert tag_of(cluster_state(world.cluster, seen), stop) == "3.5.34-3"
@@ -736,10 +736,8 @@ def test_a_member_that_is_put_back_is_changed_by_another_target() -> None:
     assert {node.version for node in world.nodes.values()} == {"3.5.34"}
 
 
-@pytest.mark.parametrize(
-    "allowed", [UPGRADE, frozenset({"members"}), frozenset({"certificates", "manifests", "authority"})]
-)
-def test_a_cluster_that_only_the_controller_cannot_ask_is_not_called_unhealthy(allowed: frozenset[Difference]) -> None:
+@pytest.mark.parametrize("command", [UPGRADE, MEMBERS, ROTATE])
+def test_a_cluster_that_only_the_controller_cannot_ask_is_not_called_unhealthy(command: Command) -> None:
     """It has no client certificate, and "mend it" would be said of what is in order."""
     world = deployed(etcd_ca="dedicated")
     seen = world.observe()
@@ -748,6 +746,6 @@ def test_a_cluster_that_only_the_controller_cannot_ask_is_not_called_unhealthy(a
     for name, endpoint in seen.endpoints.items():
         seen.endpoints[name] = endpoint._replace(**nothing)  # type: ignore[arg-type]  # by name
     world.seen = seen
-    assert world.plan(allowed=allowed).refusals == (
+    assert world.plan(command=command).refusals == (
         f"example: expected members that answer, found that the controller cannot ask them: {why.reason}",
     )

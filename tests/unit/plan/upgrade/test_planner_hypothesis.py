@@ -11,7 +11,8 @@ from hypothesis import strategies as st
 from nornir_etcd.model.manifest import image_of
 from nornir_etcd.plan.step import Plan
 from tests.effort import examples
-from tests.unit.builders import UPGRADE, World, deployed
+from tests.unit.builders import World, deployed
+from tests.unit.commands import UPGRADE
 from tests.unit.plan.rollout import End, Kill, lines, planned, run
 
 if TYPE_CHECKING:
@@ -226,7 +227,7 @@ def test_a_plan_has_every_selected_member_once_or_a_reason(
     for number in down:
         if number <= size:
             world[number].up = False
-    found = world.plan(allowed=UPGRADE, accept_downtime=downtime)
+    found = world.plan(command=UPGRADE, accept_downtime=downtime)
     if world.running == world.names:
         assert {step.host for step in found.steps if step.action == "upgrade-member"} == world.names
     else:

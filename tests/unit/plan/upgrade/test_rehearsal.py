@@ -6,20 +6,25 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.manifest import command_flags
-from nornir_etcd.plan.upgrade.rehearsal import flags_for_copy
+from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
+from nornir_etcd.plan.upgrade.rehearsal import Rehearsal, flags_for_copy
 from nornir_etcd.texts.unit import joined
 from tests.unit.builders import deployed, manifests
+from tests.unit.commands import UPGRADE, command_of
 from tests.unit.plan.rollout import planned
 from tests.unit.plan.test_restarts import OWN, with_apiservers
 from tests.unit.plan.upgrade.test_planner import done, upgrading
 
 if TYPE_CHECKING:
+    from nornir_etcd.run.command import Command
     from tests.unit.builders import World
 
+REHEARSE = command_of("upgrade", rehearse_only=True)
 
-def waves(world: World, **options: object) -> list[str]:
-    world.options = options
-    plan = planned(world)
+
+def waves(world: World, *inputs: object, command: Command = UPGRADE) -> list[str]:
+    world.inputs = inputs
+    plan = planned(world, command=command)
     assert not plan.refusals
     return [f"{''.join(step.host[-1] for step in wave)}/{wave[0].action}" for wave in plan.waves]
 
@@ -31,12 +36,12 @@ def test_all_are_rehearsed_first_and_each_again_before_it_gives_up_anything() ->
         *("2/rehearse-again", "2/move-leader", "2/upgrade-member"),
     ]
     assert waves(done(1))[:2] == ["23/rehearse-upgrade", "3/upgrade-member"]
-    assert not [wave for wave in waves(upgrading(), rehearsal="skip") if "rehearse" in wave]
+    assert not [wave for wave in waves(upgrading(), Rehearsal("skip")) if "rehearse" in wave]
 
 
 def test_no_api_server_is_changed_before_the_rehearsal() -> None:
     world = with_apiservers(upgrading(), OWN)
-    assert waves(world, all_members=True)[:4] == [
+    assert waves(world, EndpointOptions(all_members=True))[:4] == [
         *("123/rehearse-upgrade", "1/replace-etcd-servers", "1/rehearse-again", "1/upgrade-member")
     ]
 
@@ -44,13 +49,12 @@ def test_no_api_server_is_changed_before_the_rehearsal() -> None:
 def test_an_older_minor_is_rehearsed_on_converted_data_only() -> None:
     world = upgrading(3, "3.6.14-0", "3.5.36-0")
     assert waves(world)[:3] == ["2/enable-downgrade", "13/enable-downgrade", "123/rehearse-upgrade"]
-    world.options = {"rehearsal": "only"}
-    assert "only starts on data that etcd has converted" in planned(world).refusals[0]
+    assert "only starts on data that etcd has converted" in planned(world, command=REHEARSE).refusals[0]
 
 
 def test_a_rehearsal_alone_stops_nothing_and_needs_no_new_release() -> None:
-    assert waves(upgrading(), rehearsal="only") == waves(deployed(), rehearsal="only") == ["123/rehearse-upgrade"]
-    assert waves(upgrading(1), rehearsal="only") == ["1/rehearse-upgrade"]
+    assert waves(upgrading(), command=REHEARSE) == waves(deployed(), command=REHEARSE) == ["123/rehearse-upgrade"]
+    assert waves(upgrading(1), command=REHEARSE) == ["1/rehearse-upgrade"]
 
 
 def test_a_copy_gets_the_flags_that_concern_its_data_and_none_that_leads_out_of_it() -> None:
