@@ -53,10 +53,10 @@ def certs_renew(
     from nornir_etcd.checks.certificates import authorities, served
     from nornir_etcd.phases.other_tools import backups_of_others
     from nornir_etcd.plan import guards
-    from nornir_etcd.plan.certs import plan_renewal
     from nornir_etcd.plan.data.backup import backed_up
     from nornir_etcd.plan.desired import Renewal
     from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.plan.renewal import plan_renewal
     from nornir_etcd.run.command import Command, Locks
     from nornir_etcd.run.preflight import Preflight
 

@@ -52,9 +52,9 @@ def certs_rotate_ca(
     from nornir_etcd.phases.other_tools import backups_of_others
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.certificates.ca_rotation import Rotation
-    from nornir_etcd.plan.certs import plan_rotation
     from nornir_etcd.plan.data.backup import backed_up
     from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.plan.renewal import plan_rotation
     from nornir_etcd.run.command import Command
     from nornir_etcd.run.preflight import Preflight, ready_to_start
 
