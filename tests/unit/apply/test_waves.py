@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from dataclasses import replace
 from types import SimpleNamespace
-from typing import Any
+from typing import TYPE_CHECKING
 
 import pytest
 from nornir.core import Nornir
@@ -18,11 +18,17 @@ from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, _Running, error_line, step_report
 from nornir_etcd.exceptions import CommandFailed, StepFailed
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepStatus
-from tests.unit.builders import World, deployed
+from nornir_etcd.run.context import never
+from tests.unit.builders import NOW, World, deployed
+from tests.unit.commands import command_of, desired_by
 from tests.unit.report import samples
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 
 def nested(task: Task, depth: int, error: Exception) -> Result:
@@ -66,9 +72,9 @@ def test_a_member_that_was_put_back_is_not_changed_nor_is_one_that_only_got_an_i
     assert Applied(steps).changed == {"node-2", "node-4"}
 
 
-def context(**others: Any) -> Context:
+def context(interrupted: Callable[[], bool] = never) -> Context:
     """Return a run's context without hosts."""
-    return Context(None, None, Announcer(None, "deploy"), lambda: "", **others)  # type: ignore[arg-type]
+    return Context(None, None, Announcer(None, "deploy"), lambda: "", interrupted)  # type: ignore[arg-type]
 
 
 def test_a_step_that_fails_reports_when_it_started_and_how_long_it_took() -> None:
@@ -94,13 +100,15 @@ def test_a_learner_that_is_taken_back_keeps_its_data_whatever_is_purged(monkeypa
     step = Step("master-3", Action.SET_DATA_ASIDE, "it did not start")
 
     def on_hosts(chosen: Context, steps: list[Step], _: object, applied: Applied) -> None:
-        purged.append(chosen.purge)
+        purged.append(chosen.desired.get(Removal).purge)
         applied.steps += [step_report(one, status=StepStatus.DONE) for one in steps]
 
     monkeypatch.setattr(waves, "observe_for_gate", lambda *_, **__: world.observe())
     monkeypatch.setattr(waves, "withdrawal", lambda *_: (step,))
     monkeypatch.setattr(waves, "on_hosts", on_hosts)
-    run = context(purge=True)._replace(desired=SimpleNamespace(cluster=world.cluster))  # type: ignore[arg-type]
+    purging = command_of("members_apply", purge=True)
+    run = context()._replace(desired=desired_by(purging, world.cluster, world.expected, world.names, NOW))
+    assert run.desired.get(Removal).purge
     assert waves.undo(run, replace(step, action=Action.START_LEARNER), Applied([])) == ""
     assert purged == [False]
 

@@ -30,7 +30,7 @@ from nornir_etcd.plan.upgrade.rollback import undo_manifest
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import Severity, StepStatus
 from nornir_etcd.run import changes, one_cluster, outcome, reading, situation
-from nornir_etcd.run.context import RunContext
+from nornir_etcd.run.context import RunContext, never
 from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.run.options import Options
 from nornir_etcd.run.outcome import cluster_report
@@ -115,7 +115,7 @@ class Ground:
         plan = planned(world)
         assert not plan.refusals
         announce = Announcer(None, "upgrade", world.cluster.name)
-        context = Context(nornir(len(world.nodes)), desired, announce, lambda: self.lost, pause)
+        context = Context(nornir(len(world.nodes)), desired, announce, lambda: self.lost, never, pause)
         return waves.apply(context, plan, world.observe())
 
 

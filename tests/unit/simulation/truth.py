@@ -30,6 +30,7 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepStatus
+from nornir_etcd.run.context import never
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, SILENT, STARTING, TEMPLATE, World, bring_up, full_store
@@ -262,7 +263,7 @@ class Truth(World):
             if not planned.steps:
                 return "unchanged" if not applied.steps else "changed"
             announce = Announcer(None, self.command.name, self.cluster.name)
-            context = Context(None, desired, announce, lambda: "")  # type: ignore[arg-type]  # nobody is reached
+            context = Context(None, desired, announce, lambda: "", never)  # type: ignore[arg-type]  # nobody is reached
             applied.add(waves.apply(context, planned, seen))
             if applied.failed or not planned.again:
                 break

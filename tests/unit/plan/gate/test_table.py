@@ -19,6 +19,7 @@ from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepStatus
+from nornir_etcd.run.context import never
 from tests.unit.builders import NOW
 from tests.unit.commands import DEPLOY, desired_by
 from tests.unit.plan.gate.situations import FOLLOWER, LEADER, OTHER, SITUATIONS, cluster, observed, with_probe
@@ -68,7 +69,7 @@ def refusal(step: Step, world: World, seen: ClusterObservation) -> str:
         applied.steps += [step_report(each, status=StepStatus.DONE) for each in wave]
 
     desired = desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW)
-    context = Context(None, desired, Announcer(None, "any"), lambda: "")  # type: ignore[arg-type]  # no host is reached
+    context = Context(None, desired, Announcer(None, "any"), lambda: "", never)  # type: ignore[arg-type]  # no host is reached
     with (
         patch.object(waves, "observe_for_gate", lambda *_, **__: seen),
         patch.object(waves, "on_hosts", on_hosts),
