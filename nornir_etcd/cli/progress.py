@@ -191,6 +191,8 @@ class ProgressProcessor:
                     self._picture.console.out(harmless(f"note: {event.cluster}: {event.text}"), highlight=False)
             if event.event == "step-started":
                 self._changing |= not event.step.endswith(HARMLESS)
+            if event.event in {"step-started", "step-finished"}:
+                self._show_own_step(event)
             if event.event == "step-progress":
                 arrived = self._transfers[event.host].shown(event.done, event.total)
                 self._picture.draw(event.host, [*self._doing[event.host], arrived])
@@ -213,6 +215,21 @@ class ProgressProcessor:
                 count.remaining.discard(event.step)
                 count.done += 1
             self._picture.count(event.cluster, count)
+
+    def _show_own_step(self, event: Event) -> None:
+        """Show or remove a step of a user's runbook. Only its event names it: `LABELS` does not have its task."""
+        name = event.step.removeprefix(f"{event.host}/")
+        if not event.host or name in LABELS:
+            return
+        label = harmless(" ".join(name.split()))
+        doing = self._doing[event.host]
+        if event.event == "step-started":
+            doing.append(label)
+        elif label in doing:
+            doing.remove(label)
+        else:
+            return
+        self._picture.draw(event.host, doing)
 
     def task_started(self, task: Task) -> None:
         """Count the hosts that are about to be read."""
@@ -324,7 +341,9 @@ class _Notebook(_Terminal):
     def _picture(self) -> str:
         busy = [task for task in self.tasks if task.fields["doing"]]
         lines = [escape(line) for _, line in self.standing]
-        lines += [f"<b>{escape(task.description)}</b> {task.elapsed:.0f} s  {task.fields['doing']}" for task in busy]
+        for task in busy:
+            doing = escape(task.fields["doing"], quote=False)
+            lines.append(f"<b>{escape(task.description)}</b> {task.elapsed:.0f} s  {doing}")
         return f"<pre>{chr(10).join(lines)}</pre>"
 
 

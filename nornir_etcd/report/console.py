@@ -18,11 +18,12 @@ from nornir_etcd.report import figures
 from nornir_etcd.report.attributes import member_table
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.fleet import FLEET, detailed, worst_first
-from nornir_etcd.report.model import ClusterReport, Report, Severity, StepReport
+from nornir_etcd.report.model import TASK, ClusterReport, Report, Severity, StepReport
 from nornir_etcd.report.problems import Problem, diff_hosts, headline, member_names, problems
 from nornir_etcd.report.summary import run_name, summary, wrong
 from nornir_etcd.report.table import Table as Rows
 from nornir_etcd.report.tables import cell_text
+from nornir_etcd.report.task_output import outputs, plain_lines, shortened
 from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.text import (
@@ -122,15 +123,17 @@ def _others(report: Report, shown: Sequence[ClusterReport]) -> Iterator[Text]:
         )
 
 
-def _harmless(value: object, *, keep_lines: bool = False) -> object:
-    """Return a value from the report with harmless text. Only diffs keep their line breaks."""
+def _harmless(value: object, field: str = "") -> object:
+    """Return a value from the report with harmless text. Only diffs and outputs keep their line breaks."""
     if isinstance(value, dict):
-        return {name: _harmless(part, keep_lines=name == "diff") for name, part in value.items()}
+        return {name: _harmless(part, name) for name, part in value.items()}
     if isinstance(value, list):
         return [_harmless(part) for part in value]
     if not isinstance(value, str):
         return value
-    return harmless(value if keep_lines else value.replace("\n", " "))
+    if field == "output":
+        return harmless(plain_lines(value))
+    return harmless(value if field == "diff" else value.replace("\n", " "))
 
 
 def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> RenderableType:
@@ -152,6 +155,7 @@ def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> Render
     if cluster.plan:
         full = verbose or report.dry_run
         blocks += [[_plan(cluster, full=full)], *_failures(cluster.plan, cause), *(_diffs(cluster) if full else ())]
+        blocks += _outputs(cluster, verbose=verbose)
     blocks.append([Text(f"· {note}", style="dim") for note in cluster.notes])
     minor = [problem for problem in remaining if not problem.counts and problem.severity is not Severity.OK]
     if verbose:
@@ -260,21 +264,35 @@ def table_text(table: Rows) -> str:
 
 
 def _plan(cluster: ClusterReport, *, full: bool) -> RenderableType:
-    """Show the plan. Equal steps that run on several hosts in parallel share a row, except disruptive ones."""
+    """Show the plan. Equal steps that run on several hosts in parallel share a row."""
     rows: list[list[str | Text]] = []
-    for _, group in groupby(
-        cluster.plan, lambda step: (step.status, step.action, step.reason, step.disruptive and step.id)
-    ):
-        steps = list(group)
+    for _, group in groupby(enumerate(cluster.plan), lambda numbered: _row_key(*numbered)):
+        steps = [step for _, step in group]
         step = steps[0]
         seconds = max(step.seconds for step in steps)
         duration = f" {seconds:.1f} s" if seconds >= 0.1 else ""  # noqa: PLR2004 - what one decimal shows
-        status = Text.assemble((step.status.value, STYLES[step.status.value]), (duration, "dim"))
+        status = Text.assemble((step.state, STYLES[step.state]), (duration, "dim"))
         hosts = member_names([step.host or "controller" for step in steps], cluster)
         first, *further = step.reason.split("; ")
-        why = f"{first}; and {len(further)} more (-v)" if len(further) > 1 and not full else step.reason
+        is_list = len(further) > 1 and step.action != TASK  # a command has semicolons too
+        why = f"{first}; and {len(further)} more (-v)" if is_list and not full else step.reason
         rows.append([status, step.action, hosts, f"{why}{step.margin and f'; {step.margin}'}"])
     return TableView(["plan", "step", "host", "why"], rows)
+
+
+def _row_key(number: int, step: StepReport) -> object:
+    """Return what steps in the same row have in common. Disruptive steps and users' tasks each have their own."""
+    return number if step.action == TASK else (step.status, step.action, step.reason, step.disruptive and step.id)
+
+
+def _outputs(cluster: ClusterReport, *, verbose: bool) -> Iterator[list[RenderableType]]:
+    """Yield the output of users' tasks. The bar shows where it ends, so that no line of it passes for the report's."""
+    for output in outputs(cluster):
+        text = output.text if verbose else shortened(output.text)
+        hint = "" if text == output.text else " (-v shows all)"
+        heading = Text.assemble((f"{output.hosts}: {output.title}", "bold"), (hint, "dim"))
+        lines = (Text.assemble(("│ ", "dim"), line, overflow="fold") for line in text.split("\n"))
+        yield [heading, _indented(Text("\n", overflow="fold").join(lines))]
 
 
 def _failures(plan: Sequence[StepReport], cause: str) -> Iterator[list[RenderableType]]:

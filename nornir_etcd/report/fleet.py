@@ -5,6 +5,7 @@ from collections.abc import Iterable
 
 from nornir_etcd.report.model import ClusterReport, Report, Severity
 from nornir_etcd.report.problems import URGENCY, headline
+from nornir_etcd.report.task_output import shortened
 from nornir_etcd.report.text import harmless
 
 FLEET = 20
@@ -17,7 +18,10 @@ def brief(cluster: ClusterReport) -> ClusterReport:
     """Return a report with what is wrong and what was done. It takes a tenth of the memory."""
     findings = [finding for finding in cluster.findings if finding.severity is not Severity.OK]
     members = [member.model_copy(update={"certificates": [], "disk_counters": None}) for member in cluster.members]
-    kept = {"findings": findings, "members": members, "omitted_ok": cluster.count(Severity.OK)}
+    plan = [
+        step.model_copy(update={"output": shortened(step.output)}) if step.output else step for step in cluster.plan
+    ]
+    kept = {"findings": findings, "members": members, "plan": plan, "omitted_ok": cluster.count(Severity.OK)}
     return cluster.model_copy(update=kept | {name: [] for name in ("hidden", "certificates", "mesh")})
 
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
-from nornir_etcd.report import attributes, figures, problems, summary
+from nornir_etcd.report import attributes, figures, problems, summary, task_output
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.fleet import worst_first
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Report, StepReport
@@ -80,6 +80,7 @@ def page_environment() -> Environment:
     templates.globals |= {
         "worst_first": worst_first,
         "with_details": with_details,
+        "task_output": task_output,
         "treemap": treemap,
         "usage_text": usage_text,
     }

@@ -3,8 +3,9 @@
 import re
 from xml.etree import ElementTree as ET
 
-from nornir_etcd.report.model import ClusterReport, Finding, Report, Severity, StepStatus
+from nornir_etcd.report.model import REBOOT, TASK, ClusterReport, Finding, Report, Severity, StepReport, StepStatus
 from nornir_etcd.report.summary import finding_counts, summary_line
+from nornir_etcd.report.task_output import plain_lines
 from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.text import usage_sentence
 
@@ -18,7 +19,7 @@ def to_junit(report: Report) -> str:
     Critical findings and warnings are failures of type `critical` or `warning`, because some viewers only know passed
     and failed, and a warning must not look passed. An unknown finding is an error. A finding that is waived, or that
     follows from another one, is skipped. The case `run` in each suite fails if a step failed or was refused, so that a
-    run without findings does not look successful.
+    run without findings does not look successful. Each of the users' tasks and each reboot is a case too.
     """
     suites = [_suite(report, cluster) for cluster in report.clusters]
     root = ET.Element("testsuites", name=_valid(f"nornir-etcd {report.runbook}"))
@@ -33,7 +34,9 @@ def to_junit(report: Report) -> str:
 
 
 def _suite(report: Report, cluster: ClusterReport) -> ET.Element:
-    cases = [_run_case(report, cluster), *(_finding_case(cluster, finding) for finding in cluster.findings)]
+    cases = [_run_case(report, cluster)]
+    cases += [_step_case(cluster, step) for step in cluster.plan if step.action in (TASK, REBOOT)]
+    cases += [_finding_case(cluster, finding) for finding in cluster.findings]
     suite = ET.Element("testsuite", name=_valid(cluster.name), tests=str(len(cases)))
     for name, child in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
         suite.set(name, str(sum(case.find(child) is not None for case in cases)))
@@ -59,6 +62,18 @@ def _run_case(report: Report, cluster: ClusterReport) -> ET.Element:
         reasons = [reason for reason in (cluster.error, *cluster.refusals, *errors) if reason]
         failure = ET.SubElement(case, "failure", message=_valid([*reasons, outcome][0]), type=outcome)
         failure.text = _valid("\n".join(reasons))
+    return case
+
+
+def _step_case(cluster: ClusterReport, step: StepReport) -> ET.Element:
+    subject = _valid(f"{cluster.name}.{step.host or 'controller'}")
+    case = ET.Element("testcase", classname=subject, name=_valid(step.title), time=f"{step.seconds:.3f}")
+    if step.status is StepStatus.FAILED:
+        ET.SubElement(case, "failure", message=_valid(step.error), type=step.state)
+    elif step.status is not StepStatus.DONE:
+        ET.SubElement(case, "skipped", message=step.state)
+    parts = (f"{step.state}: {step.reason}", plain_lines(step.diff), plain_lines(step.output))
+    ET.SubElement(case, "system-out").text = _valid("\n".join(filter(None, parts)))
     return case
 
 

@@ -8,10 +8,11 @@ from nornir_etcd.report.attributes import member_table
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.console import certificate_table, mesh_table
 from nornir_etcd.report.exit_codes import EXIT_CODES
-from nornir_etcd.report.figures import since
-from nornir_etcd.report.model import ClusterReport, Report, Severity, StepReport
+from nornir_etcd.report.figures import duration, since
+from nornir_etcd.report.model import REBOOT, TASK, ClusterReport, Report, Severity, StepReport
 from nornir_etcd.report.problems import Problem, diff_hosts, headline, problems
 from nornir_etcd.report.summary import run_name, summary_line, wrong
+from nornir_etcd.report.task_output import outputs
 from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.text import usage_facts, usage_sections
@@ -70,6 +71,9 @@ def _cluster(cluster: ClusterReport, now: datetime) -> Iterator[str]:
         for (action, diff), hosts in diff_hosts(cluster).items():
             yield f"{escape(hosts)}: {escape(action)}"
             yield _fenced(diff, "diff")
+        for output in outputs(cluster):
+            yield f"{escape(output.hosts)}: output of {escape(output.title)}"
+            yield _fenced(output.text, "text")
     if cluster.mesh:
         yield "### Peer ports"
         yield text_table(*mesh_table(cluster))
@@ -89,7 +93,8 @@ def _usage(usage: UsageReport) -> Iterator[str]:
 
 def _step(step: StepReport) -> list[str]:
     why = f"{step.reason}; {step.margin}" if step.margin else step.reason
-    return [step.status.value, step.action, step.host or "controller", why]
+    took = f" {duration(step.seconds)}" if step.seconds and step.action in (TASK, REBOOT) else ""
+    return [f"{step.state}{took}", step.action, step.host or "controller", why]
 
 
 def _failures(plan: Iterable[StepReport], cause: str) -> Iterator[str]:

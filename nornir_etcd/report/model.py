@@ -19,6 +19,11 @@ from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.model import MemberUsage, UsageReport
 
 SCHEMA_VERSION: Literal["1"] = "1"
+TASK = "task"
+"""The action of a step that ran a user's task. Its reason is the task's name or command."""
+REBOOT = "reboot"
+"""The action of a step that rebooted a host."""
+TITLE_LENGTH = 60
 
 
 class Severity(str, Enum):
@@ -124,6 +129,25 @@ class StepReport(Part):
     error: str = ""
     log: Annotated[list[str], Field(description="Last lines of the container's log, if the step failed")] = []
     pause_seconds: Annotated[float | None, Field(description="How long a defragmented member did not answer")] = None
+    changed: Annotated[bool | None, Field(description="Whether it changed something; null if unknown or not run")] = (
+        None
+    )
+    output: Annotated[str, Field(description="What a user's task returned, as text")] = ""
+
+    @property
+    def title(self) -> str:
+        """Its action; for a user's task, with the beginning of its name or command."""
+        if self.action != TASK:
+            return self.action
+        name = " ".join(self.reason.split())
+        return f"{TASK} {name if len(name) <= TITLE_LENGTH else f'{name[: TITLE_LENGTH - 3]}...'}"
+
+    @property
+    def state(self) -> str:
+        """Its status; `changed` or `unchanged` for a user's task that is done. Other steps only run if they must."""
+        if self.action == TASK and self.status is StepStatus.DONE and self.changed is not None:
+            return "changed" if self.changed else "unchanged"
+        return self.status.value
 
 
 class CertificateReport(Part):
@@ -256,7 +280,13 @@ class ClusterReport(Part):
     def changed(self) -> bool:
         """Whether any host was changed, or a member was removed. Backups and files on the controller do not count."""
         leaving = (step for step in self.plan if step.action in (Action.REMOVE_MEMBER, Action.CLEAR_MEMBER))
-        return any(member.changed for member in self.members) or any(step.status is StepStatus.DONE for step in leaving)
+        return bool(self.changed_hosts) or any(step.status is StepStatus.DONE for step in leaving)
+
+    @property
+    def changed_hosts(self) -> set[str]:
+        """The names of the members that were changed, also by a user's task or a reboot."""
+        steps = (step for step in self.plan if step.action in (TASK, REBOOT) and step.changed and step.host)
+        return {member.name for member in self.members if member.changed} | {step.host for step in steps}
 
     def count(self, severity: Severity) -> int:
         """Return the number of findings with this severity that count."""

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.diff import differences, to_line
 from nornir_etcd.report.figures import moment
-from nornir_etcd.report.model import ClusterReport, Report, StepReport, StepStatus
+from nornir_etcd.report.model import TASK, ClusterReport, Report, StepReport, StepStatus
 from nornir_etcd.report.night import PROOF
 from nornir_etcd.report.problems import FIGURE
 from nornir_etcd.report.text import harmless
@@ -30,7 +30,9 @@ def news(before: Report | None, after: Report) -> list[str]:
 
 
 def is_change(step: StepReport) -> bool:
-    """Whether a step changes something, and does not only save or prove a backup."""
+    """Whether a step changes something, and does not only save or prove a backup. A user's task reports it itself."""
+    if step.action == TASK:
+        return step.changed is not False and step.status is not StepStatus.SKIPPED
     return step.action not in (Action.SAVE_BACKUP, PROOF.action)
 
 
@@ -55,5 +57,5 @@ def _changes(before: Report, after: Report) -> Iterator[str]:
 
 def _failures(cluster: ClusterReport) -> dict[str, str]:
     """Return why steps have failed or were refused, by what stays the same from run to run."""
-    errors = {step.action: step.error for step in cluster.plan if step.error}
+    errors = {step.title: step.error for step in cluster.plan if step.error}
     return errors | {re.sub(FIGURE, "", refusal): refusal for refusal in cluster.refusals}

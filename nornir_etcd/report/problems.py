@@ -211,8 +211,8 @@ def diff_hosts(cluster: ClusterReport) -> dict[tuple[str, str], str]:
     hosts: defaultdict[tuple[str, str], list[str]] = defaultdict(list)
     for step in cluster.plan:
         if step.diff:
-            hosts[step.action, step.diff].append(step.host or "controller")
-    return {diff: member_names(names, cluster) for diff, names in hosts.items()}
+            hosts[step.title, step.diff].append(step.host or "controller")
+    return {diff: member_names(list(dict.fromkeys(names)), cluster) for diff, names in hosts.items()}
 
 
 def _key(finding: Finding | Cause) -> tuple[str, str]:

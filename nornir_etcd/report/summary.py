@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.model import (
+    TASK,
     ClusterReport,
     Finding,
     MemberReport,
@@ -82,12 +83,13 @@ def run_name(report: Report) -> str:
 
 def summary(report: Report) -> list[tuple[str, Severity | None]]:
     """Return the parts of the summary line, each with its severity. The first one begins with `run_name`."""
-    count = sum(member.changed for member in report.members) + sum(map(_removed, report.clusters))
+    count = sum(len(cluster.changed_hosts) + _removed(cluster) for cluster in report.clusters)
     saved = sum((step.action, step.status) == (Action.SAVE_BACKUP, StepStatus.DONE) for step in report.plan)
     changed = f", {plural(saved, 'backup')} saved" if saved and not count else f", {count or 'nothing'} changed"
     if report.dry_run:
-        changed = f", {plural(len(report.plan), 'step')} planned" if report.plan else ", nothing to change"
-    elif all(cluster.outcome is Outcome.CHECKED for cluster in report.clusters):
+        planned = sum(step.action != TASK or step.status is StepStatus.PLANNED for step in report.plan)
+        changed = f", {plural(planned, 'step')} planned" if planned else ", nothing to change"
+    elif not count and all(cluster.outcome is Outcome.CHECKED for cluster in report.clusters):
         changed = ""
     skipped = sum(cluster.outcome is Outcome.SKIPPED for cluster in report.clusters)
     changed += f", {plural(skipped, 'cluster')} not started" if skipped else ""
@@ -95,9 +97,18 @@ def summary(report: Report) -> list[tuple[str, Severity | None]]:
     is_offline = not members and all(cluster.usage for cluster in report.clusters) and report.runbook == "usage"
     return [
         (run_name(report) + ("" if is_offline else f": {healthy(report)} of {members} members healthy{changed}"), None),
+        *_task_counts(report),
         *finding_counts(report),
         (f"{(report.finished_at - report.started_at).total_seconds():.1f} s", None),
     ]
+
+
+def _task_counts(report: Report) -> list[tuple[str, Severity | None]]:
+    """Return how many of the users' tasks are done, and how many have failed. Zeros are omitted."""
+    statuses = [step.status for step in report.plan if step.action == TASK]
+    severities = {StepStatus.DONE: None, StepStatus.FAILED: Severity.CRITICAL}
+    counts = ((statuses.count(status), status, severity) for status, severity in severities.items())
+    return [(f"{plural(count, 'task')} {status}", severity) for count, status, severity in counts if count]
 
 
 def summary_line(report: Report) -> str:

@@ -7,9 +7,10 @@ from typing import Any, NamedTuple
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report import figures
-from nornir_etcd.report.model import CertificateReport, MemberReport, Report, StepReport
+from nornir_etcd.report.model import TASK, CertificateReport, MemberReport, Report, StepReport
 from nornir_etcd.report.problems import ordered_problems
 from nornir_etcd.report.table import Table
+from nornir_etcd.report.task_output import shortened
 from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.model import Share
 
@@ -92,6 +93,8 @@ def table_of(report: Report, name: str) -> Table:
         raise InventoryError(f"table: expected one of {', '.join(TABLES)}, found {name!r}")
     rows, columns, shown = TABLES[name]
     columns = ["cluster", *columns]
+    if name == "plan" and any(step.action == TASK for step in report.plan):
+        shown = [*shown, "changed", "output"]
     several = ["cluster"] if len(report.clusters) > 1 else []
     plain = ([_plain(row[column]) for column in columns] for row in rows(report))
     return Table(f"{name} at {figures.moment(report.finished_at)}", columns, plain, [*several, *shown])
@@ -113,4 +116,6 @@ def cell_text(column: str, value: object) -> str:
         return figures.size(value)
     if isinstance(value, float):
         return figures.duration(value)  # all are seconds
+    if isinstance(value, str) and column == "output":
+        value = shortened(value)
     return "-" if value is None else harmless(" ".join(str(value).split()))
