@@ -1,6 +1,7 @@
 """Nornir tasks. Each also works alone.
 
 Tasks whose names begin with `etcd_` only read, and run on any selection of hosts: `nr.run(task=etcd_status)`.
+`shell` runs your own command on any selection: `nr.run(task=shell, command="uptime", changes=False)`.
 
 The others carry out steps: `nr.run(task=..., cluster=cluster)`. They need the host's `Cluster`, because a filtered
 Nornir object does not have the other hosts. Otherwise, a member could be configured for a cluster that has only the
@@ -14,6 +15,7 @@ from nornir_etcd.apply.data.backup import save_backup
 from nornir_etcd.apply.data.database import save_snapshot
 from nornir_etcd.apply.deployment.await_member import await_learner, await_member, container_log, pull_image
 from nornir_etcd.apply.deployment.write import roll_back_member, write_manifest
+from nornir_etcd.apply.hosts.shell import shell
 from nornir_etcd.apply.members.change import (
     add_learner,
     disarm_corrupt_alarm,
@@ -52,6 +54,7 @@ __all__ = [
     "roll_back_member",
     "save_backup",
     "save_snapshot",
+    "shell",
     "update_peer_url",
     "upgrade_member",
     "write_apiserver_manifest",

@@ -1,0 +1,143 @@
+"""Reboots a host and waits for it. It does not ask the gate, so it is not among the public tasks."""
+
+import time
+from contextlib import suppress
+from typing import NamedTuple
+
+from nornir.core.inventory import Host
+from nornir.core.task import Result, Task
+
+from nornir_etcd.exceptions import (
+    CommandFailed,
+    CommandTimeout,
+    ConnectionLost,
+    HostKeyChanged,
+    RemoteError,
+    StepFailed,
+)
+from nornir_etcd.ssh.result import last_lines
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.script import load_scripts
+
+REBOOT_COMMAND = "if [ -d /run/systemd/system ]; then systemctl reboot; else reboot; fi"
+"""The folder exists if systemd has booted the host (sd_booted(3))."""
+
+_STARTED = ("running", "degraded", "none")
+"""The states of `systemctl is-system-running` after a boot. degraded: a unit has failed. none: there is no systemd."""
+_SCRIPT_SECONDS = 30.0
+_PAUSE_SECONDS = 1.0
+
+
+class _Boot(NamedTuple):
+    """A boot of a host, and the state of its systemd."""
+
+    id: str
+    state: str
+
+
+def reboot_host(task: Task, *, timeout: float = 600, command: str = REBOOT_COMMAND) -> Result:
+    """Reboot the host, and wait until a new login shows another boot and systemd has finished starting.
+
+    All connections of the host are closed. They open again when they are next used. A dry run does nothing.
+
+    Args:
+        task: Nornir's task.
+        timeout: seconds from the command until the host must be back.
+        command: what asks for the reboot, for /bin/sh as root.
+
+    Raises:
+        CommandFailed: the host refused the reboot.
+        StepFailed: it did not go down, did not come back, or did not finish starting.
+        RemoteError: another subclass if it could not be read before, or has another host key afterwards.
+    """
+    if task.is_dry_run():
+        return Result(task.host, result="", changed=True)
+    before = _read_boot(task)
+    started = time.monotonic()
+    try:
+        _request_reboot(task, command, before)
+    finally:
+        _close_connections(task.host)
+    while True:
+        latest = _try_login(task)
+        if isinstance(latest, _Boot) and latest.id != before.id and latest.state in _STARTED:
+            break
+        _close_connections(task.host)
+        if time.monotonic() - started > timeout:
+            raise _late(task.host.name, before, latest, timeout)
+        time.sleep(_PAUSE_SECONDS)
+    note = "; a unit has failed, see `systemctl --failed`" if latest.state == "degraded" else ""
+    return Result(task.host, result=f"back after {time.monotonic() - started:.0f} s{note}", changed=True)
+
+
+def _read_boot(task: Task) -> _Boot:
+    script = load_scripts("apply/hosts/boot.sh")
+    completed = run_script(task.host, task.nornir.config, script, deadline=_SCRIPT_SECONDS, purpose="identify the boot")
+    boot_id, _, state = completed.stdout.decode(errors="replace").strip().partition(" ")
+    return _Boot(boot_id, state)
+
+
+def _try_login(task: Task) -> _Boot | RemoteError:
+    """Return the host's boot, or why it cannot be read. A host that boots also refuses logins (pam_nologin(8))."""
+    try:
+        return _read_boot(task)
+    except HostKeyChanged:
+        raise
+    except RemoteError as error:
+        return error
+
+
+def _request_reboot(task: Task, command: str, before: _Boot) -> None:
+    """Run the command. The shutdown may end it or its session, so a failure only counts if the host stays up."""
+    try:
+        completed = run_script(
+            task.host, task.nornir.config, command, deadline=_SCRIPT_SECONDS, purpose="reboot", check=False
+        )
+    except (ConnectionLost, CommandTimeout):
+        return
+    was_killed = not 0 <= completed.exit_status <= 128  # noqa: PLR2004 - a shell reports a signal as 128 and its number
+    if completed.exit_status == 0 or was_killed:
+        return
+    latest = _try_login(task)
+    if isinstance(latest, _Boot) and latest.id == before.id and latest.state != "stopping":
+        raise CommandFailed(
+            "the reboot was refused",
+            host=task.host.name,
+            expected="exit code 0",
+            found=f"exit code {completed.exit_status}: {last_lines(completed.stderr) or 'nothing on stderr'}",
+            remedy="check what prevents it on the host, for example with `systemd-inhibit --list`",
+        )
+
+
+def _close_connections(host: Host) -> None:
+    """Close the newest first: etcd's connection runs through the tunnel, and the tunnel through the SSH session."""
+    for name in reversed(list(host.connections)):
+        with suppress(Exception):  # any plugin of the user's, whose peer is gone; Nornir forgets it before it closes it
+            host.close_connection(name)
+
+
+def _late(host: str, before: _Boot, latest: _Boot | RemoteError, timeout: float) -> StepFailed:
+    """Return the error for a host that is not back in time, from the last attempt to log in."""
+    if isinstance(latest, RemoteError):
+        return StepFailed(
+            "the host did not come back after the reboot",
+            host=host,
+            expected=f"an SSH login within {timeout:g} s",
+            found=": ".join(filter(None, (latest.thing, latest.found))),
+            remedy="look at its console",
+        )
+    if latest.id == before.id:
+        return StepFailed(
+            "the host did not go down for the reboot",
+            host=host,
+            expected=f"another boot within {timeout:g} s",
+            found="that it is still shutting down" if latest.state == "stopping" else "the same boot",
+            remedy="it may still reboot; check `systemctl list-jobs` on it before you stop another member",
+        )
+    return StepFailed(
+        "the host has rebooted, but has not finished starting",
+        host=host,
+        expected=f"systemd to be running within {timeout:g} s",
+        found=f"the state {latest.state}",
+        remedy="check `systemctl list-jobs` on it",
+    )

@@ -1,0 +1,50 @@
+"""The task `shell`, with a real sshd."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from nornir.core import Nornir
+from nornir.core.inventory import Defaults, Groups, Hosts, Inventory
+from nornir.plugins.runners import SerialRunner
+
+from nornir_etcd.exceptions import CommandFailed, CommandTimeout
+from nornir_etcd.tasks import shell
+from tests import proc
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from conftest import Server
+
+
+def result_of(sshd: Server, command: str, *, dry_run: bool = False, **options: Any) -> Any:
+    nr = Nornir(Inventory(Hosts({"node-1": sshd.host()}), Groups(), Defaults()), runner=SerialRunner())
+    nr.data.dry_run = dry_run
+    return nr.run(task=shell, command=command, sudo=False, **options)["node-1"][0]
+
+
+def test_a_failure_keeps_the_output_out_of_the_error(sshd: Server) -> None:
+    result = result_of(sshd, r"cat; echo secret; printf '\377\n' >/dev/stderr; exit 3")
+    assert (result.failed, result.exit_code, result.result) == (True, 3, "secret\n\ufffd\n")
+    assert isinstance(result.exception, CommandFailed)
+    assert "secret" not in str(result.exception)
+
+
+def test_long_output_keeps_its_end_and_a_daemon_does_not_delay_it(sshd: Server) -> None:
+    result = result_of(sshd, "sleep 20 & seq 3000000; exit 1", accept=(1,), timeout=15)
+    assert (result.failed, result.changed) == (False, True)
+    assert result.result.endswith("\n3000000\n")
+    assert result.result.partition("\n")[0].endswith("earlier bytes left out]")
+
+
+def test_the_deadline_also_ends_children_in_other_sessions(sshd: Server) -> None:
+    result = result_of(sshd, "setsid sleep 60 & echo $!; wait", timeout=2)
+    assert isinstance(result.exception, CommandTimeout)
+    assert not proc.runs(int(result.result))
+
+
+def test_a_dry_run_only_runs_what_changes_nothing(sshd: Server, tmp_path: Path) -> None:
+    assert result_of(sshd, f"touch {tmp_path}/ran", dry_run=True).exit_code is None
+    assert not (tmp_path / "ran").exists()
+    assert result_of(sshd, "echo read", dry_run=True, changes=False).result == "read\n"
