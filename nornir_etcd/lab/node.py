@@ -20,6 +20,15 @@ READY_TIMEOUT = 60
 WIPE_TIMEOUT = 60
 SSH = 22
 HTTPS = 443
+# What happens after a host has shut down for a reboot. `kill` removes what is left of it, such as its cgroups.
+_RESTART = """\
+import sys
+sys.path.insert(0, {library!r})
+from nornir_etcd.lab.node import Node
+node = {node!r}
+node.kill()
+node.boot()
+"""
 
 
 @dataclass(frozen=True)
@@ -118,15 +127,18 @@ class Node:
         self.boot()
 
     def boot(self) -> None:
-        """Switch it on. It inherits none of the caller's files or streams.
+        """Switch it on. It inherits none of the caller's files or streams. A reboot from inside switches it on again.
 
         Raises:
             LabError: it is already running, or its namespaces could not be created.
         """
         if processes.find_init(self.lab, self.name) is not None:
             raise self._error("already running; kill it first")
-        program = [sys.executable, "-I", str(Path(__file__).parent / "host/boot.py"), str(self._state_file("json"))]
-        argv = ["unshare", "--mount", "--uts", "--ipc", "--net", "--pid", *program]
+        programs = Path(__file__).parent / "host"
+        init = [sys.executable, "-I", str(programs / "boot.py"), str(self._state_file("json"))]
+        boot = ["unshare", "--mount", "--uts", "--ipc", "--net", "--pid", *init]
+        restart = [sys.executable, "-I", "-c", _RESTART.format(library=str(programs.parents[2]), node=self)]
+        argv = [sys.executable, "-IS", str(programs / "power.py"), json.dumps(boot), json.dumps(restart)]
         env = processes.marked_environment(self.lab, self.name)
         with self._state_file("log").open("ab") as log:
             process = subprocess.run(

@@ -46,6 +46,8 @@ sys.path.insert(0, {library!r})
 from nornir_etcd.lab.host.{program} import main
 main()
 """
+# For a host without systemd; see host/boot.py.
+REBOOT = "#!/bin/sh\nkill -HUP 1\n"
 SYSTEMD = Path("/lib/systemd")
 # The machine's units that a host needs. Without the others, it boots in few seconds.
 KEPT_UNITS = {"dbus.service", "dbus.socket", "systemd-journal-flush.service", "systemd-journald.service"}
@@ -140,6 +142,8 @@ def create_node(node: Node, hosts: str, delay: str, tools: list[Path]) -> None:
         if node.kubernetes:
             _install_kubernetes(disk)
         disk.save()
+    else:
+        disk.write("/usr/local/sbin/reboot", REBOOT, 0o755)
     node.install(services, {KUBERNETES: kubernetes_folder(node.lab)} if node.kubernetes else {})
 
 

@@ -6,11 +6,13 @@ host's PID 1: if it is killed, the kernel kills everything else in the host, inc
 Mounts, interfaces and addresses disappear with the last process.
 
 A host with systemd has no services here: its init becomes systemd, which finds them as units on the disk.
+Without systemd, SIGHUP asks the init for a reboot. power.py then switches the host on again.
 """
 
 import contextlib
 import json
 import os
+import signal
 import socket
 import subprocess
 import sys
@@ -25,6 +27,8 @@ RUN = {"sshd": 0o755, "lock": 0o1777, "containerd": 0o711}
 SYSTEMD = "/lib/systemd/systemd"
 DEVICES = ("full", "null", "random", "tty", "urandom", "zero")
 NETWORK_TIMEOUT = 30
+SHUTDOWN_TIMEOUT = 10
+REBOOTED = 133  # see power.py
 
 
 def main() -> None:
@@ -32,12 +36,15 @@ def main() -> None:
     spec: dict[str, Any] = json.loads(Path(sys.argv[1]).read_text(encoding="utf-8"))
     if os.fork():
         os._exit(0)
+    if os.getpid() != 1:
+        raise OSError("expected a PID namespace of its own; without one, a shutdown would reach the machine")
     os.umask(0o022)
     _mount_all(spec["root"], spec["mounts"], spec["cgroup"])
     socket.sethostname(spec["hostname"])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     if spec["cgroup"]:
         _become_systemd()
+    signal.signal(signal.SIGHUP, _shut_down)
     for log_file, argv in spec["services"].items():
         with Path(log_file).open("ab") as log:
             subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
@@ -45,6 +52,17 @@ def main() -> None:
     with contextlib.suppress(ChildProcessError):
         while True:
             os.waitpid(-1, 0)
+
+
+def _shut_down(*_: object) -> None:
+    """Ask all processes of the host to end, and end for a reboot. The kernel kills those that are left."""
+    os.kill(-1, signal.SIGTERM)
+    deadline = time.monotonic() + SHUTDOWN_TIMEOUT
+    with contextlib.suppress(ChildProcessError):
+        while time.monotonic() < deadline:
+            if os.waitpid(-1, os.WNOHANG) == (0, 0):
+                time.sleep(0.02)
+    os._exit(REBOOTED)
 
 
 def _mount_all(root: str, mounts: list[tuple[str, str, str]], cgroup: str) -> None:
@@ -128,6 +146,10 @@ def _become_systemd() -> None:
         if time.monotonic() > deadline:
             raise OSError(f"eth0: expected it within {NETWORK_TIMEOUT} s")
         time.sleep(0.01)
+    # Outside a container, a shutdown makes file systems read-only, and the host shares them with the machine. The file
+    # is for programs that lack the variable below (https://systemd.io/CONTAINER_INTERFACE).
+    Path("/run/host").mkdir()
+    Path("/run/host/container-manager").write_text("lab\n", encoding="ascii")
     # It sees its own cgroup as the root.
     argv = ["unshare", "--cgroup", SYSTEMD]
     os.execvpe(argv[0], argv, {**os.environ, "container": "lab"})  # noqa: S606 - it must be PID 1

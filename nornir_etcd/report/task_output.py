@@ -1,0 +1,44 @@
+"""What users' tasks have returned, as lines for readers. Pure: no I/O."""
+
+import re
+from collections import defaultdict
+from typing import NamedTuple
+
+from nornir_etcd.report.figures import plural
+from nornir_etcd.report.model import ClusterReport
+from nornir_etcd.report.problems import member_names
+
+LAST_LINES = 10
+"""Lines of a shortened output. It keeps the end, where programs print their result or their error."""
+LINE_LENGTH = 200
+"""Characters of each line in a shortened output."""
+
+
+class Output(NamedTuple):
+    """The output of a task, with the hosts on which it was the same."""
+
+    hosts: str
+    title: str
+    text: str
+
+
+def outputs(cluster: ClusterReport) -> list[Output]:
+    """Return each output in the plan, once if it is the same on several hosts."""
+    hosts: defaultdict[tuple[str, str], dict[str, None]] = defaultdict(dict)
+    for step in cluster.plan:
+        if step.output.strip():
+            hosts[step.title, plain_lines(step.output)][step.host or "controller"] = None
+    return [Output(member_names(list(names), cluster), title, text) for (title, text), names in hosts.items()]
+
+
+def plain_lines(output: str) -> str:
+    """Return an output with one kind of line break, and none at its end. dpkg and curl end lines with a return."""
+    return re.sub(r"\r\n?", "\n", output).strip("\n")
+
+
+def shortened(output: str) -> str:
+    """Return the last lines of an output, each of limited length, after a line that counts the others."""
+    lines = plain_lines(output).split("\n")
+    if len(lines) > LAST_LINES + 1:
+        lines = [f"[{plural(len(lines) - LAST_LINES, 'earlier line')} left out]", *lines[-LAST_LINES:]]
+    return "\n".join(line if len(line) <= LINE_LENGTH else f"{line[: LINE_LENGTH - 3]}..." for line in lines)
