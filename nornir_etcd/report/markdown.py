@@ -71,9 +71,7 @@ def _cluster(cluster: ClusterReport, now: datetime) -> Iterator[str]:
         for (action, diff), hosts in diff_hosts(cluster).items():
             yield f"{escape(hosts)}: {escape(action)}"
             yield _fenced(diff, "diff")
-        for output in outputs(cluster):
-            yield f"{escape(output.hosts)}: output of {escape(output.title)}"
-            yield _fenced(output.text, "text")
+        yield from _outputs(cluster)
     if cluster.mesh:
         yield "### Peer ports"
         yield text_table(*mesh_table(cluster))
@@ -82,6 +80,12 @@ def _cluster(cluster: ClusterReport, now: datetime) -> Iterator[str]:
         yield text_table(*certificate_table(cluster, now))
     if cluster.authority:
         yield escape(authority_line(cluster.authority))
+
+
+def _outputs(cluster: ClusterReport) -> Iterator[str]:
+    for output in outputs(cluster):
+        yield f"{escape(output.hosts)}: output of {escape(output.title)}"
+        yield _fenced(output.text, "text")
 
 
 def _usage(usage: UsageReport) -> Iterator[str]:

@@ -89,7 +89,7 @@ def summary(report: Report) -> list[tuple[str, Severity | None]]:
     if report.dry_run:
         planned = sum(step.action != TASK or step.status is StepStatus.PLANNED for step in report.plan)
         changed = f", {plural(planned, 'step')} planned" if planned else ", nothing to change"
-    elif not count and all(cluster.outcome is Outcome.CHECKED for cluster in report.clusters):
+    elif all(cluster.outcome is Outcome.CHECKED for cluster in report.clusters):
         changed = ""
     skipped = sum(cluster.outcome is Outcome.SKIPPED for cluster in report.clusters)
     changed += f", {plural(skipped, 'cluster')} not started" if skipped else ""

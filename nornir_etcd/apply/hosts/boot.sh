@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Prints what identifies this boot, and systemd's state, or "none" without systemd.
 # A container shares the kernel's boot_id with its machine, so the start time of PID 1 is part of it (proc(5), field 22).
 read -r kernel </proc/sys/kernel/random/boot_id && read -r init </proc/1/stat || exit

@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Runs a user's command, and prints "STATUS EXPIRED BYTES" and the end of its output.
 # Variables: command; hundredths: its time limit; grace: seconds between SIGTERM and SIGKILL; kept: bytes of output.
 #
@@ -60,7 +61,7 @@ for program in setsid awk mkfifo; do
 done
 folder=$(mktemp -d) || exit
 # A pipe, because `echo >/dev/stderr` would empty a file. Opening it for both directions first does not block.
-mkfifo "$folder/pipe" && printf '%s\n' "$command" >"$folder/command" || { rm -r "$folder"; exit 1; }
+{ mkfifo "$folder/pipe" && printf '%s\n' "$command" >"$folder/command"; } || { rm -r "$folder"; exit 1; }
 # shellcheck disable=SC2094
 exec 3<>"$folder/pipe" 8<"$folder/pipe" 9>"$folder/pipe" 3>&- 4>>"$folder/output" 5>"$folder/pid" 6<"$folder/command"
 rm -r "$folder"
@@ -81,7 +82,7 @@ watcher=$!
 # The command is in no list of arguments, where other users could read it.
 umask 022
 # shellcheck disable=SC2016
-setsid /bin/sh -c 'echo $$ >&5; exec 5>&-; eval "exec </dev/null; $(cat)"' sh <&6 >&9 2>&9 4>&- 6<&- 8<&- 9>&-
+(exec setsid /bin/sh -c 'echo $$ >&5; exec 5>&-; eval "exec </dev/null; $(cat)"' sh <&6 >&9 2>&9 4>&- 6<&- 8<&- 9>&-)
 status=$?
 exec 9>&-
 [ "$expired" = 1 ] || kill "$watcher"
