@@ -104,8 +104,8 @@ def test_a_public_task_is_a_nornir_task(name: str) -> None:
     assert first.name == "task"
     assert {hints["task"], hints["return"]} == {Task.__name__, Result.__name__}
     assert not {one.name for one in others} & EATEN
-    if name.startswith("etcd_"):
-        assert "cluster" not in hints, "what only reads runs on any selection"
+    if name.startswith("etcd_") or name == "shell":
+        assert "cluster" not in hints, "what needs no other member runs on any selection"
         return
     assert [one.name for one in others][:1] == ["cluster"], "a task has the whole cluster, never the selected hosts"
     assert hints["cluster"] == Cluster.__name__
