@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import atexit
 import gc
-import json
 import logging
 import os
 import re
-import shlex
 import sys
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext
@@ -158,6 +156,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
     """Run a runbook, write and print its report, and return the exit code."""
     from nornir_etcd.cli import last_run
     from nornir_etcd.cli.fleet import Lines, executor_for
+    from nornir_etcd.report.advised_commands import with_config
     from nornir_etcd.run.interruption import RunInterrupted
     from nornir_etcd.workspace import working_in
 
@@ -189,7 +188,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
             if stream.has_begun:
                 session = session._replace(output=[path for path in session.output or [] if path not in stream.paths])
             if session.config != CommonOptions().config:
-                report = _with_config(report, session.config)
+                report = with_config(report, session.config)
             if interrupted:  # its report shows nothing about the clusters
                 session = session._replace(only_changes=None)
             code = _finish(session, report, stream.failures)  # before another run may write the same files
@@ -203,15 +202,6 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
         lines = [f"internal error: {type(error).__name__}: {' '.join(str(error).split())}; see the log"]
     is_known = last_report and not last_run.is_new_failure(last_report, runbook.__name__, lines)
     return USAGE if is_known and style != "nagios" and not prompts.is_there() else _print_failure(style, USAGE, *lines)
-
-
-def _with_config(report: Report, config: Path) -> Report:
-    """Return the report with --config in the commands that it advises, so that they work in the same directory."""
-    from nornir_etcd.report.document import from_json
-
-    option = json.dumps(f" --config {shlex.quote(str(config))}")[1:-1]
-    advised = r"`nornir-etcd (?!adopt|checks)[^`]*(?=`)"
-    return from_json(re.sub(advised, lambda command: command[0] + option, report.model_dump_json()))
 
 
 def _finish(session: CommonOptions, report: Report, unwritten: Mapping[Path, str]) -> int:

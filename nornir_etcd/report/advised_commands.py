@@ -1,0 +1,38 @@
+"""Completes the commands that a report advises. Pure: no I/O."""
+
+import re
+import shlex
+from pathlib import Path
+from typing import Any, TypeVar
+
+from nornir_etcd.report.model import ClusterReport, Finding, Report, StepReport
+from nornir_etcd.report.part import Part
+
+_Part = TypeVar("_Part", bound=Part)
+
+COMMAND = r"`nornir-etcd (?!adopt|checks)[^`]*(?=`)"
+"""A command that reads a workspace, without its closing backtick."""
+ADVISING: dict[type[Part], tuple[str, ...]] = {
+    Report: ("warnings", "clusters"),
+    ClusterReport: ("refusals", "notes", "error", "plan", "findings", "hidden"),
+    StepReport: ("reason", "undo", "error"),
+    Finding: ("message", "remedy"),
+}
+"""The fields that can have advice. Diffs, logs, evidence, keys and waivers are the texts of others, and stay."""
+
+
+def with_config(report: Report, config: Path) -> Report:
+    """Return the report with --config in the commands that it advises, so that they work in the same directory."""
+    return _with_option(report, f" --config {shlex.quote(str(config))}")
+
+
+def _with_option(part: _Part, option: str) -> _Part:
+    return part.model_copy(update={name: _completed(getattr(part, name), option) for name in ADVISING[type(part)]})
+
+
+def _completed(value: str | Part | list[Any], option: str) -> object:
+    if isinstance(value, str):
+        return re.sub(COMMAND, lambda command: command[0] + option, value)
+    if isinstance(value, list):
+        return [_completed(entry, option) for entry in value]
+    return _with_option(value, option)
