@@ -292,7 +292,7 @@ def _restore_former_state(context: Context, applied: Applied, before: ClusterObs
 def _can_roll_back(failed: Step) -> bool:
     """Whether a step has replaced a manifest, or continues after one was replaced."""
     if failed.action in {Action.REPLACE_MANIFEST, Action.START_MEMBER}:
-        return not failed.diff.startswith("--- /dev/null")
+        return not failed.creates_manifest
     return failed.action in {Action.MOVE_MEMBER, Action.UPGRADE_MEMBER, Action.FINISH_UPGRADE, Action.PUT_MANIFEST_BACK}
 
 

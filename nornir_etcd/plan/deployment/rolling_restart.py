@@ -45,7 +45,7 @@ def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tup
             reason = moves.move_reason(member)
         elif member.has_data:
             reason = "the member is down and its manifest differs" if diff else "its service is stopped"
-        step = Step(member.name, action, reason, diff=diff)
+        step = Step(member.name, action, reason, diff=diff, creates_manifest=member.manifest is None)
         if state.life == "live" and member.has_data:
             refused = refused or stop_refusal(member, state)
             if not member.is_surely_down:
@@ -143,7 +143,8 @@ def rolling(
             reason = "replaces the Ansible role's manifest"
         margin = str(margin_without(member, by_then))
         reason = f"{reason} ({role})"
-        waves.append((Step(member.name, member_action, reason, disruptive=True, margin=margin, diff=diff),))
+        step = Step(member.name, member_action, reason, disruptive=True, margin=margin, diff=diff)
+        waves.append((replace(step, creates_manifest=member.manifest is None),))
     return waves, list(filter(None, refusals))
 
 
