@@ -1,22 +1,20 @@
-"""Renders and reads the text that starts a member, in any form. Pure: the caller reads the template and writes."""
+"""Reads and compares the text that starts a member, in any form, and has its template's variables. Pure: no I/O."""
 
 from __future__ import annotations
 
 import difflib
 import hashlib
 import re
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
-from functools import cache, lru_cache
+from collections.abc import Callable
+from contextlib import suppress
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
-
-import jinja2
 
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.flags import server_flags
 from nornir_etcd.etcd.urls import CLIENT_PORT, METRICS_PORT, PEER_PORT, host_in, url_host, urls_in
 from nornir_etcd.etcd.versions import live_path, ready_path
-from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
+from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.forms import reader_of, static_pod, systemd
 from nornir_etcd.forms.static_pod import StaticPod
 from nornir_etcd.forms.systemd import Service
@@ -26,6 +24,7 @@ from nornir_etcd.texts import yaml_text
 from nornir_etcd.texts.arguments import Hidden
 
 if TYPE_CHECKING:
+    from nornir_etcd.forms.base import Form
     from nornir_etcd.model.cluster import Cluster, Member
 
 TEMPLATE = StaticPod.template
@@ -54,25 +53,15 @@ class FirstStart(NamedTuple):
     joining: bool = False
 
 
-@cache
-def template_environment() -> jinja2.Environment:
-    """Return the shared Jinja2 environment for manifests, with the filters `quote` and `flag`."""
-    env = jinja2.Environment(
-        undefined=jinja2.StrictUndefined,
-        keep_trailing_newline=True,
-        trim_blocks=True,
-        lstrip_blocks=True,
-        autoescape=False,  # noqa: S701 - the output is YAML; every value is quoted by a filter of our own
-    )
-    env.filters["quote"] = yaml_text.quoted
-    env.filters["flag"] = StaticPod.flag_word
-    return env
+def template_filters(form: type[Form]) -> dict[str, Callable[..., str]]:
+    """Return the filters for the template of a form. Every value passes one, so that it stays one value."""
+    return {"quote": yaml_text.quoted, "flag": form.flag_word}
 
 
-def context(
+def template_variables(
     member: Member, cluster: Cluster, *, trusted: bytes | None, first_start: FirstStart | None = None
 ) -> dict[str, Any]:
-    """Return the template's variables. Also for `template_string(jinja_env=environment(), **context(...))`.
+    """Return the template's variables.
 
     Args:
         member: the member that the manifest is for.
@@ -100,44 +89,8 @@ def context(
         "ready_path": ready_path(version),
         "live_path": live_path(version),
         "startup_path": live_path(version),
+        **member.form.template_values,
     }
-
-
-def render(
-    member: Member, cluster: Cluster, *, template: str, trusted: bytes | None, first_start: FirstStart | None = None
-) -> str:
-    """Return a member's text. The same input always gives the same bytes.
-
-    Args:
-        member: the member that the manifest is for.
-        cluster: its cluster.
-        trusted: see `context`.
-        template: the template's text (`workspace.templates`).
-        first_start: see `context`.
-
-    Raises:
-        InventoryError: the template is invalid, or lacks something that `require_safeguards` requires.
-    """
-    values = context(member, cluster, trusted=trusted, first_start=first_start)
-    form = member.form
-    with template_errors(member, form.template):
-        text = form.completed(_compiled(template, form.flag_word).render(values, **form.template_values))
-    require_safeguards(text, member, trusted)
-    return text
-
-
-@contextmanager
-def template_errors(member: Member, name: str) -> Iterator[None]:
-    """Raise the errors of a template with this name as `InventoryError`, in one line."""
-    try:
-        yield
-    except NornirEtcdError:
-        raise
-    except Exception as error:  # compiled Jinja code can raise anything
-        line = f" line {error.lineno}" if isinstance(error, jinja2.TemplateSyntaxError) else ""
-        is_too_deep = isinstance(error, (RecursionError, SyntaxError))  # Python's limits for frames and for blocks
-        cause = "its blocks, brackets or macros are nested too deeply" if is_too_deep else one_line(error)
-        raise InventoryError(f"{member.name}: template {name}{line}: {cause}") from error
 
 
 def fingerprint(trusted: bytes | None) -> str:
@@ -265,13 +218,6 @@ def _diff(old: str | None, new: str, path: str) -> str:
 def _without_secrets(text: str) -> str:
     """Return a text without the values of passwords. Some files with an environment have them for etcd's clients."""
     return re.sub(_SECRETS, r"\1***", text)
-
-
-@lru_cache(maxsize=8)
-def _compiled(template: str, flag_word: Callable[[object, str], str]) -> jinja2.Template:
-    environment = template_environment().overlay()
-    environment.filters = {**environment.filters, "flag": flag_word}
-    return environment.from_string(template)
 
 
 def _listen_urls(address: str) -> tuple[str, str]:

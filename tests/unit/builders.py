@@ -30,7 +30,7 @@ from nornir_etcd.etcd.versions import DOWNGRADES, Version, version_or_none
 from nornir_etcd.model.apiserver import ApiServer, expected_flags
 from nornir_etcd.model.cluster import Cluster, Member, load_clusters, quorum
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
-from nornir_etcd.model.manifest import image_of, render
+from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.observation import (
     ApiServerState,
     ClockOffset,
@@ -59,6 +59,7 @@ from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.signers.content import Pair, StoreContent
 from nornir_etcd.unknown import Maybe, Unknown
+from tests.unit.rendered import render
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping

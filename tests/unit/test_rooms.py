@@ -205,7 +205,7 @@ def test_the_lab_knows_nothing_of_the_rest_and_only_the_command_line_knows_the_l
         ("rich", {"cli", "report"}),
         ("typer", {"cli", "lab"}),
         ("nornir_utils", {"cli"}),
-        ("nornir_jinja2", {"apply"}),
+        ("nornir_jinja2", {"rendering"}),
     ],
 )
 def test_a_library_is_known_to_its_rooms_alone(thing: str, rooms: set[str]) -> None:

@@ -1,10 +1,8 @@
 """A member's manifest or unit: writes the expected one, or restores the previous one."""
 
-import logging
 import time
 
 from nornir.core.task import Result, Task
-from nornir_jinja2.plugins.tasks import template_string
 
 from nornir_etcd.apply.deployment.await_member import await_member, not_started
 from nornir_etcd.apply.deployment.take_out import next_manifest, restart_taken_out
@@ -13,7 +11,6 @@ from nornir_etcd.earlier_names import accepts_earlier_keywords
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model import manifest as manifests
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.expected_text import expected_text
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.new_texts import started_text
 from nornir_etcd.model.observation import ClusterObservation
@@ -21,6 +18,7 @@ from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, Layout
 from nornir_etcd.model.state import is_healthy
 from nornir_etcd.observe.connect import ask_again
 from nornir_etcd.plan.deployment.ansible_role import is_roles
+from nornir_etcd.rendering.expected import expected_text
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import Item, MakeDirectory, RewriteFile, WriteFile
 from nornir_etcd.ssh.run import run_script
@@ -74,8 +72,7 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
     member = member_state(task, cluster, observation)
     paths = member.paths
     if planned is None:
-        states = [MemberState.of(peer, observation.hosts[peer.name]) for peer in cluster.members] if observation else []
-        text = _expected_text(task, member, cluster, first_start, states)
+        text = _expected_text(task, member, cluster, observation, first_start)
     else:
         text = completed(planned, member, cluster, first_start)
     diff = manifests.restart_diff(member.manifest, text, paths.manifest)
@@ -144,25 +141,20 @@ def _expected_text(
     task: Task,
     member: MemberState,
     cluster: Cluster,
+    observation: ClusterObservation | None,
     first_start: manifests.FirstStart | None,
-    states: list[MemberState],
 ) -> str:
-    """Return the member's expected text. Nornir renders the template of a static Pod that this program builds."""
-    trusted = store_of(cluster).read().trusted
-    texts = templates(workspace_folder(task.host.defaults.data))
-    if member.form.template != manifests.TEMPLATE or member.paths.foreign:
-        return expected_text(member, cluster, templates=texts, trusted=trusted, first_start=first_start, members=states)
-    rendered = task.run(
-        task=template_string,
-        name=f"Render {member.paths.manifest}",
-        severity_level=logging.DEBUG,
-        template=texts[manifests.TEMPLATE],
-        jinja_env=manifests.template_environment(),
-        **manifests.context(member, cluster, trusted=trusted, first_start=member.kept_first_start or first_start),
+    """Return the text that a plan would show, for a task that is called without one."""
+    members = [MemberState.of(peer, observation.hosts[peer.name]) for peer in cluster.members] if observation else []
+    return expected_text(
+        task.nornir,
+        member,
+        cluster,
+        templates=templates(workspace_folder(task.host.defaults.data)),
+        trusted=store_of(cluster).read().trusted,
+        first_start=first_start,
+        members=members,
     )
-    text: str = rendered[0].result
-    manifests.require_safeguards(text, member, trusted)
-    return text
 
 
 def _kept_manifests(member: MemberState, observation: ClusterObservation | None) -> list[Item]:

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.apply.deployment import await_member, write
-from nornir_etcd.model.expected_text import expected_text
 from nornir_etcd.model.manifest import FirstStart, starts_alike
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.workspace import templates
 from tests.unit.builders import authority, deployed, make_cluster
+from tests.unit.rendered import expected_text
 
 if TYPE_CHECKING:
     from nornir_etcd.model.cluster import Cluster

@@ -12,12 +12,12 @@ from hypothesis import strategies as st
 from nornir_etcd.checks.deployment.drift import BACKUP, check
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members.membership import MEMBERS
-from nornir_etcd.model.manifest import render
 from nornir_etcd.model.observation import FileState, HostDetails, Manifests
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, TEMPLATE, World, authority, deployed, differ, make_cluster
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, findings, host
+from tests.unit.rendered import render
 
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 KEY = "/etc/kubernetes/pki/etcd/etcd-key.pem"

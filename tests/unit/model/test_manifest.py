@@ -6,7 +6,6 @@ import hashlib
 from pathlib import Path
 from typing import Any
 
-import jinja2
 import pytest
 import yaml
 from hypothesis import given
@@ -20,15 +19,13 @@ from nornir_etcd.model.manifest import (
     TEMPLATE,
     FirstStart,
     command_flags,
-    context,
     first_start_of,
     manifest_diff,
-    render,
-    template_environment,
 )
 from nornir_etcd.settings import HostVariables, load_settings
 from nornir_etcd.workspace import templates
 from tests.unit.builders import make_cluster
+from tests.unit.rendered import render
 
 SHIPPED = templates(Path("/nowhere"))[TEMPLATE]
 
@@ -330,13 +327,6 @@ def test_a_broken_template_is_refused_in_one_line(template: str, complaint: str)
     assert str(error.value).startswith("node-1: template etcd.yaml.j2")
     assert complaint in str(error.value)
     assert "\n" not in str(error.value)
-
-
-def test_a_nornir_task_renders_the_same_with_environment_and_context() -> None:
-    of = cluster()
-    template = template_environment().from_string(SHIPPED)
-    assert template.render(host=object(), **context(of.members[0], of, trusted=b"a CA")) == text_of(of)
-    assert isinstance(template_environment(), jinja2.Environment)
 
 
 @pytest.mark.parametrize(

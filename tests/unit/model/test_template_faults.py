@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.model.manifest import TEMPLATE, render
+from nornir_etcd.model.manifest import TEMPLATE
 from nornir_etcd.workspace import templates
 from tests.unit.builders import make_cluster
+from tests.unit.rendered import render
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd.etcd.answers import MemberInfo, MemberList, MemberStatus
 from nornir_etcd.model.cluster import Cluster, load_clusters, quorum
 from nornir_etcd.model.ids import bootstrap_ids
-from nornir_etcd.model.manifest import FirstStart, command_flags, image_of, render
+from nornir_etcd.model.manifest import FirstStart, command_flags, image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, DataDirectory, EndpointObservation
 from nornir_etcd.model.state import cluster_state
@@ -30,6 +30,7 @@ from nornir_etcd.settings.addresses import initial_cluster_entries
 from nornir_etcd.unknown import Unknown
 from tests.unit import builders
 from tests.unit.builders import ABSENT, DEPLOY, GUARD, NOW, SILENT, TEMPLATE, Node, bring_up, full_store
+from tests.unit.rendered import render
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

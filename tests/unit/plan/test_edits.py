@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nornir_etcd.model.cluster import load_clusters
-from nornir_etcd.model.expected_text import expected_text
 from nornir_etcd.model.in_place import as_found, kept, reasons
 from nornir_etcd.model.member_state import UNASKED, MemberState
 from nornir_etcd.model.observation import ClusterObservation, FileState, HostObservation, Process
@@ -21,6 +20,7 @@ from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.texts.process import ON_THE_HOST
 from tests.unit.builders import NOW
+from tests.unit.rendered import expected_text
 from tests.unit.texts.test_service import CONFIG, ETCD, READS, SHAPES, UNIT, VARIABLES, service
 
 if TYPE_CHECKING:

@@ -7,13 +7,14 @@ from dataclasses import replace
 import pytest
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
-from nornir_etcd.model.manifest import FirstStart, command_flags, render
+from nornir_etcd.model.manifest import FirstStart, command_flags
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.model.state import joining_start
 from nornir_etcd.unknown import Maybe, Unknown
 from tests.unit.builders import ABSENT, EMPTY, GUARD, TEMPLATE, World, authority, deployed, make_cluster
 from tests.unit.checks.seen import OK, WARNING, findings
+from tests.unit.rendered import render
 
 
 def expected(world: World, size: int, **data: object) -> dict[str, str]:

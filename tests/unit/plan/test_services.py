@@ -6,13 +6,14 @@ from dataclasses import replace
 
 import pytest
 
-from nornir_etcd.model.manifest import UNIT_TEMPLATE, render
+from nornir_etcd.model.manifest import UNIT_TEMPLATE
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState, HostObservation
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Maybe, Unknown
 from nornir_etcd.workspace import templates
 from tests.unit.builders import authority, make_cluster
+from tests.unit.rendered import render
 
 NOW = 1_800_000_000.0
 UNIT = "/etc/systemd/system/etcd.service"

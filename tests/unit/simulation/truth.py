@@ -24,7 +24,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.cluster import quorum
-from nornir_etcd.model.manifest import image_of, render
+from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
@@ -35,6 +35,7 @@ from nornir_etcd.report.model import StepStatus
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import DEPLOY, NOW, SILENT, STARTING, TEMPLATE, UPGRADE, World, bring_up, full_store
+from tests.unit.rendered import render
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

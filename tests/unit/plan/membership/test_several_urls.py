@@ -15,7 +15,6 @@ from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.etcd.urls import host_in, normal_host, normal_url
 from nornir_etcd.model.cluster import Member, load_clusters
-from nornir_etcd.model.expected_text import expected_text
 from nornir_etcd.model.ids import cluster_id, member_id
 from nornir_etcd.model.manifest import advertised_address, command_flags
 from nornir_etcd.model.member_state import MemberState
@@ -29,6 +28,7 @@ from nornir_etcd.plan.members.differences import member_differences
 from nornir_etcd.plan.ports import is_blocked
 from nornir_etcd.settings import HostVariables
 from tests.unit.builders import deployed
+from tests.unit.rendered import expected_text
 
 if TYPE_CHECKING:
     from nornir_etcd.plan.members.differences import Differences

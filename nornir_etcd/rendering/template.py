@@ -1,0 +1,79 @@
+"""Renders one template for one member. `model.manifest` has the variables and the safeguards."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import cache, lru_cache
+
+import jinja2
+from nornir.core import Nornir
+from nornir.core.processor import Processors
+from nornir.core.task import Task
+from nornir_jinja2.plugins.tasks import template_string
+
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
+from nornir_etcd.forms.base import Form
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.manifest import FirstStart, require_safeguards, template_filters, template_variables
+
+
+def render(  # noqa: PLR0913 - the member, and all that its text depends on
+    nr: Nornir,
+    member: Member,
+    cluster: Cluster,
+    *,
+    template: str,
+    trusted: bytes | None,
+    first_start: FirstStart | None = None,
+) -> str:
+    """Return a member's text. The same input always gives the same bytes.
+
+    Args:
+        nr: has the member's host, which the template gets as `host`.
+        member: the member that the text is for.
+        cluster: its cluster.
+        template: the template's text (`workspace.templates`).
+        trusted: see `template_variables`.
+        first_start: see `template_variables`.
+
+    Raises:
+        InventoryError: the template is invalid, or lacks something that `require_safeguards` requires.
+    """
+    form = member.form
+    variables = template_variables(member, cluster, trusted=trusted, first_start=first_start)
+    # `nr.run` would start threads, show the text to processors, and log a mistake in a template with a traceback.
+    task = Task(template_string, nr, global_dry_run=False, processors=Processors())
+    task.host = nr.inventory.hosts[member.name]
+    with _errors_in_one_line(member):
+        result = template_string(task, template=template, jinja_env=_environment(type(form)), **variables)
+        text = form.completed(result.result)
+    require_safeguards(text, member, trusted)
+    return text
+
+
+@cache
+def _environment(form: type[Form]) -> jinja2.Environment:
+    environment = jinja2.Environment(
+        undefined=jinja2.StrictUndefined,
+        keep_trailing_newline=True,
+        trim_blocks=True,
+        lstrip_blocks=True,
+        autoescape=False,  # noqa: S701 - the output is no HTML; every value is quoted by a filter of our own
+    )
+    environment.filters.update(template_filters(form))
+    # `template_string` compiles the template for every host, which takes far longer than to render it.
+    environment.from_string = lru_cache(maxsize=8)(environment.from_string)  # type: ignore[method-assign]
+    return environment
+
+
+@contextmanager
+def _errors_in_one_line(member: Member) -> Iterator[None]:
+    """Raise the errors of a member's template as `InventoryError`."""
+    try:
+        yield
+    except NornirEtcdError:
+        raise
+    except Exception as error:  # compiled Jinja code can raise anything
+        line = f" line {error.lineno}" if isinstance(error, jinja2.TemplateSyntaxError) else ""
+        is_too_deep = isinstance(error, (RecursionError, SyntaxError))  # Python's limits for frames and for blocks
+        cause = "its blocks, brackets or macros are nested too deeply" if is_too_deep else one_line(error)
+        raise InventoryError(f"{member.name}: template {member.form.template}{line}: {cause}") from error
