@@ -208,7 +208,9 @@ def _at_next_stage(look: Look) -> Look:
     except InventoryError as error:
         name = look.cluster.name
         return replace(look, blocked=tuple(f"{name}: upgrade stage {tag}: {problem}" for problem in error.problems))
-    desired = desired_state(with_host_details(cluster, look.observation), look.run, look.content, look.observation)
+    desired = desired_state(
+        look.nr, with_host_details(cluster, look.observation), look.run, look.content, look.observation
+    )
     desired = desired._replace(backups=look.desired.backups)
     note = f"stage 1 of {len(stages) - 1}: {path_text(stages)}; run the same command again for the next one"
     return replace(look, desired=desired, notes=(note,))

@@ -14,13 +14,11 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.expected_text import expected_text
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.in_place import as_found, newest_tag
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state
-from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.connect import connection_extras
 from nornir_etcd.observe.peers import observe_handshakes
@@ -28,6 +26,7 @@ from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.plan.deployment.releases import with_present_releases
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan
+from nornir_etcd.rendering.expected import manifests_of
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import Finding
@@ -87,7 +86,7 @@ class Look:
         observation = self.observation
         inventory = self.nr.inventory
         issued = {name: pair.certificate for name, pair in content.leaves.items() if pair.certificate is not None}
-        manifests, uneditable = manifests_of(cluster, self.run, content, observation, trusting_hosts=True)
+        manifests, uneditable = _manifests(self.nr, cluster, self.run, content, observation, trusting_hosts=True)
         authority = authority_report(cluster, content, observation)
         member = next((member for member in cluster.members if member.tls("client") == "mutual"), cluster.members[0])
         client = None
@@ -172,7 +171,7 @@ def look_at(nr: Nornir, cluster: Cluster, run: Run, *, deep: bool, host_details:
         from nornir_etcd.plan.upgrade.tags import with_running_tags  # noqa: PLC0415 - only `upgrade` needs it
 
         cluster = with_running_tags(cluster, observation)
-    desired = desired_state(with_host_details(cluster, observation), run, content, observation)
+    desired = desired_state(nr, with_host_details(cluster, observation), run, content, observation)
     look = Look(nr, run, content, observation, desired, deep)
     look.announce("observed")
     return look
@@ -197,14 +196,16 @@ def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Clus
     return replace(cluster, members=tuple(members))
 
 
-def desired_state(cluster: Cluster, run: Run, content: StoreContent, observation: ClusterObservation) -> Desired:
+def desired_state(
+    nr: Nornir, cluster: Cluster, run: Run, content: StoreContent, observation: ClusterObservation
+) -> Desired:
     """Return the expected state of a cluster, with the CAs that are now in the controller's folder.
 
     Raises:
         InventoryError: the manifest's template cannot be rendered.
     """
     options = run.options
-    manifests, uneditable = manifests_of(cluster, run, content, observation)
+    manifests, uneditable = _manifests(nr, cluster, run, content, observation)
     return Desired(
         cluster,
         manifests,
@@ -227,32 +228,16 @@ def desired_state(cluster: Cluster, run: Run, content: StoreContent, observation
     )
 
 
-def manifests_of(
-    cluster: Cluster, run: Run, content: StoreContent, observation: ClusterObservation, *, trusting_hosts: bool = False
+def _manifests(  # noqa: PLR0913 - those of `manifests_of`
+    nr: Nornir,
+    cluster: Cluster,
+    run: Run,
+    content: StoreContent,
+    observation: ClusterObservation,
+    *,
+    trusting_hosts: bool = False,
 ) -> tuple[dict[str, str], dict[str, Fault]]:
-    """Return the expected manifest of every member, and why some cannot be written, each by host.
-
-    These keep their present text. Values for a completed first start stay unchanged.
-
-    Args:
-        cluster: the expected cluster.
-        run: contains the templates.
-        content: contains the CAs that members trust.
-        observation: the hosts' known state.
-        trusting_hosts: if the controller has no CA, for example because it only verifies, use the CA on each host.
-    """
-    if not run.options.ssh and not run.runbook.changes:  # there are none to compare them with
+    """Return `manifests_of`, unless there are none on the hosts to compare them with."""
+    if not run.options.ssh and not run.runbook.changes:
         return {}, {}
-    members = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
-    manifests = {}
-    uneditable = {}
-    for member in members:
-        ca = member.host.texts.get(member.paths.trusted_ca, "") if trusting_hosts else ""
-        trusted = content.trusted or ca.encode() or None
-        try:
-            text = expected_text(member, cluster, templates=run.templates, trusted=trusted, members=members)
-        except Uneditable as error:
-            text = member.manifest or ""
-            uneditable[member.name] = error.fault
-        manifests[member.name] = text
-    return manifests, uneditable
+    return manifests_of(nr, cluster, run.templates, content, observation, trusting_hosts=trusting_hosts)

@@ -6,6 +6,7 @@ own copy of the workspace. The digest shows whether that copy describes the clus
 
 import hashlib
 import os
+import re
 import secrets
 import threading
 from collections.abc import Mapping
@@ -30,7 +31,7 @@ from nornir_etcd.run.mistakes import check_access
 from nornir_etcd.run.nornir_config import load_workspace
 from nornir_etcd.run.one_cluster import read_members, run_alone, unfinished
 from nornir_etcd.run.runbook import Confirmations, Run, tool
-from nornir_etcd.settings.load import CONTROLLER_PATHS
+from nornir_etcd.settings.load import CONTROLLER_PATHS, NAMES
 from nornir_etcd.ssh.options import merged_options
 from nornir_etcd.workspace import templates, workspace_folder
 
@@ -202,9 +203,14 @@ def _workspace(path: str, _token: str) -> Nornir:
 def _digests(cluster: Cluster, inventory: Inventory, texts: Mapping[str, str]) -> dict[str, str]:
     """Return a digest of each thing that decides what a run does, by its name. Paths on the machine may differ."""
     logins = (merged_options(inventory.hosts[member.name]) for member in cluster.hosts)
+    # A template may use any other variable of a host: `host.rack`.
+    words = sorted(set(re.findall(r"\w+", "\n".join(texts.values()))).difference(NAMES))
+    host_data = [inventory.hosts[member.name].extended_data() for member in cluster.members]
+    in_templates = [(word, data[word]) for data in host_data for word in words if word in data]
+    settings = [member.settings.model_dump(exclude=set(CONTROLLER_PATHS)) for member in cluster.hosts]
     parts: dict[str, Any] = {
         "hosts": [(login.hostname, login.port) for login in logins],
-        "variables": [member.settings.model_dump(exclude=set(CONTROLLER_PATHS)) for member in cluster.hosts],
+        "variables": (settings, in_templates),
         "templates": texts,
         "checks": sorted(kind.code for kind in added_kinds()),
     }
