@@ -25,10 +25,8 @@ NornirEtcdError
 └── StepFailed              a step did not have the expected result
 """
 
+from nornir_etcd.context.spelling import current_options
 from nornir_etcd.earlier_names import accepts_earlier_keywords
-
-OPTIONS: dict[str, str] = {}
-"""The command line's option for each argument of a runbook. Empty if a script calls the runbooks."""
 
 
 class NornirEtcdError(Exception):
@@ -176,7 +174,7 @@ def argument(name: str, value: str = "") -> str:
         name: the argument.
         value: what to pass, such as `=True`. Options for it need no value.
     """
-    return OPTIONS.get(name, name + value)
+    return current_options().get(name, name + value)
 
 
 def problem_line(host: str, problem: str, expected: str, found: str, remedy: str) -> str:

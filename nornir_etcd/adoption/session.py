@@ -4,7 +4,6 @@ import getpass
 import os
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
@@ -17,6 +16,7 @@ from nornir_etcd.ansible import proxy_command
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import GROUP, AnsibleMember, ConvertedInventory
 from nornir_etcd.ansible.nornir_inventory import SSH_KEYS, default_keys, nornir_inventory
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import AuthenticationFailed, HostKeyUnknown, InventoryError, NornirEtcdError
 from nornir_etcd.ssh import known_hosts
 from nornir_etcd.ssh.host_keys import fetch_keys
@@ -168,7 +168,7 @@ class Sessions:
 
 def in_parallel(work: Callable[[str], T], names: Collection[str]) -> tuple[dict[str, T], dict[str, NornirEtcdError]]:
     """Return the results of a function for all names, and its errors."""
-    with ThreadPoolExecutor(max(1, len(names))) as pool:
+    with ThreadPool(max(1, len(names))) as pool:
         futures = {name: pool.submit(work, name) for name in names}
     errors = {name: error for name in names if isinstance(error := futures[name].exception(), NornirEtcdError)}
     return {name: futures[name].result() for name in names if name not in errors}, errors

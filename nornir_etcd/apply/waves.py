@@ -4,12 +4,12 @@ If a step fails, it is undone if that is safe; otherwise the step's error explai
 """
 
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
 from itertools import takewhile
 
 from nornir_etcd.apply.apiserver.turns import await_turn
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, on_controller, on_hosts, step_report
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state, live_list
@@ -55,7 +55,7 @@ def apply(context: Context, plan: Plan, observation: ClusterObservation) -> Appl
     if first := _before_first_start(plan):
         (pull,) = (number for number in first if plan.waves[number][0].action is Action.PULL_IMAGE)
         pulled = Applied()
-        with ThreadPoolExecutor(max_workers=1, thread_name_prefix="pull") as pool:
+        with ThreadPool(max_workers=1, thread_name_prefix="pull") as pool:
             pulling = pool.submit(_in_order, context, plan, [pull], observation, pulled)
             _in_order(context, plan, [number for number in first if number != pull], observation, applied)
         pulling.result()

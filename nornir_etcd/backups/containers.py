@@ -5,7 +5,6 @@ import sys
 import tarfile
 import zipfile
 from collections.abc import Callable, Generator, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from typing import Any, BinaryIO, NamedTuple, cast
@@ -13,6 +12,7 @@ from typing import Any, BinaryIO, NamedTuple, cast
 from nornir_etcd.backups import encryption
 from nornir_etcd.backups.files import Input
 from nornir_etcd.backups.stream import CHUNK, Stream, over_limit, truncated, unpacking_errors
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 
 if sys.version_info >= (3, 14):
@@ -83,7 +83,7 @@ def decrypted(stream: Stream, identities: Sequence[Any]) -> Iterator[Stream]:
                 raise BackupDamaged(thing, found=error.found, remedy=error.remedy) from error
 
     # The pipe is closed first, which ends a thread that has not written everything.
-    with ThreadPoolExecutor(1, "decrypt") as pool, os.fdopen(read_end, "rb") as pipe:
+    with ThreadPool(1, "decrypt") as pool, os.fdopen(read_end, "rb") as pipe:
         yield Stream(_Piped(pipe, pool.submit(decrypt).result), stream.name, "age")
 
 

@@ -4,13 +4,13 @@ import os
 import sqlite3
 import threading
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from itertools import chain, islice
 
 from nornir_etcd.backups.checksum import Checksum, checksum_size
 from nornir_etcd.backups.snapshot import Snapshot
 from nornir_etcd.backups.stream import CHUNK, no_room
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.database import compact_revision, lease_count
 from nornir_etcd.etcd.keys import StoredKey
 from nornir_etcd.etcd.prefixes import Prefixes
@@ -77,7 +77,7 @@ class Contents:
     def _fill(self, index: sqlite3.Connection) -> None:
         """Read the revisions. Meanwhile, another core compares a snapshot with its SHA-256."""
         stop = threading.Event()
-        with ThreadPoolExecutor(1, "checksum") as pool:
+        with ThreadPool(1, "checksum") as pool:
             matches = pool.submit(self._matches_checksum, stop)
             try:
                 self.compact_revision = compact_revision(self._read)

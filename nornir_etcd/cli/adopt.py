@@ -14,7 +14,8 @@ import typer
 
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
-from nornir_etcd.exceptions import OPTIONS, InventoryError, NornirEtcdError
+from nornir_etcd.context.spelling import spelled_as_options
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.notation.lists import items_in
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.text import harmless
@@ -74,9 +75,8 @@ def adopt(
     from nornir_etcd.adoption.session import SshLogin
     from nornir_etcd.report.console import print_view
 
-    OPTIONS.update(group="--group")
     hosts = items_in(*hosts or ())
-    with prompts.errors_reported():
+    with prompts.errors_reported(), spelled_as_options({"group": "--group"}):
         if group and not from_ansible:
             raise InventoryError("--group: requires --from-ansible")
         password = ""

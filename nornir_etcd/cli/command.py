@@ -33,7 +33,8 @@ from nornir_etcd.cli.options import (
 )
 from nornir_etcd.cli.streams import outlive_readers
 from nornir_etcd.cli.words import read_words
-from nornir_etcd.exceptions import OPTIONS, NornirEtcdError
+from nornir_etcd.context.spelling import spelled_as_options
+from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.report.exit_codes import INTERRUPTED, NOT_CHECKED, USAGE
 
 if TYPE_CHECKING:
@@ -111,14 +112,14 @@ def run_app(app: typer.Typer) -> None:
 
     Typer exits on a usage error before it has parsed the options.
     """
-    OPTIONS.update(option_names(), executor="--dask")
     outlive_readers()
     _read_environment()
     words, warnings = read_words(app, sys.argv[1:])
     for warning in warnings:
         prompts.warn(warning)
     try:
-        app(words)
+        with spelled_as_options({**option_names(), "executor": "--dask"}):
+            app(words)
     except _Ended:
         raise
     except SystemExit as end:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, TypeVar
@@ -15,6 +14,7 @@ import typer
 from nornir_etcd.cli.interrupt import answerable, held
 from nornir_etcd.cli.options import ConfigOption
 from nornir_etcd.cli.prompts import errors_reported, refuse, say, warn
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import HostKeyChanged, InventoryError, NornirEtcdError
 from nornir_etcd.notation.lists import items_in
 from nornir_etcd.report.exit_codes import USAGE
@@ -130,7 +130,7 @@ def side_by_side(work: Callable[[T], R], hosts: Mapping[str, T]) -> Iterator[tup
             logger.exception("host %s", name)
             return NornirEtcdError(f"{name}: internal error: {type(error).__name__}; see the log")
 
-    pool = ThreadPoolExecutor(AT_ONCE)  # no `with`: it would delay an interrupt until the threads end
+    pool = ThreadPool(AT_ONCE)  # no `with`: it would delay an interrupt until the threads end
     yield from zip(hosts, pool.map(outcome, hosts), strict=True)
 
 

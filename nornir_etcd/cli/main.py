@@ -18,7 +18,8 @@ from nornir_etcd import runbooks
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.command import SETTINGS, command, commands, group, rarely_collect_garbage, run_app
 from nornir_etcd.cli.interrupt import held
-from nornir_etcd.exceptions import OPTIONS, InventoryError
+from nornir_etcd.context.spelling import spelled_as_options
+from nornir_etcd.exceptions import InventoryError
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
@@ -207,8 +208,8 @@ def _of_ansible(inventories: list[Path], playbook: Path | None, group: str) -> t
     from nornir_etcd.ansible.members import GROUP, load_members
     from nornir_etcd.ansible.nornir_inventory import inventory_files, left_out
 
-    OPTIONS.update(group="--group")
-    carried = load_members(inventories, playbook, group or GROUP, secrets=False)
+    with spelled_as_options({"group": "--group"}):
+        carried = load_members(inventories, playbook, group or GROUP, secrets=False)
     return inventory_files(carried), left_out(carried)
 
 

@@ -8,7 +8,8 @@ import typer
 
 from nornir_etcd.cli.options import CommonOptions, ConfigOption, SettingsOption, check_command_options, split_pairs
 from nornir_etcd.cli.prompts import errors_reported, say
-from nornir_etcd.exceptions import OPTIONS, InventoryError
+from nornir_etcd.context.spelling import spelled_as_options
+from nornir_etcd.exceptions import InventoryError
 
 app = typer.Typer(add_completion=False, rich_markup_mode=None)
 
@@ -59,11 +60,11 @@ def safe_to_stop(
     from nornir_etcd.run import safe_to_stop as question
     from nornir_etcd.workspace import working_in
 
-    OPTIONS.update(hold="--hold", owner="--owner", accept_unknown="--accept-unknown")
+    options = {"hold": "--hold", "owner": "--owner", "accept_unknown": "--accept-unknown"}
     logging.lastResort = logging.NullHandler()  # messages from Nornir and paramiko belong only in the log
     addresses = ",".join(endpoints or ())
     session = CommonOptions(config, None, addresses, cacert, cert, key, ask_sudo_password=ask_sudo_password, quiet=True)
-    with errors_reported():
+    with errors_reported(), spelled_as_options(options):
         if release and hold is not None:
             raise InventoryError("--release: cannot be used with --hold")
         check_command_options(session, {"overrides": settings})

@@ -3,12 +3,12 @@
 import logging
 import time
 from collections.abc import Callable, Collection, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any
 
 from nornir.core import Nornir
 
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster, Member
@@ -55,7 +55,7 @@ def observe(  # noqa: PLR0913 - one keyword for each part
     nr.data.reset_failed_hosts()
     read_hosts = partial(_observe_hosts, nr, cluster, host_details=host_details, ssh=ssh)
     scrapes = dict(earlier or {})
-    with ThreadPoolExecutor(max_workers=1) as pool:
+    with ThreadPool(max_workers=1) as pool:
         reading = pool.submit(read_hosts, nr.inventory.hosts)
         endpoints = run_on_hosts(nr, observe_endpoint, _not_queried, cluster=cluster, tunnel=False)
         if deep and measure and ssh:  # without the hosts, no time would pass until the second scrape

@@ -6,7 +6,6 @@ second address, a VIP or NAT between the members (https://etcd.io/docs/v3.5/op-g
 """
 
 import ssl
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import replace
 
@@ -14,6 +13,7 @@ from nornir.core import Nornir
 from nornir.core.inventory import ConnectionOptions, Host
 from nornir.core.task import Task
 
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.etcd.urls import CLIENT_PORT
@@ -140,7 +140,7 @@ def observe_unlisted(nr: Nornir, cluster: Cluster, observation: ClusterObservati
     live = live_list(observation)
     expected = {host.peer_url for host in cluster.hosts}
     unlisted = [info for info in live.members if not expected & set(info.peer_urls)] if live else []
-    with ThreadPoolExecutor(max_workers=AT_ONCE) as pool:
+    with ThreadPool(max_workers=AT_ONCE) as pool:
         return dict(pool.map(lambda info: (info.id, _query_unlisted(nr, cluster, info)), unlisted))
 
 

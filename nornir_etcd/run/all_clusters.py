@@ -10,6 +10,7 @@ from nornir.core.inventory import Inventory
 
 from nornir_etcd.checks import KINDS, VERIFY_KINDS, waivers
 from nornir_etcd.checks.selection import select
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.events import Announcer, to_all
@@ -140,7 +141,7 @@ def _results(
         at_once = QUEUED
     with ExitStack() as stack:
         if executor is None:
-            executor = ThreadPoolExecutor(max_workers=max(at_once, rollout.batch), thread_name_prefix="cluster")
+            executor = ThreadPool(max_workers=max(at_once, rollout.batch), thread_name_prefix="cluster")
             stack.callback(executor.shutdown, wait=False)
         workers: Workers = Threads(executor, nr, inventory, run)
         if not _is_here(fleet):

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, Protocol
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
+from nornir_etcd.context.threads import in_this_context
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.rollout import Rollout, Tally
@@ -66,7 +67,8 @@ class Threads(NamedTuple):
 
     def start(self, cluster: Cluster) -> Future[ClusterReport]:
         """Start a cluster."""
-        return self.pool.submit(self.run.runbook.sequence or run_alone, self.nr, self.inventory, cluster, self.run)
+        run_cluster = in_this_context(self.run.runbook.sequence or run_alone)  # the pool may be the caller's
+        return self.pool.submit(run_cluster, self.nr, self.inventory, cluster, self.run)
 
     def report(self, _cluster: Cluster, future: Future[ClusterReport], /) -> ClusterReport:
         """Return the report of a cluster that has ended."""

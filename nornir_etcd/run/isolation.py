@@ -6,10 +6,25 @@ from copy import copy
 
 from nornir.core import Nornir
 from nornir.core.inventory import Host, Hosts, Inventory
+from nornir.core.plugins.runners import RunnerPlugin
 from nornir.core.state import GlobalState
+from nornir.core.task import AggregatedResult, Task
 
+from nornir_etcd.context.threads import in_this_context
 from nornir_etcd.ssh.session import CONNECTION_NAME as SSH
 from nornir_etcd.ssh.session import usable_session
+
+
+class _ContextRunner:
+    """The caller's runner, whose threads get the context variables of the run."""
+
+    def __init__(self, runner: RunnerPlugin) -> None:
+        self._runner = runner
+
+    def run(self, task: Task, hosts: list[Host]) -> AggregatedResult:
+        task = task.copy()
+        task.task = in_this_context(task.task)
+        return self._runner.run(task, hosts)
 
 
 @contextmanager
@@ -30,7 +45,7 @@ def isolated(nr: Nornir, hosts: Iterable[Host], *, dry_run: bool = False) -> Ite
     config.core = copy(config.core)
     config.core.raise_on_error = False  # a host that fails is a result, for the report
     try:
-        yield Nornir(inventory, config, GlobalState(dry_run=dry_run), nr.processors, nr.runner)
+        yield Nornir(inventory, config, GlobalState(dry_run=dry_run), nr.processors, _ContextRunner(nr.runner))
     finally:
         for host in copies.values():
             for name in [name for name, plugin in host.connections.items() if plugin is not borrowed[host.name]]:

@@ -2,11 +2,11 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
 
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.cluster import observe
@@ -55,7 +55,7 @@ def spread_leaders(
         with isolated(nr, [inventory.hosts[member.name] for member in cluster.members]) as limited:
             return cluster_state(cluster, observe(limited, cluster))
 
-    with ThreadPoolExecutor(max_workers=AT_ONCE, thread_name_prefix="leaders") as pool:
+    with ThreadPool(max_workers=AT_ONCE, thread_name_prefix="leaders") as pool:
         states = list(pool.map(observed, (cluster for cluster in clusters if shared[cluster.name] & machines)))
     candidates = {state.leader: _candidates(state, scope) for state in states if state.leader}
     hosts = (member.name for state in states for member in state.members)

@@ -12,7 +12,8 @@ from nornir.core.configuration import Config, InventoryConfig
 from nornir.core.inventory import Defaults, Host
 
 from nornir_etcd import textfile
-from nornir_etcd.exceptions import OPTIONS, InventoryError, one_line
+from nornir_etcd.context.spelling import current_options
+from nornir_etcd.exceptions import InventoryError, one_line
 from nornir_etcd.notation.quantities import number_in, whole
 from nornir_etcd.run import log
 from nornir_etcd.run.groups import check_groups
@@ -60,7 +61,8 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
         kind = "a folder; pass the config.yaml in it" if path.is_dir() else "a pipe or a device; save it in a file"
         raise InventoryError(f"{path}: expected the file with Nornir's configuration, found {kind}")
     if not path.is_file():
-        remedy = "; pass its path with --config" if OPTIONS else "; pass the folder that `nornir-etcd init` created"
+        option = current_options().get("config")
+        remedy = f"; pass its path with {option}" if option else "; pass the folder that `nornir-etcd init` created"
         raise InventoryError(
             f"{path}: expected Nornir's configuration, found no file{textfile.nearest(path) or remedy}"
         )

@@ -1,7 +1,6 @@
 """Finds the members of an inventory that one machine carries, and observes them for the gate."""
 
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from typing import NamedTuple
@@ -9,6 +8,7 @@ from typing import NamedTuple
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
@@ -59,7 +59,7 @@ class ObservedMachine(NamedTuple):
 
     def observed_again(self) -> "ObservedMachine":
         """Return it with a new state of each cluster."""
-        with ThreadPoolExecutor(max_workers=AT_ONCE, thread_name_prefix="machine") as pool:
+        with ThreadPool(max_workers=AT_ONCE, thread_name_prefix="machine") as pool:
             states = pool.map(lambda tenant: _observed(tenant.nr, tenant.state.cluster, ssh=self.ssh), self.tenants)
         tenants = (tenant._replace(state=state) for tenant, state in zip(self.tenants, states, strict=True))
         return self._replace(tenants=tuple(tenants))

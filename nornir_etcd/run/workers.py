@@ -19,7 +19,8 @@ from nornir.core import Nornir
 from nornir.core.inventory import Hosts, Inventory
 
 from nornir_etcd.checks import SUBJECTS
-from nornir_etcd.exceptions import OPTIONS, InventoryError, NornirEtcdError, argument, one_line
+from nornir_etcd.context.spelling import current_options, spelled_as_options
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.events import Event
 from nornir_etcd.report.model import ClusterReport
@@ -135,7 +136,7 @@ class OtherProcesses:
         site = str(self._inventory.hosts[cluster.members[0].name].get("site") or "")
         checks = tuple(map(SUBJECTS.index, run.runbook.checks))
         digests = _digests(cluster, self._inventory, run.templates)
-        return Job(tool(), self._token, self._config, names, site, digests, plain, checks, dict(OPTIONS))
+        return Job(tool(), self._token, self._config, names, site, digests, plain, checks, dict(current_options()))
 
 
 def _problem(executor: Executor, inventory: Inventory, config: Path, run: Run) -> str:
@@ -157,12 +158,12 @@ def work(job: Job) -> Answer:
     try:
         if job[0] != tool():  # with another version, the other fields may mean something else
             raise InventoryError(f"expected {job[0]}, found {tool()}; install the same version")
-        OPTIONS.update(job.option_names)
-        nr, cluster, texts = _loaded(job)
+        with spelled_as_options(job.option_names):
+            nr, cluster, texts = _loaded(job)
     except NornirEtcdError as error:
         raise NornirEtcdError(f"worker on {os.uname().nodename}: {error}") from None
     events: list[Event] = []
-    with interruptible() as interrupted:
+    with spelled_as_options(job.option_names), interruptible() as interrupted:
         run = job.run._replace(
             runbook=job.run.runbook._replace(checks=tuple(SUBJECTS[position] for position in job.checks)),
             options=job.run.options._replace(events=events.append),

@@ -35,6 +35,7 @@ PURE = (
     "texts",
     "offline",
     "notation",
+    "context",
     "exceptions",
     "unknown",
 )

@@ -2,13 +2,13 @@
 
 import re
 from collections.abc import Iterable, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
 from nornir_etcd.backups.manifest import CONTROLLER
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import CommandFailed, RemoteError
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
@@ -92,7 +92,7 @@ def files_of_hosts(hosts: Mapping[str, Host], config: Config, cluster: Cluster) 
 
     files = []
     notes = []
-    with ThreadPoolExecutor(max_workers=len(cluster.members)) as pool:
+    with ThreadPool(max_workers=len(cluster.members)) as pool:
         for member, (contents, problems) in zip(cluster.members, pool.map(read, cluster.members), strict=True):
             for path, (mode, content) in contents.items():
                 files.append(PrivateFile(f"hosts/{member.name}{path}", mode, content))

@@ -7,7 +7,6 @@ import shlex
 import threading
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
@@ -18,6 +17,7 @@ from nornir.core.inventory import Host
 from nornir_etcd.apply.locks.etcd import KEY, EtcdLock, NoWrites, read_lock, take_etcd_lock
 from nornir_etcd.apply.locks.holder import Holder, read_holder, this_run
 from nornir_etcd.apply.locks.host_lock import HostLock, take_host_lock
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.observe.connect import separate_client
@@ -158,7 +158,7 @@ def _take_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> list[HostL
 
 
 def _take_in_parallel(take: Callable[[Host], NornirEtcdError | None], hosts: Sequence[Host]) -> list[NornirEtcdError]:
-    with ThreadPoolExecutor(max_workers=max(1, len(hosts)), thread_name_prefix="lock") as pool:
+    with ThreadPool(max_workers=max(1, len(hosts)), thread_name_prefix="lock") as pool:
         return [refusal for refusal in pool.map(take, hosts) if refusal]
 
 
