@@ -18,7 +18,7 @@ from nornir_etcd.context.spelling import spelled_as_options
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.notation.lists import items_in
 from nornir_etcd.report.figures import plural
-from nornir_etcd.report.text import harmless
+from nornir_etcd.texts.harmless import harmless
 
 if TYPE_CHECKING:
     from rich.console import RenderableType

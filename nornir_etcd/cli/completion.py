@@ -16,7 +16,7 @@ from typer.main import get_command
 
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.report.text import harmless
+from nornir_etcd.texts.harmless import harmless
 
 SHELLS = ("bash", "zsh", "fish")
 FILES = 3

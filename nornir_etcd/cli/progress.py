@@ -33,7 +33,7 @@ from nornir_etcd.report.console import STYLES
 from nornir_etcd.report.events import Event
 from nornir_etcd.report.figures import plural, size
 from nornir_etcd.report.fleet import Standing
-from nornir_etcd.report.text import harmless
+from nornir_etcd.texts.harmless import harmless
 
 LABELS = {action.value: action.value for action in Action} | {
     "observe_host": "reading the host",

@@ -11,6 +11,8 @@ from functools import lru_cache
 CLIENT_PORT = 2379
 PEER_PORT = 2380
 METRICS_PORT = 2381
+PORTS = (CLIENT_PORT, PEER_PORT, METRICS_PORT)
+"""All ports on which a member listens."""
 
 HOST = r"(?<=://)(?:\[[^\]\s]+\]|[\w.-]+)"
 """The host in a URL."""

@@ -20,9 +20,9 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.connect import maybe
 from nornir_etcd.observe.scripts.preflight import clock_offset
 from nornir_etcd.observe.scripts.survey import READ_CLOCK, Survey
-from nornir_etcd.report.text import harmless
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
+from nornir_etcd.texts.harmless import harmless
 from nornir_etcd.unknown import Unknown
 
 logger = logging.getLogger(__name__)

@@ -23,7 +23,6 @@ from nornir_etcd.report.problems import Problem, diff_hosts, headline, member_na
 from nornir_etcd.report.summary import run_name, summary, wrong
 from nornir_etcd.report.table import Table as Rows
 from nornir_etcd.report.tables import cell_text
-from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.text import (
     FIGURES,
@@ -33,6 +32,7 @@ from nornir_etcd.report.usage.text import (
     usage_sections,
     usage_sentence,
 )
+from nornir_etcd.texts.harmless import harmless
 
 STYLES = {
     **dict.fromkeys(("ok", "unchanged", "done", "open", "healthy"), "green"),

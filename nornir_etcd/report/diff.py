@@ -8,7 +8,7 @@ from typing import Literal, NamedTuple
 
 from nornir_etcd.report.model import ClusterReport, Finding, MemberReport, Outcome, Report
 from nornir_etcd.report.problems import FIGURE
-from nornir_etcd.report.text import harmless
+from nornir_etcd.texts.harmless import harmless
 
 Direction = Literal["worse", "better", "new", "gone", "changed"]
 

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 
 from nornir_etcd.report.model import ClusterReport, Report, Severity
 from nornir_etcd.report.problems import URGENCY, headline
-from nornir_etcd.report.text import harmless
+from nornir_etcd.texts.harmless import harmless
 
 FLEET = 20
 """A report with more clusters than this prints details only of those that need a look."""

@@ -16,9 +16,9 @@ from nornir_etcd.report.fleet import worst_first
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Report, StepReport
 from nornir_etcd.report.table import Table
 from nornir_etcd.report.tables import cell_text
-from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage import text as usage_text
 from nornir_etcd.report.usage import treemap
+from nornir_etcd.texts.harmless import harmless
 
 SYMBOLS = {
     **dict.fromkeys(("ok", "open"), "✓"),

@@ -5,8 +5,8 @@ from xml.etree import ElementTree as ET
 
 from nornir_etcd.report.model import ClusterReport, Finding, Report, Severity, StepStatus
 from nornir_etcd.report.summary import finding_counts, summary_line
-from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.text import usage_sentence
+from nornir_etcd.texts.harmless import harmless
 
 _ILLEGAL = "[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"
 """Characters that are not allowed in XML 1.0, not even as references (https://www.w3.org/TR/xml/#charsets)."""

@@ -12,9 +12,9 @@ from nornir_etcd.report.figures import since
 from nornir_etcd.report.model import ClusterReport, Report, Severity, StepReport
 from nornir_etcd.report.problems import Problem, diff_hosts, headline, problems
 from nornir_etcd.report.summary import run_name, summary_line, wrong
-from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.text import usage_facts, usage_sections
+from nornir_etcd.texts.harmless import harmless
 
 _SPECIAL = r"[\\`*\[\]|~]|(?<![^\W_])_|_(?![^\W_])"
 """Markdown's special characters within a line. An underscore within a word has no effect."""

@@ -15,8 +15,8 @@ from pydantic import Field
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.part import Part
 from nornir_etcd.report.table import Table
-from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.model import MemberUsage, UsageReport
+from nornir_etcd.texts.harmless import harmless
 
 SCHEMA_VERSION: Literal["1"] = "1"
 

@@ -9,7 +9,7 @@ from nornir_etcd.report.figures import moment
 from nornir_etcd.report.model import ClusterReport, Report, StepReport, StepStatus
 from nornir_etcd.report.night import PROOF
 from nornir_etcd.report.problems import FIGURE
-from nornir_etcd.report.text import harmless
+from nornir_etcd.texts.harmless import harmless
 
 
 def news(before: Report | None, after: Report) -> list[str]:

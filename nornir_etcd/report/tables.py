@@ -10,8 +10,8 @@ from nornir_etcd.report import figures
 from nornir_etcd.report.model import CertificateReport, MemberReport, Report, StepReport
 from nornir_etcd.report.problems import ordered_problems
 from nornir_etcd.report.table import Table
-from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.model import Share
+from nornir_etcd.texts.harmless import harmless
 
 _BYTES = ("db_size", "db_size_in_use", "db_quota", "size", "former_size")
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from nornir.core.exceptions import NornirSubTaskError
 
 from nornir_etcd.exceptions import NornirEtcdError
-from nornir_etcd.report.text import harmless
+from nornir_etcd.texts.harmless import harmless
 
 _FAILED_LOGS: set[str] = set()
 

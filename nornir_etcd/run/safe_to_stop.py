@@ -20,10 +20,10 @@ from nornir_etcd.notation.quantities import seconds_in
 from nornir_etcd.plan.gate.question import SEE
 from nornir_etcd.plan.safe_to_stop import Judgement, judge_stop
 from nornir_etcd.report.exit_codes import NOT_CHECKED
-from nornir_etcd.report.text import harmless
 from nornir_etcd.run.inventory import clusters_in, host_names, whole_inventory
 from nornir_etcd.run.tenants import ObservedMachine, Tenant, machine_named
 from nornir_etcd.settings.problems import shortened
+from nornir_etcd.texts.harmless import harmless
 
 SHORTEST_HOLD = timedelta(seconds=5)
 LONGEST_HOLD = timedelta(days=7)

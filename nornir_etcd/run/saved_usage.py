@@ -20,13 +20,13 @@ from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.events import Announcer, to_all
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
-from nornir_etcd.report.text import harmless
 from nornir_etcd.report.usage.advice import with_advice
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.tally import Tally
 from nornir_etcd.run.inventory import clusters_in, whole_inventory
 from nornir_etcd.run.runbook import Options, Run, tool
 from nornir_etcd.run.usage import teller
+from nornir_etcd.texts.harmless import harmless
 
 _Teller = Callable[[int], Callable[[int], None]]
 """Takes the bytes of a file, and returns the function to call with those that have been read."""

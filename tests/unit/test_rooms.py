@@ -144,6 +144,11 @@ def test_runs_alone_know_all_stages_of_the_run() -> None:
     assert importers(HOUSE, "nornir_etcd.apply") - {"apply"} == {"run", "tasks"}
 
 
+def test_observing_knows_no_report_and_checks_do_not_observe() -> None:
+    assert "observe" not in importers(HOUSE, "nornir_etcd.report")
+    assert "checks" not in importers(HOUSE, "nornir_etcd.observe")
+
+
 def test_the_root_holds_few_modules() -> None:
     assert len([name for name, path in modules(HOUSE).items() if path.parent.name == PACKAGE]) <= MOST_AT_THE_ROOT
 

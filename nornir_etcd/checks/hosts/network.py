@@ -2,8 +2,7 @@
 
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, has_peers, started_hosts
 from nornir_etcd.checks.members.reachability import unknown_peers
-from nornir_etcd.etcd.urls import PEER_PORT
-from nornir_etcd.observe.scripts.listeners import PORTS
+from nornir_etcd.etcd.urls import PEER_PORT, PORTS
 from nornir_etcd.plan.deployment.origin import foreign_listeners, listening_process
 from nornir_etcd.plan.ports import conflicts, is_blocked
 from nornir_etcd.unknown import NOT_READ, Unknown

@@ -7,11 +7,10 @@ controller, this proves nothing: it may be a firewall's answer, or the address m
 import re
 from ipaddress import IPv4Address, IPv6Address
 
-from nornir_etcd.etcd.urls import CLIENT_PORT, METRICS_PORT, PEER_PORT
+from nornir_etcd.etcd.urls import PORTS
 from nornir_etcd.model.observation import Listener
 from nornir_etcd.ssh.script import load_scripts
 
-PORTS = (CLIENT_PORT, PEER_PORT, METRICS_PORT)
 MOST = 100
 """Maximum number of sockets to read: each port has one for each address."""
 

@@ -24,8 +24,8 @@ from nornir_etcd.report.html import LEAST_WIDTH, draw_in_notebooks, timeline, to
 from nornir_etcd.report.model import ClusterReport, Link, MemberReport, Outcome, Report, Severity, Waiver
 from nornir_etcd.report.summary import summary_line
 from nornir_etcd.report.tables import TABLES
-from nornir_etcd.report.text import harmless
 from nornir_etcd.settings import Settings
+from nornir_etcd.texts.harmless import harmless
 from tests.effort import examples
 from tests.unit.report import pages, samples
 
