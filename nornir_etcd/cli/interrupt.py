@@ -26,9 +26,9 @@ PAUSE = 0.5
 
 def on_interrupt(
     then: str,
-    doing: Callable[[], str] = str,
+    doing: Callable[[], str] = lambda: "",
     signals: Iterable[int] = (signal.SIGINT,),
-    finish: Callable[[], bool] = bool,
+    finish: Callable[[], bool] = lambda: False,
 ) -> None:
     """From now on, end the process with this line on Ctrl-C.
 

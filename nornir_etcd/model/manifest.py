@@ -24,7 +24,6 @@ from nornir_etcd.texts import yaml_text
 from nornir_etcd.texts.arguments import Hidden
 
 if TYPE_CHECKING:
-    from nornir_etcd.forms.base import Form
     from nornir_etcd.model.cluster import Cluster, Member
 
 TEMPLATE = StaticPod.template
@@ -53,9 +52,9 @@ class FirstStart(NamedTuple):
     joining: bool = False
 
 
-def template_filters(form: type[Form]) -> dict[str, Callable[..., str]]:
-    """Return the filters for the template of a form. Every value passes one, so that it stays one value."""
-    return {"quote": yaml_text.quoted, "flag": form.flag_word}
+def template_filters(flag_word: Callable[[object, str], str]) -> dict[str, Callable[..., str]]:
+    """Return the filters for a template, with `Form.flag_word`. Every value passes one, so that it stays one value."""
+    return {"quote": yaml_text.quoted, "flag": flag_word}
 
 
 def template_variables(

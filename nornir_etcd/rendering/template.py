@@ -1,6 +1,6 @@
 """Renders one template for one member. `model.manifest` has the variables and the safeguards."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache, lru_cache
 
@@ -11,7 +11,6 @@ from nornir.core.task import Task
 from nornir_jinja2.plugins.tasks import template_string
 
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
-from nornir_etcd.forms.base import Form
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.manifest import FirstStart, require_safeguards, template_filters, template_variables
 
@@ -44,14 +43,14 @@ def render(  # noqa: PLR0913 - the member, and all that its text depends on
     task = Task(template_string, nr, global_dry_run=False, processors=Processors())
     task.host = nr.inventory.hosts[member.name]
     with _errors_in_one_line(member):
-        result = template_string(task, template=template, jinja_env=_environment(type(form)), **variables)
+        result = template_string(task, template=template, jinja_env=_environment(form.flag_word), **variables)
         text = form.completed(result.result)
     require_safeguards(text, member, trusted)
     return text
 
 
 @cache
-def _environment(form: type[Form]) -> jinja2.Environment:
+def _environment(flag_word: Callable[[object, str], str]) -> jinja2.Environment:
     environment = jinja2.Environment(
         undefined=jinja2.StrictUndefined,
         keep_trailing_newline=True,
@@ -59,9 +58,9 @@ def _environment(form: type[Form]) -> jinja2.Environment:
         lstrip_blocks=True,
         autoescape=False,  # noqa: S701 - the output is no HTML; every value is quoted by a filter of our own
     )
-    environment.filters.update(template_filters(form))
+    environment.filters.update(template_filters(flag_word))
     # `template_string` compiles the template for every host, which takes far longer than to render it.
-    environment.from_string = lru_cache(maxsize=8)(environment.from_string)  # type: ignore[method-assign]
+    environment.from_string = lru_cache(maxsize=8)(environment.from_string)  # type: ignore[assignment, method-assign]
     return environment
 
 
