@@ -4,13 +4,13 @@ If a step fails, it is undone if that is safe; otherwise the step's error explai
 """
 
 from collections.abc import Generator, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from itertools import takewhile
 from typing import NamedTuple, TypeVar
 
 from nornir_etcd.apply.apiserver.turns import await_turn
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, on_controller, on_hosts, step_report
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
@@ -89,7 +89,7 @@ def apply_in_turns(context: Context, plan: Plan, observation: ClusterObservation
         (pull,) = (number for number in first if plan.waves[number][0].action is Action.PULL_IMAGE)
         others = [number for number in first if number != pull]
         pulled = Applied()
-        with ThreadPoolExecutor(max_workers=1, thread_name_prefix="pull") as pool:
+        with ThreadPool(max_workers=1, thread_name_prefix="pull") as pool:
             pulling = pool.submit(finished, _in_order(context, plan, [pull], observation, pulled))
             finished(_in_order(context, plan, others, observation, applied))
         pulling.result()

@@ -42,7 +42,7 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
     observation = _observed(command, nr, cluster, run, deep=deep, host_details=host_details)
     surveyed = [run.surveyed[cluster.name]] if cluster.name in run.surveyed else []
     inputs = before.desired.inputs if before else (*command.inputs, *surveyed)
-    desired = desired_state(cluster, run, content, observation).with_inputs(*inputs)
+    desired = desired_state(nr, cluster, run, content, observation).with_inputs(*inputs)
     situation = Situation(nr, run, content, observation, desired, cluster, deep, notes=before.notes if before else ())
     situation.announce("observed")
     for read in command.reads:

@@ -14,18 +14,17 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.expected_text import expected_text
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.in_place import as_found, newest_tag
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state
-from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.observe.connect import connection_extras
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.plan.deployment.releases import with_present_releases
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan
+from nornir_etcd.rendering.expected import manifests_of
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import Finding
@@ -86,7 +85,7 @@ class Situation:
 
     def expecting(self, cluster: Cluster) -> "Situation":
         """Return it with another expected cluster."""
-        desired = desired_state(cluster, self.run, self.content, self.observation)
+        desired = desired_state(self.nr, cluster, self.run, self.content, self.observation)
         return replace(self, given=cluster, desired=desired.with_inputs(*self.desired.inputs))
 
     @cached_property
@@ -97,7 +96,7 @@ class Situation:
         observation = self.observation
         inventory = self.nr.inventory
         issued = {name: pair.certificate for name, pair in content.leaves.items() if pair.certificate is not None}
-        manifests, uneditable = manifests_of(cluster, self.run, content, observation, trusting_hosts=True)
+        manifests, uneditable = _manifests(self.nr, cluster, self.run, content, observation, trusting_hosts=True)
         authority = authority_report(cluster, content, observation)
         member = next((member for member in cluster.members if member.tls("client") == "mutual"), cluster.members[0])
         client = None
@@ -167,14 +166,16 @@ def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Clus
     return replace(cluster, members=tuple(members))
 
 
-def desired_state(cluster: Cluster, run: RunContext, content: StoreContent, observation: ClusterObservation) -> Desired:
+def desired_state(
+    nr: Nornir, cluster: Cluster, run: RunContext, content: StoreContent, observation: ClusterObservation
+) -> Desired:
     """Return the expected state of a cluster, with the CAs that are now in the controller's folder.
 
     Raises:
         InventoryError: the manifest's template cannot be rendered.
     """
     cluster = with_host_details(cluster, observation)
-    manifests, uneditable = manifests_of(cluster, run, content, observation)
+    manifests, uneditable = _manifests(nr, cluster, run, content, observation)
     return Desired(
         cluster,
         manifests,
@@ -186,7 +187,8 @@ def desired_state(cluster: Cluster, run: RunContext, content: StoreContent, obse
     )
 
 
-def manifests_of(
+def _manifests(  # noqa: PLR0913 - those of `manifests_of`
+    nr: Nornir,
     cluster: Cluster,
     run: RunContext,
     content: StoreContent,
@@ -194,29 +196,7 @@ def manifests_of(
     *,
     trusting_hosts: bool = False,
 ) -> tuple[dict[str, str], dict[str, Fault]]:
-    """Return the expected manifest of every member, and why some cannot be written, each by host.
-
-    These keep their present text. Values for a completed first start stay unchanged.
-
-    Args:
-        cluster: the expected cluster.
-        run: contains the templates.
-        content: contains the CAs that members trust.
-        observation: the hosts' known state.
-        trusting_hosts: if the controller has no CA, for example because it only verifies, use the CA on each host.
-    """
-    if not run.options.ssh:  # there are none to compare them with
+    """Return `manifests_of`, unless there are none on the hosts to compare them with."""
+    if not run.options.ssh:
         return {}, {}
-    members = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
-    manifests = {}
-    uneditable = {}
-    for member in members:
-        ca = member.host.texts.get(member.paths.trusted_ca, "") if trusting_hosts else ""
-        trusted = content.trusted or ca.encode() or None
-        try:
-            text = expected_text(member, cluster, templates=run.templates, trusted=trusted, members=members)
-        except Uneditable as error:
-            text = member.manifest or ""
-            uneditable[member.name] = error.fault
-        manifests[member.name] = text
-    return manifests, uneditable
+    return manifests_of(nr, cluster, run.templates, content, observation, trusting_hosts=trusting_hosts)

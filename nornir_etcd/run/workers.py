@@ -6,6 +6,7 @@ own copy of the workspace. The digest shows whether that copy describes the clus
 
 import hashlib
 import os
+import re
 import secrets
 import threading
 from collections.abc import Mapping
@@ -18,7 +19,8 @@ from nornir.core import Nornir
 from nornir.core.inventory import Hosts, Inventory
 
 from nornir_etcd.checks import SUBJECTS
-from nornir_etcd.exceptions import OPTIONS, InventoryError, NornirEtcdError, argument, one_line
+from nornir_etcd.context.spelling import current_options, spelled_as_options
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.events import Event
 from nornir_etcd.report.model import ClusterReport
@@ -32,7 +34,7 @@ from nornir_etcd.run.mistakes import check_access
 from nornir_etcd.run.nornir_config import load_workspace
 from nornir_etcd.run.one_cluster import run_command, unfinished
 from nornir_etcd.run.options import Confirmations
-from nornir_etcd.settings.load import CONTROLLER_PATHS
+from nornir_etcd.settings.load import CONTROLLER_PATHS, NAMES
 from nornir_etcd.ssh.options import merged_options
 from nornir_etcd.workspace import templates, workspace_folder
 
@@ -146,7 +148,9 @@ class OtherProcesses:
         checks = tuple(map(SUBJECTS.index, self._command.checks))
         digests = _digests(cluster, self._inventory, run.templates)
         command = self._command._replace(checks=())
-        return Job(tool(), self._token, self._config, names, site, digests, command, plain, checks, dict(OPTIONS))
+        return Job(
+            tool(), self._token, self._config, names, site, digests, command, plain, checks, dict(current_options())
+        )
 
 
 def _problem(executor: Executor, inventory: Inventory, config: Path, run: RunContext) -> str:
@@ -168,13 +172,13 @@ def work(job: Job) -> Answer:
     try:
         if job[0] != tool():  # with another version, the other fields may mean something else
             raise InventoryError(f"expected {job[0]}, found {tool()}; install the same version")
-        OPTIONS.update(job.option_names)
-        nr, cluster, texts = _loaded(job)
+        with spelled_as_options(job.option_names):
+            nr, cluster, texts = _loaded(job)
     except NornirEtcdError as error:
         raise NornirEtcdError(f"worker on {os.uname().nodename}: {error}") from None
     events: list[Event] = []
     command = job.command._replace(checks=tuple(SUBJECTS[position] for position in job.checks))
-    with interruptible() as interrupted:
+    with spelled_as_options(job.option_names), interruptible() as interrupted:
         run = job.run._replace(
             options=job.run.options._replace(events=events.append),
             templates=texts,
@@ -214,9 +218,14 @@ def _workspace(path: str, _token: str) -> Nornir:
 def _digests(cluster: Cluster, inventory: Inventory, texts: Mapping[str, str]) -> dict[str, str]:
     """Return a digest of each thing that decides what a run does, by its name. Paths on the machine may differ."""
     logins = (merged_options(inventory.hosts[member.name]) for member in cluster.hosts)
+    # A template may use any other variable of a host: `host.rack`.
+    words = sorted(set(re.findall(r"\w+", "\n".join(texts.values()))).difference(NAMES))
+    host_data = [inventory.hosts[member.name].extended_data() for member in cluster.members]
+    in_templates = [(word, data[word]) for data in host_data for word in words if word in data]
+    settings = [member.settings.model_dump(exclude=set(CONTROLLER_PATHS)) for member in cluster.hosts]
     parts: dict[str, Any] = {
         "hosts": [(login.hostname, login.port) for login in logins],
-        "variables": [member.settings.model_dump(exclude=set(CONTROLLER_PATHS)) for member in cluster.hosts],
+        "variables": (settings, in_templates),
         "templates": texts,
         "checks": sorted(kind.code for kind in added_kinds()),
     }

@@ -35,6 +35,7 @@ PURE = (
     "texts",
     "offline",
     "notation",
+    "context",
     "exceptions",
     "unknown",
 )
@@ -149,6 +150,11 @@ def test_phases_stand_between_the_run_and_the_runbooks() -> None:
     assert importers(HOUSE, "nornir_etcd.runbooks") - {"runbooks"} == {"cli"}
 
 
+def test_observing_knows_no_report_and_checks_do_not_observe() -> None:
+    assert "observe" not in importers(HOUSE, "nornir_etcd.report")
+    assert "checks" not in importers(HOUSE, "nornir_etcd.observe")
+
+
 def test_the_root_holds_few_modules() -> None:
     assert len([name for name, path in modules(HOUSE).items() if path.parent.name == PACKAGE]) <= MOST_AT_THE_ROOT
 
@@ -211,7 +217,7 @@ def test_the_lab_knows_nothing_of_the_rest_and_only_the_command_line_knows_the_l
         ("rich", {"cli", "report"}),
         ("typer", {"cli", "lab"}),
         ("nornir_utils", {"cli"}),
-        ("nornir_jinja2", {"apply"}),
+        ("nornir_jinja2", {"rendering"}),
     ],
 )
 def test_a_library_is_known_to_its_rooms_alone(thing: str, rooms: set[str]) -> None:

@@ -117,7 +117,7 @@ def _locked(session: Session, situation: Situation, locks: Locks) -> Iterator[No
                 session.locks = stack.enter_context(locked(situation, locks))
                 session.applied.notes += session.locks.notes
                 situation.announce("locked")
-            except LocksRefused as error:
+            except LocksRefused as error:  # noqa: PERF203 - it waits for seconds anyway
                 if monotonic() >= end or session.run.interrupted():
                     raise session.refuse(*error.problems) from error
                 sleep(LOCK_PAUSE)

@@ -60,7 +60,9 @@ def run_task(session: Session, call: TaskCall, hosts: Sequence[str]) -> Aggregat
     """
     session.end_if_failed(reading_goes_on=call.reads)
     if not callable(call.task):
-        raise InventoryError(f"task: expected a Nornir task, found {type(call.task).__name__}; for a command, use shell")
+        raise InventoryError(
+            f"task: expected a Nornir task, found {type(call.task).__name__}; for a command, use shell"
+        )
     is_disruptive = call.action != TASK
     steps = {
         host: session.new_step(host, call.action, call.short_name, call.description, disruptive=is_disruptive)

@@ -183,7 +183,9 @@ class MemberTurn:
 
     def _require_locks(self) -> None:
         if lost := self._lost():
-            raise self.session.refuse(f"{self.host}: not changed: another operator may be changing the cluster: {lost}; {AGAIN}")
+            raise self.session.refuse(
+                f"{self.host}: not changed: another operator may be changing the cluster: {lost}; {AGAIN}"
+            )
 
     def _lock_again(self) -> str:
         """Take the host's lock again, which a reboot has ended. Return why that failed."""
