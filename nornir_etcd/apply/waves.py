@@ -14,6 +14,7 @@ from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state, live_list
 from nornir_etcd.observe.apiserver import with_readiness
 from nornir_etcd.observe.gate import observe_for_gate
@@ -35,6 +36,7 @@ from nornir_etcd.plan.members.planner import Removal, withdrawal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.rollback import undo_manifest
 from nornir_etcd.report.model import StepStatus
+from nornir_etcd.report.refusal import refusal_report
 
 JOINS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
 """If one of these steps fails, the learner is removed again."""
@@ -175,13 +177,13 @@ def _run_wave(
     context: Context, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
 ) -> ClusterObservation:
     """Carry out a wave if nothing prevents it; return the latest observation."""
-    if error := _apiserver_away(context, wave[0]) or _blocked(context, wave, applied):
-        _not_started(context, wave, applied, StepStatus.FAILED, error)
+    if refusal := _apiserver_away(context, wave[0]) or _blocked(context, wave, applied):
+        _not_started(context, wave, applied, StepStatus.FAILED, refusal)
         return observation
     if _needs_new_observation(wave, observation):
         observation = _observe_before(context, wave[0], observation)
-    if error := _pass_gate(context, wave, observation, applied):
-        _not_started(context, wave, applied, StepStatus.FAILED, error)
+    if refusal := _pass_gate(context, wave, observation, applied):
+        _not_started(context, wave, applied, StepStatus.FAILED, refusal)
         return observation
     if applied.failed:  # leadership could not be transferred, so the leader is not stopped
         _not_started(context, wave, applied, StepStatus.SKIPPED)
@@ -198,16 +200,18 @@ def _run_wave(
     return observation
 
 
-def _pass_gate(context: Context, wave: Sequence[Step], observation: ClusterObservation, applied: Applied) -> str:
+def _pass_gate(
+    context: Context, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
+) -> Refusal | None:
     """Ask the gate, and take the leadership from a member that is about to stop. Return why the wave must not begin."""
     if not any(step.action.disturbance or step.action in MAINTENANCE for step in wave):
-        return ""
+        return None
     state = cluster_state(context.cluster, observation)
     hand_over = _move_new_leader(wave[0], state, applied)
-    error = _blocked(context, wave, applied) or _refused(context, wave, hand_over, state)
-    if hand_over and not error:
+    refusal = _blocked(context, wave, applied) or _refused(context, wave, hand_over, state)
+    if hand_over and not refusal:
         on_hosts(context, hand_over, observation, applied)
-    return error
+    return refusal
 
 
 def _needs_new_observation(wave: Sequence[Step], observation: ClusterObservation) -> bool:
@@ -244,32 +248,53 @@ def _observe_before(context: Context, step: Step, earlier: ClusterObservation) -
     return with_readiness(context.nr, _observe_again(context, deep=deep)[0])
 
 
-def _apiserver_away(context: Context, step: Step) -> str:
+def _apiserver_away(context: Context, step: Step) -> Refusal | None:
     """Before an API server gets other endpoints, wait for the others. Return why it must not restart, or nothing."""
     if step.action is not Action.REPLACE_ETCD_SERVERS:
-        return ""
-    subject = f"{step.host}: the API server was not changed"
+        return None
     observation, away = await_turn(context.nr, context.cluster, step.host, _observe_again(context)[0])
     if away:
-        fault = f"expected the other API servers to be ready, found the one on {', '.join(away)} not"
-        return f"{subject}: {fault}; read its log there, and {_AGAIN}"
+        return Refusal(
+            "apiserver.last",
+            step.host,
+            "the API server was not changed",
+            expected="the other API servers to be ready",
+            found=f"the one on {', '.join(away)} not",
+            remedy=f"read its log there, and {_AGAIN}",
+        )
     doubt = "" if context.desired.accept_downtime else unproven_api(observation, step.host)
-    return f"{subject}: {doubt}; pass {argument('accept_downtime', '=True')} to accept that" if doubt else ""
+    return (
+        Refusal(
+            "apiserver.last",
+            step.host,
+            f"the API server was not changed: {doubt}",
+            remedy=f"pass {argument('accept_downtime', '=True')} to accept that",
+        )
+        if doubt
+        else None
+    )
 
 
-def _blocked(context: Context, wave: Sequence[Step], applied: Applied) -> str:
-    """Return why the wave must not begin, regardless of the members' state; empty if it may begin."""
+def _blocked(context: Context, wave: Sequence[Step], applied: Applied) -> Refusal | None:
+    """Return why the wave must not begin, regardless of the members' state; None if it may begin."""
     name = context.cluster.name
     if lost := context.lost():
-        return f"{name}: not started: another operator may be changing the cluster: {lost}; {_AGAIN}"
+        return Refusal(
+            "lock.lost", name, f"not started: another operator may be changing the cluster: {lost}", remedy=_AGAIN
+        )
     differing = image_difference(applied.images) if any(step.action.starts for step in wave) else ""
     if differing:
-        return f"{name}: the image is not the same on all hosts: {differing}; {image_remedy(applied.images)}"
-    return ""
+        return Refusal(
+            "image.differs",
+            name,
+            f"the image is not the same on all hosts: {differing}",
+            remedy=image_remedy(applied.images),
+        )
+    return None
 
 
-def _refused(context: Context, wave: Sequence[Step], hand_over: Sequence[Step], state: ClusterState) -> str:
-    """Return why the new observation does not allow the wave; empty if it does."""
+def _refused(context: Context, wave: Sequence[Step], hand_over: Sequence[Step], state: ClusterState) -> Refusal | None:
+    """Return why the new observation does not allow the wave; None if it does."""
     desired = context.desired
     if wave[0].action in MAINTENANCE and (refusal := step_refusal(wave[0], state, desired)):
         return refusal
@@ -277,19 +302,23 @@ def _refused(context: Context, wave: Sequence[Step], hand_over: Sequence[Step], 
         if refusal := wave_refusal(steps, state, accept_downtime=desired.accept_downtime):
             return refusal
     restarts = [step for step in wave if step.disruptive and step.action.disturbance == "restart"]
-    return _outdated(restarts, state, desired) if restarts else ""
+    return _outdated(restarts, state, desired) if restarts else None
 
 
-def _outdated(restarts: Sequence[Step], state: ClusterState, desired: Desired) -> str:
-    """Return why a planned manifest must no longer be rolled out; empty if it may."""
+def _outdated(restarts: Sequence[Step], state: ClusterState, desired: Desired) -> Refusal | None:
+    """Return why a planned manifest must no longer be rolled out; None if it may."""
     if state.live is None:
-        return f"{restarts[0].host}: not changed: the cluster has no quorum; check the other members"
+        return Refusal(
+            "quorum.none", restarts[0].host, "not changed: the cluster has no quorum", remedy="check the other members"
+        )
     hosts = frozenset(step.host for step in restarts)
     diffs = manifest_diffs(state, desired.manifests, hosts)
     if edited := [step.host for step in restarts if step.diff and diffs.get(step.host, step.diff) != step.diff]:
-        return f"{edited[0]}: not changed: its manifest was edited after it was planned; {_AGAIN}"
+        return Refusal(
+            "plan.outdated", edited[0], "not changed: its manifest was edited after it was planned", remedy=_AGAIN
+        )
     # A member that was changed earlier may have crashed since. The next one could crash too.
-    return next(iter(restart_refusals(state, hosts) if hosts & state.healthy else ()), "")
+    return next(iter(restart_refusals(state, hosts) if hosts & state.healthy else ()), None)
 
 
 def _move_new_leader(step: Step, state: ClusterState, applied: Applied) -> list[Step]:
@@ -314,9 +343,12 @@ def _question(context: Context, plan: Plan, wave: Sequence[Step]) -> str:
     return f"{context.cluster.name}: next {host}: {restart.reason}" + (f"; {restart.margin}" if restart.margin else "")
 
 
-def _not_started(context: Context, wave: Sequence[Step], applied: Applied, status: StepStatus, error: str = "") -> None:
+def _not_started(
+    context: Context, wave: Sequence[Step], applied: Applied, status: StepStatus, refusal: Refusal | None = None
+) -> None:
+    fields = refusal_report(refusal, context.cluster.name) if refusal else None
     for step in wave:
-        applied.steps.append(step_report(step, status=status, error=error))
+        applied.steps.append(step_report(step, status=status, error=str(refusal or ""), refusal=fields))
         context.announce("step-finished", host=step.host, step=step.id, status=status.value)
 
 

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.checks.facts import ClusterFacts, Concern
 from nornir_etcd.checks.hosts import fitness, kubelet, network
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.report.model import Finding, Severity
@@ -43,10 +44,10 @@ def preflight(facts: ClusterFacts, concerned: Concern) -> list[Finding]:
     return [finding for checks in CHECKS for finding in checks(facts)]
 
 
-def preflight_refusals(findings: Iterable[Finding]) -> tuple[str, ...]:
+def preflight_refusals(findings: Iterable[Finding]) -> tuple[Refusal, ...]:
     """Return why the hosts must not be changed: one line for each critical finding."""
     return tuple(
-        f"{finding.subject}: {finding.message} ({finding.code}); {finding.remedy}"
+        Refusal(finding.code, finding.subject, f"{finding.message} ({finding.code})", remedy=finding.remedy)
         for finding in findings
         if finding.severity is Severity.CRITICAL
     )

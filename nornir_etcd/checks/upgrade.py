@@ -12,6 +12,7 @@ from nornir_etcd.checks.data import database
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus, data, membership
 from nornir_etcd.model.member_state import UNASKED
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.report.model import Finding, Severity
 
@@ -55,10 +56,14 @@ def upgrade_findings(facts: ClusterFacts, unfinished: Collection[str], *, starte
                 yield finding
 
 
-def upgrade_refusals(findings: Collection[Finding]) -> tuple[str, ...]:
+def upgrade_refusals(findings: Collection[Finding]) -> tuple[Refusal, ...]:
     """Return why the upgrade does not start: one line for each finding."""
     return tuple(
-        f"{finding.subject}: {finding.message} (check {finding.code}); "
-        f"{finding.remedy or 'make the cluster healthy first'}"
+        Refusal(
+            finding.code,
+            finding.subject,
+            f"{finding.message} (check {finding.code})",
+            remedy=finding.remedy or "make the cluster healthy first",
+        )
         for finding in findings
     )

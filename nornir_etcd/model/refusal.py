@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from nornir_etcd.exceptions import NornirEtcdError, problem_line
+from nornir_etcd.exceptions import InventoryError, LocksRefused, NornirEtcdError, problem_line
 
 
 @dataclass(frozen=True)
@@ -12,8 +12,8 @@ class Refusal:
     """One reason to refuse. Code decides by its fields; its line is only for people.
 
     Attributes:
-        code: stable, such as `quorum.lost`.
-        host: the host or the cluster that it concerns.
+        code: stable, such as `quorum.lost`. docs/refusals.md lists all.
+        host: the host or the cluster that it concerns; empty if the line does not begin with one.
         problem: what is wrong or is not done, if `expected` and `found` do not show it.
         expected: what was expected.
         found: what was found instead.
@@ -29,8 +29,38 @@ class Refusal:
 
     @classmethod
     def of(cls, code: str, error: NornirEtcdError, host: str = "") -> Refusal:
-        """Return the refusal for an error. `host` applies if the error names none."""
-        return cls(code, error.host or host, error.thing, error.expected, error.found, error.remedy)
+        """Return the refusal for an error. `host` applies if the error names none, also not in its lines."""
+        if isinstance(error, (InventoryError, LocksRefused)):
+            refusals = cls.all_of(code, error)
+            return refusals[0] if len(refusals) == 1 else cls(code, "", error.thing)
+        texts = (error.thing, error.expected, error.found, error.remedy)
+        return cls(code, error.host or host, *(" ".join(text.split()) for text in texts))
+
+    @classmethod
+    def all_of(cls, code: str, error: InventoryError | LocksRefused) -> tuple[Refusal, ...]:
+        """Return a refusal for each problem of an error. `code` applies to those that have none."""
+        refusals: list[Refusal] = []
+        for cause in error.causes:
+            if isinstance(cause, Refusal):
+                refusals.append(cause)
+            elif isinstance(cause, NornirEtcdError):
+                refusals.append(cls.of(code, cause))
+            else:
+                refusals.append(cls(code, "", str(cause)))
+        return tuple(refusals)
+
+    @property
+    def reason(self) -> str:
+        """Its text without the host and the remedy."""
+        return problem_line("", self.problem, self.expected, self.found, "")
+
+    def under(self, host: str, context: str = "") -> Refusal:
+        """Return it as a refusal for this host or cluster. `context` and its former host begin its problem."""
+        return replace(self, host=host, problem=": ".join(filter(None, (context, self.host, self.problem))))
+
+    def with_remedy(self, remedy: str) -> Refusal:
+        """Return it with a further remedy."""
+        return replace(self, remedy="; ".join(filter(None, (self.remedy, remedy))))
 
     def __str__(self) -> str:
         return problem_line(self.host, self.problem, self.expected, self.found, self.remedy)

@@ -15,6 +15,7 @@ from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import UNASKED, MemberState, known_status
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.own_urls import peer_urls
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.unknown import Unknown
 
 Life = Literal["new", "starting", "live", "down"]
@@ -281,7 +282,7 @@ def hiding_refusal(state: ClusterState) -> Denial | None:
     return next(early, None) if listening >= state.cluster.quorum or not state.cluster.declared else None
 
 
-def no_quorum(state: ClusterState, remedy: str) -> str:
+def no_quorum(state: ClusterState, remedy: str) -> Refusal:
     """Return why no quorum answers. The cluster may be healthy if the controller just cannot connect.
 
     Args:
@@ -291,13 +292,20 @@ def no_quorum(state: ClusterState, remedy: str) -> str:
     endpoints = state.observation.endpoints.values()
     refusal = hiding_refusal(state)
     if refusal is not None and refusal.cause != "tls":
-        return f"{state.name}: {refusal.fault}"
+        return refusal.fault.refusal("etcd.denied", state.name)
     blind = [endpoint.blind for endpoint in endpoints if endpoint.blind is not None]
     if refusal is not None:
         blind = [Unknown(refusal.error)]
     elif not blind or len(blind) < len(endpoints) or state.user_refusal:
-        return f"{state.name}: expected a cluster that answers with a quorum, found none; {remedy}"
-    return f"{state.name}: expected members that answer, found that the controller cannot ask them: {blind[0].reason}"
+        return Refusal(
+            "quorum.none", state.name, expected="a cluster that answers with a quorum", found="none", remedy=remedy
+        )
+    return Refusal(
+        "etcd.unreachable",
+        state.name,
+        expected="members that answer",
+        found=f"that the controller cannot ask them: {blind[0].reason}",
+    )
 
 
 def joining_start(member: Member, live: MemberList) -> FirstStart | None:

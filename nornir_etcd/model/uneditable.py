@@ -18,7 +18,7 @@ class Uneditable(InventoryError):
     """A member's text cannot be given what it needs. That only stops the steps that would write it."""
 
     def __init__(self, host: str, fault: Fault) -> None:
-        super().__init__(f"{host}: {fault}")
+        super().__init__(fault.refusal("file.uneditable", host))
         self.fault = fault
 
 

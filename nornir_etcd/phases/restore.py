@@ -22,6 +22,7 @@ from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError, StepFailed, argument
 from nornir_etcd.images.provide import platform_of
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.plan.data.progress import source_in_progress
 from nornir_etcd.plan.data.restoration import Restoration
@@ -74,12 +75,12 @@ def data_to_restore(situation: Situation) -> Situation:
             return replace(situation, blocked=choice)
         restoration = restoration or (_snapshot(situation) if is_file else _backup(situation))
     except NornirEtcdError as error:
-        return replace(situation, blocked=(f"{situation.cluster.name}: {error}",))
+        return replace(situation, blocked=(Refusal.of("restore.source", error).under(situation.cluster.name),))
     token = restore_token(situation.state, restoration, secrets.token_hex(4))
     return situation.with_inputs(restoration._replace(token=token))
 
 
-def _choice(situation: Situation) -> Iterator[str]:
+def _choice(situation: Situation) -> Iterator[Refusal]:
     """Yield the last backup of each line, if there are several lines and the operator has not chosen a backup."""
     source = situation.desired.get(RestoreSource)
     name = situation.cluster.name
@@ -92,12 +93,16 @@ def _choice(situation: Situation) -> Iterator[str]:
     if source_in_progress(situation.state) in saved or len(last := _last_of_lines(store, saved, history)) < 2:  # noqa: PLR2004 - one line
         return
     fault = f"the newest backup does not continue {break_text(history.breaks)}"
-    yield f"{name}: {fault}, so none is chosen; pass one with {argument('backup')}"
+    yield Refusal("restore.choice", name, f"{fault}, so none is chosen", remedy=f"pass one with {argument('backup')}")
     for manifest in last:
         age = age_of(situation.desired.now - manifest.created_at)
         content = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
         line = "the new line" if manifest is last[-1] else "a former line"
-        yield f"{name}: {argument('backup')} {manifest.backup.id}: the last of {line}, {age} old, {content}"
+        yield Refusal(
+            "restore.candidate",
+            name,
+            f"{argument('backup')} {manifest.backup.id}: the last of {line}, {age} old, {content}",
+        )
 
 
 def _last_of_lines(store: Store, saved: Mapping[str, Backup], history: History) -> list[Manifest]:

@@ -6,6 +6,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.upgrade import upgrade_findings, upgrade_refusals
 from nornir_etcd.etcd.versions import known_bad
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.observe.disks import observe_v2store
 from nornir_etcd.phases.other_tools import with_kubeadm_config
 from nornir_etcd.plan.apiserver.planner import KubeadmConfig
@@ -46,7 +47,8 @@ def next_stage(situation: Situation) -> Situation:
         (cluster,), _ = clusters_in(situation.nr.inventory, overrides)
     except InventoryError as error:
         name = situation.cluster.name
-        blocked = tuple(f"{name}: upgrade stage {tag}: {problem}" for problem in error.problems)
+        stage = f"upgrade stage {tag}"
+        blocked = tuple(refusal.under(name, stage) for refusal in Refusal.all_of("upgrade.stage", error))
         return replace(situation, blocked=blocked)
     note = f"stage 1 of {len(stages) - 1}: {path_text(stages)}; run the same command again for the next one"
     return replace(situation.expecting(cluster), notes=(*situation.notes, note))

@@ -1,6 +1,7 @@
 """Decides which plans are not carried out while etcd refuses the controller, or lacks TLS. Pure: no I/O."""
 
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, hiding_refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.progress import interrupted_hosts
@@ -9,8 +10,8 @@ from nornir_etcd.plan.step import Plan
 WORKING = "verify, backup, usage, maintain, move-leader, safe-to-stop, certs status and nightly work"
 
 
-def tls_refusal(cluster: Cluster, command: str, remedy: str) -> str:
-    """Return why a command does not change a cluster that lacks mutual TLS; empty if it may.
+def tls_refusal(cluster: Cluster, command: str, remedy: str) -> Refusal | None:
+    """Return why a command does not change a cluster that lacks mutual TLS; None if it may.
 
     Args:
         cluster: the cluster as defined in the inventory.
@@ -18,14 +19,15 @@ def tls_refusal(cluster: Cluster, command: str, remedy: str) -> str:
         remedy: what to do instead.
     """
     if not cluster.declared or cluster.has_mutual_tls:
-        return ""
+        return None
     values = {f"etcd_{port}_tls: {host.tls(port)}" for host in cluster.hosts for port in ("client", "peer")}
     found = ", ".join(sorted(value for value in values if not value.endswith("mutual")))
-    return f"{cluster.name}: {command} needs mutual TLS on all ports, found {found}; {remedy}; {WORKING}"
+    problem = f"{command} needs mutual TLS on all ports"
+    return Refusal("tls.not_mutual", cluster.name, problem, found=found, remedy=f"{remedy}; {WORKING}")
 
 
-def access_refusal(state: ClusterState, planned: Plan, *, replaces_data: bool = False) -> str:
-    """Return why a run changes nothing: the members refuse the controller. Empty if that does not matter to it.
+def access_refusal(state: ClusterState, planned: Plan, *, replaces_data: bool = False) -> Refusal | None:
+    """Return why a run changes nothing: the members refuse the controller. None if that does not matter to it.
 
     Args:
         state: the cluster's state.
@@ -37,11 +39,11 @@ def access_refusal(state: ClusterState, planned: Plan, *, replaces_data: bool = 
         begins_to_replace = replaces_data and not interrupted_hosts(state)
         # In our own clusters, a port without TLS is another tool's etcd or an edited file. The plan has that cause.
         is_planned_for = refusal.is_about_tls if state.cluster.managed else refusal.cause == "tls"
-        return f"{state.name}: {refusal.fault}" if not is_planned_for or begins_to_replace else ""
+        return refusal.fault.refusal("etcd.denied", state.name) if not is_planned_for or begins_to_replace else None
     refusal = state.user_refusal
     if refusal and state.live is not None and any(_needs_root(step.action) for step in planned.steps):
-        return f"{state.name}: {refusal.fault}"
-    return ""
+        return refusal.fault.refusal("etcd.denied", state.name)
+    return None
 
 
 def _needs_root(action: Action) -> bool:

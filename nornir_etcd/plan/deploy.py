@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.apiserver.endpoints import before_restarts, followers
 from nornir_etcd.plan.certificates.ca_rotation import Rotation
@@ -58,7 +59,7 @@ def _plan_present(desired: Desired, state: ClusterState, store: StoreContent, ne
     ]
     if left_out := first_start - scope:
         fault = f"a new cluster starts on all its hosts, the selection leaves out {', '.join(sorted(left_out))}"
-        refusals.append(f"{state.name}: {fault}; select all")
+        refusals.append(Refusal("selection.partial", state.name, fault, remedy="select all"))
     # Prepare the first start on all hosts before it begins on any of them.
     unprepared = frozenset(member.name for member in state.on(first_start) if not member.is_prepared)
     certificates = plan_certificates(desired._replace(scope=scope), state, store, bootstrap=unprepared)
@@ -86,13 +87,13 @@ def _plan_present(desired: Desired, state: ClusterState, store: StoreContent, ne
     return Plan(ordered_waves(certificates.issue, [*waves, *clients, *rolling]), notes=notes, again=again)
 
 
-def _certificates_first(certificates: CertificatePlan, doubts: list[str], notes: tuple[str, ...]) -> Plan:
+def _certificates_first(certificates: CertificatePlan, doubts: list[Refusal], notes: tuple[str, ...]) -> Plan:
     """Plan only the certificates, because etcd may answer after that. Refuse if they are already correct."""
     waves = ordered_waves(certificates.issue, [certificates.place, certificates.clients])  # no quorum to lose
     if not waves:
         again = f"run the same command again, or pass {argument('accept_downtime', '=True')} if it does not"
         unclear = f"not restarted, since the cluster may serve clients: {again}"
-        return Plan(refusals=tuple(f"{doubt}; {unclear}" for doubt in doubts))
+        return Plan(refusals=tuple(doubt.with_remedy(unclear) for doubt in doubts))
     later = tuple(f"{doubt}; restarts are planned after that" for doubt in doubts)
     return Plan(waves, notes=notes + later, again=True)
 

@@ -4,6 +4,7 @@ A guard returns why a cluster must not be changed, if all other unknown values w
 """
 
 from nornir_etcd.model.in_place import reasons
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, list_disagreement
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data import progress
@@ -22,62 +23,69 @@ def interrupted_restart(desired: Desired, state: ClusterState) -> Plan | None:
     return None
 
 
-def only_endpoints(_desired: Desired, state: ClusterState) -> list[str]:
+def only_endpoints(_desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse a cluster that has no inventory."""
     if state.cluster.declared:
         return []
-    return [f"{state.name}: only its endpoints are known, so it can only be verified; use an inventory"]
+    return [
+        Refusal(
+            "cluster.no_inventory",
+            state.name,
+            "only its endpoints are known, so it can only be verified",
+            remedy="use an inventory",
+        )
+    ]
 
 
-def differing_lists(_desired: Desired, state: ClusterState) -> list[str]:
+def differing_lists(_desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse members that do not agree on their cluster."""
     unclear = list_disagreement(state)
-    return [f"{state.name}: {unclear}"] if unclear else []
+    return [unclear.refusal("cluster.differing_lists", state.name)] if unclear else []
 
 
-def unfinished_replacement(_desired: Desired, state: ClusterState) -> list[str]:
+def unfinished_replacement(_desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse a cluster whose restore or recovery was interrupted."""
     interruption = progress.interruption(state)
-    return [f"{state.name}: {interruption}"] if interruption else []
+    return [interruption.refusal("restore.interrupted", state.name)] if interruption else []
 
 
-def unfinished_restore(desired: Desired, state: ClusterState) -> list[str]:
+def unfinished_restore(desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse a cluster whose restore was interrupted. An interrupted recovery may continue."""
     return unfinished_replacement(desired, state) if progress.interrupted_command(state) == "restore" else []
 
 
-def newer_data(_desired: Desired, state: ClusterState) -> list[str]:
+def newer_data(_desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse to start a cluster that is down with an older release than that of its data."""
-    refusal = releases.downgrade_refusal(state) if state.live is None else ""
+    refusal = releases.downgrade_refusal(state) if state.live is None else None
     return [refusal] if refusal else []
 
 
-def other_etcd(_desired: Desired, state: ClusterState) -> list[str]:
+def other_etcd(_desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse hosts on which another etcd answers than the inventory describes. Enough if no file is written."""
     return origin_refusals(state, data=False, files=False)
 
 
-def other_files(_desired: Desired, state: ClusterState) -> list[str]:
+def other_files(_desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse those, and hosts whose files belong to another etcd."""
     return origin_refusals(state, data=False)
 
 
-def other_data(_desired: Desired, state: ClusterState) -> list[str]:
+def other_data(_desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse those, and hosts whose data is not where the inventory expects it."""
     return origin_refusals(state)
 
 
-def unknown_start(desired: Desired, state: ClusterState) -> list[str]:
+def unknown_start(desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse those, and members that this program cannot stop and start."""
     return origin_refusals(state) or list(edit_refusals(desired, state, "new hosts"))
 
 
-def uneditable_settings(desired: Desired, state: ClusterState) -> list[str]:
+def uneditable_settings(desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse those, and members whose settings differ in a file that cannot be edited."""
     return origin_refusals(state) or list(edit_refusals(desired, state, "settings"))
 
 
-def uneditable_release(desired: Desired, state: ClusterState) -> list[str]:
+def uneditable_release(desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse those, and members that cannot get another release."""
     return origin_refusals(state) or list(edit_refusals(desired, state, "release"))
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Hashable, Sequence
 
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.signers.content import StoreContent
@@ -30,11 +31,16 @@ def _outline(planned: Plan, store: StoreContent) -> Hashable:
     return tuple(step.id for step in planned.steps), store.trust
 
 
-def standstill(planned: Plan, cluster: str) -> str:
+def standstill(planned: Plan, cluster: str) -> Refusal:
     """Return why a run ends whose steps were carried out, and are needed again."""
     step = planned.steps[0]
     fault = f"{step.action} was carried out, and is still needed ({step.reason})"
-    return f"{step.host or cluster}: no progress: {fault}; `nornir-etcd verify` shows what differs"
+    return Refusal(
+        "plan.no_progress",
+        step.host or cluster,
+        f"no progress: {fault}",
+        remedy="`nornir-etcd verify` shows what differs",
+    )
 
 
 def harm(before: ClusterState, after: ClusterState) -> str:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.deployment.edits import join_refusals
 from nornir_etcd.plan.desired import Desired
@@ -35,7 +36,7 @@ class Planner(NamedTuple):
 
     decides: Callable[[Desired, ClusterState, StoreContent], Plan]
     resumes: Callable[[Desired, ClusterState], Plan | None] | None = None
-    refuses: tuple[Callable[[Desired, ClusterState], Iterable[str]], ...] = (other_data, *UNCLEAR_CLUSTER)
+    refuses: tuple[Callable[[Desired, ClusterState], Iterable[Refusal]], ...] = (other_data, *UNCLEAR_CLUSTER)
     completes: tuple[Callable[[Plan, Desired, ClusterState], Plan], ...] = ()
     needs_hosts: bool = True
     for_some_hosts: str = ""
@@ -63,14 +64,14 @@ def plan(planner: Planner, desired: Desired, observation: ClusterObservation, st
     return planned
 
 
-def _unreadable(desired: Desired, state: ClusterState) -> list[str]:
+def _unreadable(desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse to change a host that could not be read. Without a quorum, all hosts must be readable."""
     members = state.on(desired.scope) if state.life == "live" else state.members
-    errors = [member.host.error.reason for member in members if member.host.error is not None]
+    errors = [member.host.unreadable for member in members if member.host.error is not None]
     return [*errors, *filter(None, map(login_refusal, state.members))]
 
 
-def _for_the_others(planner: Planner, desired: Desired, state: ClusterState, store: StoreContent) -> list[str]:
+def _for_the_others(planner: Planner, desired: Desired, state: ClusterState, store: StoreContent) -> list[Refusal]:
     """Return the command for the hosts that were read, if it works on them alone and there is something to do."""
     selected = state.on(desired.scope)
     readable = sorted(member.name for member in selected if member.host.error is None)
@@ -80,7 +81,8 @@ def _for_the_others(planner: Planner, desired: Desired, state: ClusterState, sto
     if not plan(planner, desired._replace(scope=frozenset(readable)), state.observation, store).steps:
         return []
     command = planner.for_some_hosts.format(",".join(readable))
-    return [f"{lost[0]}: {', '.join(readable)} can be changed without it; run `nornir-etcd {command}`"]
+    problem = f"{', '.join(readable)} can be changed without it"
+    return [Refusal("selection.possible", lost[0], problem, remedy=f"run `nornir-etcd {command}`")]
 
 
 def _able_to_start(planned: Plan, desired: Desired, state: ClusterState) -> Plan:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.unknown import Unknown
 
@@ -51,15 +52,20 @@ def runtime_fault(member: MemberState) -> Fault | None:
     return None
 
 
-def runtime_refusal(member: MemberState) -> str | None:
+def runtime_refusal(member: MemberState) -> Refusal | None:
     """Return why a member must not be started if its runtime does not answer; None if it does."""
     fault = runtime_fault(member)
-    return f"{member.name}: {fault}" if fault else None
+    return fault.refusal("runtime.silent", member.name) if fault else None
 
 
-def login_refusal(member: MemberState) -> str | None:
+def login_refusal(member: MemberState) -> Refusal | None:
     """Return why a host cannot be changed if it was not read as root; otherwise None."""
     if member.host.error is not None or member.host.uid == 0:
         return None
-    fault = f"expected root on the host, found uid {member.host.uid}"
-    return f"{member.name}: {fault}; log in as root, or as a user with sudo"
+    return Refusal(
+        "host.not_root",
+        member.name,
+        expected="root on the host",
+        found=f"uid {member.host.uid}",
+        remedy="log in as root, or as a user with sudo",
+    )

@@ -1,5 +1,6 @@
 """Plans the commands for certificates: a renewal, and the rotation of a CA. Pure: no I/O."""
 
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.apiserver.certificates import apiservers
@@ -32,7 +33,7 @@ def plan_rotation(desired: Desired, state: ClusterState, store: StoreContent) ->
     refusals = list(ca_rotation.rotation_refusals(desired, state, store))
     if left_out := {member.name for member in state.members} - desired.scope:
         fault = f"a CA is rotated on all members, the selection leaves out {', '.join(sorted(left_out))}"
-        refusals.append(f"{state.name}: {fault}; select all")
+        refusals.append(Refusal("selection.partial", state.name, fault, remedy="select all"))
     if refusals:
         return Plan(refusals=tuple(refusals))
     planned = plan_deploy(desired, state, store)

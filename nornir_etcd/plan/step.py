@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
 from nornir_etcd.model.cluster import Member
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
 
 
@@ -56,7 +57,7 @@ class Plan(NamedTuple):
     """
 
     waves: Waves = ()
-    refusals: tuple[str, ...] = ()
+    refusals: tuple[Refusal, ...] = ()
     notes: tuple[str, ...] = ()
     again: bool = False  # observe and plan again after these waves, because the next steps depend on their result
     horizon: int | None = None  # number of waves to carry out before that; None for all

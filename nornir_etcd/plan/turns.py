@@ -4,6 +4,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.dangers import objections
@@ -22,15 +23,16 @@ def keeps_its_lock(state: ClusterState) -> bool:
     return state.life == "live" and len(state.voters) > 1 and not is_replaced
 
 
-def machine_refusal(question: Question, *, accept_downtime: bool, accept_unknown: bool) -> str:
-    """Return why the turn of a host must not begin; empty if it may. Any task may stop the whole machine."""
+def machine_refusal(question: Question, *, accept_downtime: bool, accept_unknown: bool) -> Refusal | None:
+    """Return why the turn of a host must not begin; None if it may. Any task may stop the whole machine."""
     neighbours = tuple(replace(other, accept_downtime=accept_downtime) for other in question.neighbours)
     for objection in objections(replace(question, accept_downtime=accept_downtime, neighbours=neighbours)):
+        refusal = objection.within("not changed").refusal(objection.code, question.host)
         if objection.certainty != "unseen":
-            return f"{question.host}: not changed: {objection}"
+            return refusal
         if not accept_unknown:
-            return f"{question.host}: not changed: {objection}, or pass {argument('accept_unknown', '=True')}"
-    return ""
+            return replace(refusal, remedy=f"{refusal.remedy}, or pass {argument('accept_unknown', '=True')}")
+    return None
 
 
 def hand_over(state: ClusterState, hosts: Collection[str]) -> list[Step]:

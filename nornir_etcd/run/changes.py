@@ -14,6 +14,7 @@ from nornir_etcd.apply.steps import Context
 from nornir_etcd.apply.waves import JOINS, RESTARTS, Turn, apply_in_turns, finished, list_in_turns, undo
 from nornir_etcd.exceptions import LocksRefused
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.containers import observe_registry
 from nornir_etcd.plan.access import tls_refusal
@@ -137,7 +138,7 @@ class Change:
                 situation.announce("locked")
                 progress = yield from self._rounds(situation)
         except LocksRefused as error:
-            return replace(prepared, plan=Plan(refusals=error.problems), is_locked_out=True)
+            return replace(prepared, plan=Plan(refusals=Refusal.all_of("lock.failed", error)), is_locked_out=True)
         progress = replace(progress, notes=(*self.locks.notes, *progress.notes))
         if self._checks_deeply and not progress.situation.deep:  # another run has made the changes in the meantime
             progress = replace(progress, situation=read_again(self.command, progress.situation, deep=True))
@@ -199,10 +200,10 @@ class Change:
         return situation, planned, findings
 
 
-def held(situation: Situation, locks: Locks) -> str:
-    """Return why a hold of `safe-to-stop` forbids the run; empty if none does."""
+def held(situation: Situation, locks: Locks) -> Refusal | None:
+    """Return why a hold of `safe-to-stop` forbids the run; None if none does."""
     if not locks.respects_hold or situation.state.life != "live":
-        return ""
+        return None
     return hold_refusal(situation.nr, situation.cluster, situation.state.healthy)
 
 

@@ -6,6 +6,7 @@ from typing import Any, NamedTuple, TypeVar
 from nornir_etcd.checks.selection import MinSeverity
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.step import Consent
 from nornir_etcd.report.events import Events
 
@@ -31,21 +32,35 @@ class Confirmations(NamedTuple):
     offer: Callable[[str], bool] | None = None
     accept_empty: bool = False
 
-    def refusal(self, consent: Consent) -> str | None:
+    def refusal(self, consent: Consent) -> Refusal | None:
         """Return why a plan is refused without this confirmation, or None if it was given."""
         text = f"{consent.subject}: {consent.text}"
         if consent.kind == "restore":
             name = self.confirm(text) if callable(self.confirm) else self.confirm
             if name == consent.subject:
                 return None
-            expected = f"expected the cluster's name ({consent.subject}) to confirm, found {name or 'none'}"
-            return f"{text}; {expected}; pass it with {argument('confirm')}"
+            return Refusal(
+                "confirm.restore",
+                consent.subject,
+                consent.text,
+                expected=f"the cluster's name ({consent.subject}) to confirm",
+                found=name or "none",
+                remedy=f"pass it with {argument('confirm')}",
+            )
         option = {"no-margin": "accept_no_margin", "repair": "repair", "empty": "accept_empty"}[consent.kind]
         if getattr(self, option) or (consent.kind != "no-margin" and self.ask is not None and self.ask(text)):
             return None
         if consent.kind == "empty":
-            return f"{text}; to start empty, pass {argument(option, '=True')}"
-        return f"{text}; pass {argument(option, '=True')} to confirm"
+            return Refusal(
+                "confirm.empty",
+                consent.subject,
+                consent.text,
+                remedy=f"to start empty, pass {argument(option, '=True')}",
+            )
+        remedy = f"pass {argument(option, '=True')} to confirm"
+        if consent.kind == "repair":
+            return Refusal("confirm.repair", consent.subject, consent.text, remedy=remedy)
+        return Refusal("confirm.no_margin", consent.subject, consent.text, remedy=remedy)
 
 
 class FindingFilter(NamedTuple):

@@ -20,6 +20,7 @@ from nornir_etcd.report.members import connection_notes, controller_certificates
 from nornir_etcd.report.mesh import mesh
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Severity, StepStatus
 from nornir_etcd.report.problems import SPLIT
+from nornir_etcd.report.refusal import refusal_fields
 from nornir_etcd.report.summary import only_rehearsed
 from nornir_etcd.run.backup_ages import backup_line, backup_report, reading
 from nornir_etcd.run.command import Command
@@ -50,7 +51,7 @@ def cluster_report(command: Command, progress: Progress) -> ClusterReport:
         else [],
         members=member_reports(cluster, observation, changed=progress.applied.changed, now=now),
         plan=progress.applied.steps,
-        refusals=list(progress.plan.refusals),
+        **refusal_fields(progress.plan.refusals, cluster.name),
         notes=[_without_reasons(note, observation) for note in _notes(command, progress)],
         findings=[finding for finding in selected if shows(finding)],
         hidden=[finding for finding in selected if not shows(finding)],

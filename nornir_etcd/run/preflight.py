@@ -9,13 +9,13 @@ from nornir_etcd.checks import preflight
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.exceptions import NornirEtcdError, PkiError
 from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.extra_flags import flag_refusals
 from nornir_etcd.plan.deployment.stopped import start_refusals
 from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.quorum import runtime_fault
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.report.model import Finding, Severity
 
@@ -24,7 +24,7 @@ class Readiness(NamedTuple):
     """What a check before a change has found, and which of it refuses the change."""
 
     findings: Sequence[Finding]
-    refusals: Sequence[str]
+    refusals: Sequence[Refusal]
 
 
 def ready_for_plan(facts: ClusterFacts, desired: Desired, plan: Plan) -> Readiness:
@@ -49,7 +49,7 @@ class Preflight(NamedTuple):
     """
 
     without_tls: str | None = "make this change by hand"
-    access: Callable[[ClusterState, Plan], str] | None = access_refusal
+    access: Callable[[ClusterState, Plan], Refusal | None] | None = access_refusal
     checks: tuple[Callable[[ClusterFacts, Desired, Plan], Readiness], ...] = (ready_for_plan,)
 
 
@@ -71,23 +71,18 @@ def preflighted(
     refusals += _signing_problems(desired, plan)
     refusals += _full_stores(state, plan)
     if refusals:
-        plan = Plan(refusals=(*_unexplained(plan, state, findings), *refusals), notes=plan.notes)
+        plan = Plan(refusals=(*_unexplained(plan, findings), *refusals), notes=plan.notes)
     return plan, findings
 
 
-def _unexplained(plan: Plan, state: ClusterState, findings: list[Finding]) -> list[str]:
+def _unexplained(plan: Plan, findings: list[Finding]) -> list[Refusal]:
     """Return a plan's refusals without those for a runtime that does not answer, if preflight has found the cause."""
     broken = ("preflight.runtime", Severity.CRITICAL)
     hosts = {finding.subject for finding in findings if (finding.code, finding.severity) == broken}
-    faults = {member.name: str(fault) for member in state.on(hosts) if (fault := runtime_fault(member))}
-    return [
-        line
-        for line in plan.refusals
-        if not any(line.startswith(f"{host}: ") and line.endswith(fault) for host, fault in faults.items())
-    ]
+    return [refusal for refusal in plan.refusals if not (refusal.code == "runtime.silent" and refusal.host in hosts)]
 
 
-def _full_stores(state: ClusterState, plan: Plan) -> Iterator[str]:
+def _full_stores(state: ClusterState, plan: Plan) -> Iterator[Refusal]:
     """Yield why the plan's backup could not be saved."""
     for step in plan.steps:
         if step.action is Action.SAVE_BACKUP:
@@ -95,10 +90,10 @@ def _full_stores(state: ClusterState, plan: Plan) -> Iterator[str]:
             try:
                 check_store(member.settings, state.name, member.status.db_size if member.status else 0)
             except NornirEtcdError as error:
-                yield f"{state.name}: {error}"
+                yield Refusal.of("backup.store", error).under(state.name)
 
 
-def _signing_problems(desired: Desired, plan: Plan) -> Iterator[str]:
+def _signing_problems(desired: Desired, plan: Plan) -> Iterator[Refusal]:
     """Yield why the plan's certificates cannot be issued. Checked before any change, and also in a dry run."""
     actions = {step.action for step in plan.steps}
     makes_ca = actions & {Action.MAKE_CA, Action.MAKE_ETCD_CA, Action.ADD_CA}
@@ -108,4 +103,4 @@ def _signing_problems(desired: Desired, plan: Plan) -> Iterator[str]:
         try:
             check_signing(desired.cluster, new_ca=bool(makes_ca))
         except PkiError as error:
-            yield f"{desired.cluster.name}: {error}"
+            yield Refusal.of("ca.cannot_sign", error).under(desired.cluster.name)

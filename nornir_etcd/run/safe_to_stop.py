@@ -10,7 +10,7 @@ from typing import NamedTuple
 from nornir.core import Nornir
 from nornir.core.inventory import Host
 
-from nornir_etcd.apply.locks.cluster import hold_text, lock_timeout, member_connections
+from nornir_etcd.apply.locks.cluster import hold_fault, lock_timeout, member_connections
 from nornir_etcd.apply.locks.etcd import KEY, read_lock, revoke_lease, write_lock
 from nornir_etcd.apply.locks.holder import Holder, this_run
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument
@@ -224,7 +224,7 @@ def _released(lock: _Lock, who: str) -> tuple[int, str]:
         if not isinstance(hold, Holder) or not lock.is_for_machine(hold):
             return 0, NO_HOLD
         if hold.who != who:
-            return 1, f"not released: {hold_text(hold)}"
+            return 1, f"not released: {hold_fault(hold)}"
         lock.revoke(lease)
         if lock.read() == (hold, lease):
             return NOT_CHECKED, "not released: etcd did not revoke the lease; run the same command again"
@@ -236,7 +236,7 @@ def _released(lock: _Lock, who: str) -> tuple[int, str]:
 def _taken(other: Holder | str, lock: _Lock, machine: ObservedMachine) -> Judgement:
     cluster = f"cluster {lock.state.name}" if machine.tenants[1:] else "the cluster"
     if isinstance(other, Holder) and other.until is not None:
-        return Judgement(False, f"in {cluster}, {hold_text(other)}" if machine.tenants[1:] else hold_text(other))
+        return Judgement(False, f"in {cluster}, {hold_fault(other)}" if machine.tenants[1:] else str(hold_fault(other)))
     return Judgement(False, f"{cluster} is being changed by {other}; wait until that run has ended")
 
 

@@ -18,6 +18,7 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.in_place import as_found, newest_tag
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.connect import connection_extras
 from nornir_etcd.pki.certificate import only_certificates
@@ -59,7 +60,7 @@ class Situation:
     desired: Desired
     given: Cluster
     deep: bool
-    blocked: tuple[str, ...] = ()
+    blocked: tuple[Refusal, ...] = ()
     notes: tuple[str, ...] = ()
     keeps_releases: bool = False
     backups: Maybe[Newest] | None = None

@@ -44,7 +44,7 @@ def defragment_offline(task: Task, state: ClusterState, compacted: int) -> Resul
     before = _size(task, member)
     reading = read_start(task, state)
     if (obstacle := stop_obstacle(member, reading)) or isinstance(reading, Unknown):
-        raise StepFailed("not defragmented", host=member.name, remedy=obstacle)
+        raise StepFailed("not defragmented", host=member.name, remedy=str(obstacle))
     offline = offline_of(member)
     staging = member.paths.defragmenting
     name = f"etcd-defrag-{secrets.token_hex(4)}"

@@ -15,6 +15,7 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.new_texts import started_text
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.connect import maybe
@@ -30,7 +31,7 @@ TOO_LATE = (Action.START_LEARNER, Action.READDRESS_MEMBER, Action.START_RESTORED
 CERTIFICATE_BYTES = 4096
 
 
-def write_refusals(nr: Nornir, state: ClusterState, planned: Plan, manifests: Mapping[str, str]) -> list[str]:
+def write_refusals(nr: Nornir, state: ClusterState, planned: Plan, manifests: Mapping[str, str]) -> list[Refusal]:
     """Return why the files of a plan could not be written, one line each.
 
     Args:
@@ -48,15 +49,19 @@ def write_refusals(nr: Nornir, state: ClusterState, planned: Plan, manifests: Ma
             if _writes_late(step, state, manifests)
         }
     except InventoryError as error:
-        return list(error.problems)
+        return list(Refusal.all_of("file.uneditable", error))
     refusals = []
     for host, lines in run_on_hosts(nr, _ask, hosts=scripts, scripts=scripts).items():
         if isinstance(lines, Unknown):
-            refusals.append(f"{host}: it is not known whether its files can be written: {lines.reason}")
+            refusals.append(
+                Refusal("file.unwritable", host, f"it is not known whether its files can be written: {lines.reason}")
+            )
             continue
         for line in lines:
             path, _, cause = line.partition(": ")
-            refusals.append(f"{host}: {path} cannot be written: {cause}; {remedy_for(cause)}")
+            refusals.append(
+                Refusal("file.unwritable", host, f"{path} cannot be written: {cause}", remedy=remedy_for(cause))
+            )
     return refusals
 
 

@@ -20,6 +20,8 @@ from nornir_etcd.apply.locks.host_lock import HostLock, take_host_lock
 from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.observe.connect import separate_client
 
 if TYPE_CHECKING:
@@ -168,7 +170,7 @@ def _take_hosts(nr: Nornir, hosts: Sequence[Host], holder: Holder) -> dict[str, 
     except BaseException:  # an interrupt must free the locks too
         _free(taken.values())
         raise
-    raise LocksRefused(*map(str, refusals))
+    raise LocksRefused(*refusals)
 
 
 def _take_in_parallel(take: Callable[[Host], NornirEtcdError | None], hosts: Sequence[Host]) -> list[NornirEtcdError]:
@@ -190,22 +192,22 @@ def lock_timeout(cluster: Cluster) -> float:
     return min(LEASE_SECONDS / 4, max(float(member.settings.etcd_timeout) for member in cluster.members))
 
 
-def hold_refusal(nr: Nornir, cluster: Cluster, healthy: Collection[str]) -> str:
-    """Return why a hold forbids to stop members; empty if there is none, or the lock cannot be read.
+def hold_refusal(nr: Nornir, cluster: Cluster, healthy: Collection[str]) -> Refusal | None:
+    """Return why a hold forbids to stop members; None if there is none, or the lock cannot be read.
 
     Unlike taking the lock, this also works in a dry run, and while etcd refuses writes.
     """
     with suppress(NornirEtcdError):
         holder, _ = read_lock(member_connections(nr, cluster, healthy), lock_timeout(cluster)) or ("", 0)
         if isinstance(holder, Holder) and holder.until is not None:
-            return f"{cluster.name}: {hold_text(holder)}"
-    return ""
+            return hold_fault(holder).refusal("lock.hold", cluster.name)
+    return None
 
 
-def hold_text(hold: Holder) -> str:
+def hold_fault(hold: Holder) -> Fault:
     """Return who has a hold, and how it ends."""
     release = shlex.join(["nornir-etcd", "safe-to-stop", hold.member, "--release", "--owner", hold.who])
-    return f"the right to stop a member is held by {hold}; wait, or if that work is over, run `{release}`"
+    return Fault(f"the right to stop a member is held by {hold}", f"wait, or if that work is over, run `{release}`")
 
 
 def _take_etcd(nr: Nornir, cluster: Cluster, holder: Holder, *, beside_hold: bool) -> EtcdLock | None:
@@ -222,20 +224,22 @@ def _take_etcd(nr: Nornir, cluster: Cluster, holder: Holder, *, beside_hold: boo
     except NoWrites:
         raise
     except NornirEtcdError as error:
-        raise LocksRefused(f"{cluster.name}: the lock in etcd could not be taken: {error}") from error
+        raise LocksRefused(
+            Refusal.of("lock.failed", error).under(cluster.name, "the lock in etcd could not be taken")
+        ) from error
     if isinstance(lock, EtcdLock):
         return lock
     if isinstance(lock, Holder) and lock.until is not None:
         if beside_hold:
             return None
-        raise LocksRefused(f"{cluster.name}: {hold_text(lock)}")
+        raise LocksRefused(hold_fault(lock).refusal("lock.hold", cluster.name))
     raise _held_by(f"etcd is locked (key {KEY.decode()})", lock, LEASE_SECONDS, cluster.name)
 
 
 def _held_by(problem: str, holder: Holder | str, seconds: int, subject: str) -> LocksRefused:
     """Return the error for a lock that another run holds."""
     remedy = f"wait until that run has ended; if it was killed, the lock is free within {seconds} s"
-    return LocksRefused(str(NornirEtcdError(f"{problem}: held by {holder}", host=subject, remedy=remedy)))
+    return LocksRefused(Refusal("lock.held", subject, f"{problem}: held by {holder}", remedy=remedy))
 
 
 def _no_etcd_lock(cluster: Cluster, error: NoWrites) -> str:

@@ -4,8 +4,10 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.kubeadm_config import NAME, etcd_servers, with_etcd_servers
 from nornir_etcd.model.manifest import manifest_diff
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver import endpoints, owners, reliance
@@ -16,6 +18,7 @@ from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Maybe, Unknown
 
 COMMAND = "nornir-etcd apiservers"
+NOT_KUBEADMS = Fault(expected="a cluster of kubeadm", found="another", remedy="leave it out")
 
 
 class KubeadmConfig(NamedTuple):
@@ -42,9 +45,17 @@ def plan_apiservers(desired: Desired, state: ClusterState, _store: StoreContent)
     for stale in stales:
         if isinstance(diff := endpoints.servers_diff(state, stale), Unknown):
             flag = f"--{endpoints.FLAG}={','.join(stale.expected)}"
-            refusals.append(f"{stale.host}: {diff.reason}; set {flag} in it by hand")
+            refusals.append(Refusal("file.uneditable", stale.host, diff.reason, remedy=f"set {flag} in it by hand"))
     if stales and (unhealthy := [member.name for member in state.members if member.name not in state.healthy]):
-        refusals.append(f"{state.name}: expected healthy voters, found {', '.join(unhealthy)} not; {HEALTHY_FIRST}")
+        refusals.append(
+            Refusal(
+                "member.unhealthy",
+                state.name,
+                expected="healthy voters",
+                found=f"{', '.join(unhealthy)} not",
+                remedy=HEALTHY_FIRST,
+            )
+        )
     if refusals:
         return Plan(refusals=tuple(refusals))
     return Plan(endpoints.plan_clients(state, hosts, all_members=True), notes=tuple(_left_alone(desired, state)))
@@ -77,6 +88,11 @@ def stopping_apiservers(planned: Plan, state: ClusterState) -> str:
     return f"{reliance.stopping(state, sole)}; {remedy}" if sole else ""
 
 
+def option_refusal(state: ClusterState, fault: Fault) -> Refusal:
+    """Return why kubeadm's configuration cannot be updated."""
+    return fault.within(argument("update_kubeadm_config")).refusal("kubeadm.config", state.name)
+
+
 def config_host(state: ClusterState) -> str:
     """Return the host on which kubectl reads kubeadm's configuration: the first with an API server."""
     return next((member.name for member in state.members if reliance.apiserver_on(member)), state.members[0].name)
@@ -101,8 +117,8 @@ def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -
         except ValueError as error:
             problem = str(error)
     if is_requested and (problem or not is_kubeadms):
-        problem = problem if is_kubeadms else "expected a cluster of kubeadm, found another"
-        return Plan(refusals=(f"{state.name}: {argument('update_kubeadm_config')}: {problem}; leave it out",))
+        fault = Fault(problem, "leave it out") if is_kubeadms else NOT_KUBEADMS
+        return Plan(refusals=(option_refusal(state, fault),))
     if diff:
         step = Step(config_host(state), Action.UPDATE_KUBEADM_SERVERS, "for `kubeadm upgrade` and `join`", diff=diff)
         return planned._replace(waves=(*planned.waves, (step,)))

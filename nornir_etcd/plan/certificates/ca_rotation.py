@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.manifest import starts_alike, without_ca_fingerprint
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.pki.certificate import CertificateInfo, describe
 from nornir_etcd.pki.trust import CLUSTER
@@ -46,16 +47,23 @@ class Rotation(NamedTuple):
     force: bool = False
 
 
-def rotation_refusals(desired: Desired, state: ClusterState, content: StoreContent) -> Iterator[str]:
+def rotation_refusals(desired: Desired, state: ClusterState, content: StoreContent) -> Iterator[Refusal]:
     """Yield why the CA of a cluster cannot be rotated now, one line each."""
     settings = state.members[0].settings
     if not state.cluster.managed:
         why = "only the CA of a cluster that nornir-etcd built is rotated here"
-        yield f"{state.name}: etcd_preset: expected cfssl, found {settings.etcd_preset}: {why}; follow {ROTATE}"
+        yield Refusal(
+            "rotation.foreign",
+            state.name,
+            "etcd_preset",
+            expected="cfssl",
+            found=f"{settings.etcd_preset}: {why}",
+            remedy=f"follow {ROTATE}",
+        )
         return
     if settings.etcd_ca == "cluster":
         remedy = "set etcd_ca to dedicated: the cluster's CA is not replaced, since not only etcd uses it"
-        yield f"{state.name}: etcd_ca: expected dedicated, found cluster; {remedy}"
+        yield Refusal("rotation.shared_ca", state.name, "etcd_ca", expected="dedicated", found="cluster", remedy=remedy)
     if content.ca.certificate is None or state.life != "live":
         yield no_quorum(state, HEALTHY_FIRST)
         return
@@ -64,10 +72,10 @@ def rotation_refusals(desired: Desired, state: ClusterState, content: StoreConte
         text = member.manifest
         if text is not None and not starts_alike(without_ca_fingerprint(text), without_ca_fingerprint(expected)):
             fault = f"{member.paths.manifest}: differs in more than the CA"
-            yield f"{member.name}: {fault}; run `nornir-etcd deploy` first"
+            yield Refusal("rotation.drift", member.name, fault, remedy="run `nornir-etcd deploy` first")
 
 
-def unproven(state: ClusterState) -> list[str]:
+def unproven(state: ClusterState) -> list[Refusal]:
     """Return the members that may not run with the CAs in their manifests, one line each.
 
     Their manifests and files are as expected, but an older container was started with other CAs.
@@ -78,10 +86,17 @@ def unproven(state: ClusterState) -> list[str]:
             doubts.append(refusal)
         elif member.is_overdue:
             fault = "the container is older than its manifest and trusts other CAs"
-            doubts.append(f"{member.name}: {fault}; see the kubelet's log")
+            doubts.append(Refusal("member.overdue", member.name, fault, remedy="see the kubelet's log"))
     silent = [member.name for member in state.members if member.name not in state.healthy]
-    fault = "does not answer, and every member has to before the next phase; look at its container"
-    return doubts or [f"{name}: {fault}" for name in silent]
+    return doubts or [
+        Refusal(
+            "member.unhealthy",
+            name,
+            "does not answer, and every member has to before the next phase",
+            remedy="look at its container",
+        )
+        for name in silent
+    ]
 
 
 def next_phase(desired: Desired, state: ClusterState, content: StoreContent, clients: ApiServers) -> Plan:

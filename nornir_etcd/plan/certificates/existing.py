@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.certificate import describe, fingerprints
 from nornir_etcd.pki.renewal import due_by_date
@@ -31,7 +32,7 @@ class CertificatePlan(NamedTuple):
 
     issue: tuple[Step, ...] = ()  # on the controller, in order: CA, client, members
     place: tuple[Step, ...] = ()  # on hosts
-    refusals: tuple[str, ...] = ()
+    refusals: tuple[Refusal, ...] = ()
     clients: tuple[Step, ...] = ()  # on hosts: files for API servers
     notes: tuple[str, ...] = ()
 
@@ -45,11 +46,18 @@ def plan_existing(
 ) -> CertificatePlan:
     """Plan certificates that are due. `plan_certificates` explains the arguments."""
     if all(map(is_new, state.members)):
-        preset = (
-            f"expected the cluster that the inventory describes (etcd_preset {state.members[0].settings.etcd_preset})"
-        )
         remedy = "correct the paths, or set etcd_preset to cfssl to build a new cluster"
-        return CertificatePlan(refusals=(f"{state.name}: {preset}, found no etcd on its hosts; {remedy}",))
+        return CertificatePlan(
+            refusals=(
+                Refusal(
+                    "cluster.absent",
+                    state.name,
+                    expected=f"the cluster that the inventory describes (etcd_preset {state.members[0].settings.etcd_preset})",
+                    found="no etcd on its hosts",
+                    remedy=remedy,
+                ),
+            )
+        )
     certificates = existing_certificates(state, store)
     notes = []
     due: dict[str, str] = {}  # the reason, by name
@@ -67,7 +75,7 @@ def plan_existing(
         # A change that needs no certificates is still possible.
         if required or any(is_new(certificate.copies[0].member) for certificate in renewed):
             return CertificatePlan(refusals=(missing,), notes=tuple(notes))
-        return CertificatePlan(notes=(*notes, missing))
+        return CertificatePlan(notes=(*notes, str(missing)))
     # A certificate that a new host lacks is also replaced on the others that have it.
     joining = [certificate for certificate in renewed if any(copy.info is None for copy in certificate.copies)]
     scope = desired.scope.union(*(certificate.hosts for certificate in joining))
@@ -160,8 +168,8 @@ def _client_due(desired: Desired, state: ClusterState, store: StoreContent) -> s
     return due_by_date(info, until, now=desired.now, renew_days=days, force=renewal.force)
 
 
-def _cannot_sign(due: Sequence[ExistingCertificate], state: ClusterState, store: StoreContent) -> str:
-    """Return why certificates that are due cannot be issued here, and what to do; empty if they can."""
+def _cannot_sign(due: Sequence[ExistingCertificate], state: ClusterState, store: StoreContent) -> Refusal | None:
+    """Return why certificates that are due cannot be issued here, and what to do; None if they can."""
     ca = store.ca
     first = due[0]
     name = describe(due[0].ca).subject
@@ -170,17 +178,23 @@ def _cannot_sign(due: Sequence[ExistingCertificate], state: ClusterState, store:
         remedy = BY_KUBEADM
     files = f"{len(due)} certificates are due, the first is {first.copies[0].path} on {', '.join(first.hosts)}"
     if ca.certificate is None or ca.key is None:
-        expected = f"expected the key of the CA '{name}' at {store.directory / CA_KEYS[0]}, found none"
-        return f"{state.name}: {files}: {expected}; copy it there, or {remedy}"
+        expected = f"the key of the CA '{name}' at {store.directory / CA_KEYS[0]}"
+        return Refusal("ca.no_key", state.name, files, expected, "none", f"copy it there, or {remedy}")
     if any(not fingerprints(certificate.ca) <= fingerprints(ca.certificate) for certificate in due):
-        expected = f"expected the CA '{name}', which signed them, in {store.directory}"
-        return f"{state.name}: {files}: {expected}, found that of '{describe(ca.certificate).subject}'; {remedy}"
-    return ""
+        return Refusal(
+            "ca.other",
+            state.name,
+            files,
+            expected=f"the CA '{name}', which signed them, in {store.directory}",
+            found=f"that of '{describe(ca.certificate).subject}'",
+            remedy=remedy,
+        )
+    return None
 
 
-def _parted(certificates: Iterable[ExistingCertificate], scope: frozenset[str]) -> Iterator[str]:
+def _parted(certificates: Iterable[ExistingCertificate], scope: frozenset[str]) -> Iterator[Refusal]:
     """Yield certificates that are also on hosts that may not change."""
     for certificate in certificates:
         if left_out := [host for host in certificate.hosts if host not in scope]:
             fault = f"{certificate.copies[0].path} is also on {', '.join(left_out)}, which the selection leaves out"
-            yield f"{fault}; select all of them"
+            yield Refusal("selection.partial", "", fault, remedy="select all of them")

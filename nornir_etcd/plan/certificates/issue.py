@@ -9,6 +9,7 @@ from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.model.paths import CA
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.certificate import covers, describe, fingerprints, load_certificate, trust_anchors
@@ -196,15 +197,22 @@ def _wrong_links(links: Mapping[str, str], host: HostObservation) -> Iterator[st
             yield f"{path} is {file.target if file.kind == 'link' else file.kind}, expected a link to {target}"
 
 
-def _ca_refusals(state: ClusterState, store: StoreContent) -> Iterator[str]:
+def _ca_refusals(state: ClusterState, store: StoreContent) -> Iterator[Refusal]:
     """Refuse to create or copy a CA if another one is in use, because kubelets and API servers may need it."""
     settings = state.members[0].settings
     if store.ca.certificate is None and store.leaves:
         fault = f"{settings.generate_certs_dir} holds certificates and not the CA that signed them"
         remedy = "put its ca.pem and ca-key.pem back; only if nothing is deployed with them, move the folder aside"
-        yield f"{state.name}: {fault}; {remedy}"
+        yield Refusal("ca.missing", state.name, fault, remedy=remedy)
     if settings.etcd_ca == "cluster" and store.trust.trusted != (CLUSTER,):
-        yield f"{state.name}: etcd_ca: expected cluster, found that etcd uses a separate CA; set it to dedicated"
+        yield Refusal(
+            "ca.setting",
+            state.name,
+            "etcd_ca",
+            expected="cluster",
+            found="that etcd uses a separate CA",
+            remedy="set it to dedicated",
+        )
         return
     texts = {member.name: member.host.texts.get(f"{member.paths.etcd}/{CA}", "") for member in state.members}
     trusting = {name for name, text in texts.items() if _knows(store, text, whole=True)}
@@ -212,8 +220,8 @@ def _ca_refusals(state: ClusterState, store: StoreContent) -> Iterator[str]:
         yield from filter(None, [_foreign_ca(member, store, trusting - {member.name})])
 
 
-def _foreign_ca(member: MemberState, store: StoreContent, trusting: Collection[str]) -> str:
-    """Return that a CA on the host is unknown to the controller; empty if it knows all.
+def _foreign_ca(member: MemberState, store: StoreContent, trusting: Collection[str]) -> Refusal | None:
+    """Return that a CA on the host is unknown to the controller; None if it knows all.
 
     If all hosts have another CA, somebody is replacing it. If `others` have the controller's, one file was overwritten.
     """
@@ -225,7 +233,7 @@ def _foreign_ca(member: MemberState, store: StoreContent, trusting: Collection[s
         is_general = path == paths.ca
         if not store.known:
             remedy = "copy the cluster's ca.pem and ca-key.pem there"
-            return f"{member.name}: {path}: the host has a CA and {folder} has none; {remedy}"
+            return Refusal("ca.missing", member.name, f"{path}: the host has a CA and {folder} has none", remedy=remedy)
         # If it was overwritten, its certificates are placed again, and this file with them.
         is_overwritten = trusting and not is_general and _is_overwritten(member, store, text)
         if not is_overwritten and not _knows(store, text, whole=not is_general):
@@ -233,11 +241,17 @@ def _foreign_ca(member: MemberState, store: StoreContent, trusting: Collection[s
             if not is_general:
                 fetch = f"rsync -a CONTROLLER:{folder}/ {folder}/"
                 remedy = f"if another controller has rotated it, fetch its folder: {fetch}"
-            return f"{member.name}: {path}: the host has another CA: expected the one in {folder}; {remedy}"
-    return ""
+            return Refusal(
+                "ca.other",
+                member.name,
+                f"{path}: the host has another CA",
+                expected=f"the one in {folder}",
+                remedy=remedy,
+            )
+    return None
 
 
-def _address_refusals(state: ClusterState, scope: frozenset[str]) -> Iterator[str]:
+def _address_refusals(state: ClusterState, scope: frozenset[str]) -> Iterator[Refusal]:
     """Yield members whose address in the live list would be missing in their new certificate.
 
     Peers connect to the address in the list, and reject a certificate without it
@@ -251,7 +265,12 @@ def _address_refusals(state: ClusterState, scope: frozenset[str]) -> Iterator[st
             if not covers(request.dns_names, request.ip_addresses, host):
                 names = f"for {member.address} and not for {host}, its address in the live member list"
                 remedy = "run `nornir-etcd members apply`, which also moves the member to its new address"
-                yield f"{member.name}: its certificate would be {names}: peers would refuse it; {remedy}"
+                yield Refusal(
+                    "certificate.address",
+                    member.name,
+                    f"its certificate would be {names}: peers would refuse it",
+                    remedy=remedy,
+                )
 
 
 def _knows(store: StoreContent, text: str, *, whole: bool) -> bool:

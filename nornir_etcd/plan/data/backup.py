@@ -4,6 +4,7 @@ from collections.abc import Collection
 from datetime import timedelta
 from typing import NamedTuple
 
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, list_disagreement, no_quorum
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.corruption import damages
@@ -29,10 +30,16 @@ def plan_backup(desired: Desired, state: ClusterState, _store: StoreContent) -> 
     if state.life != "live":
         return Plan(refusals=(no_quorum(state, "make a majority of its members healthy first"),), final=True)
     if unclear := list_disagreement(state):
-        return Plan(refusals=(f"{state.name}: {unclear}",), final=True)
+        return Plan(refusals=(unclear.refusal("cluster.differing_lists", state.name),), final=True)
     host = sender(state, desired.scope)
     if not host:
-        return Plan(refusals=(f"{state.name}: expected a healthy voter among the selected hosts, found none",))
+        return Plan(
+            refusals=(
+                Refusal(
+                    "member.unhealthy", state.name, expected="a healthy voter among the selected hosts", found="none"
+                ),
+            )
+        )
     role = "the leader; no follower can" if host == state.leader else "a follower, to spare the leader"
     return Plan(((Step(host, Action.SAVE_BACKUP, f"its member sends the database: {role}"),),))
 

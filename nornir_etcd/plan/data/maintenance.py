@@ -9,7 +9,9 @@ from typing import NamedTuple
 
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.offline.base import StartReading
 from nornir_etcd.plan.actions import DEFRAGMENTS, Action
@@ -65,7 +67,9 @@ def _plan(desired: Desired, state: ClusterState) -> Plan:
     statuses = {member.name: member.status for member in state.members if member.status}
     planned = (_plan_full if space.nospace_alarms(state) else _plan_due)(desired, state, statuses)
     if (planned.steps or planned.refusals) and (problem := health_problem(state)):
-        return Plan(refusals=(f"{state.name}: not maintained: {problem}; {SEE}",), final=True)
+        return Plan(
+            refusals=(Refusal("cluster.unwell", state.name, f"not maintained: {problem}", remedy=SEE),), final=True
+        )
     return planned
 
 
@@ -84,7 +88,7 @@ def _plan_due(desired: Desired, state: ClusterState, statuses: Statuses) -> Plan
         for member in state.members
         if (status := statuses.get(member.name)) and (revision or space.is_fragmented(member, status, state))
     }
-    obstacles = {name: why for name in reasons if (why := _obstacle(state.member(name), state, desired))}
+    obstacles = {name: str(why) for name in reasons if (why := _obstacle(state.member(name), state, desired))}
     obstacles |= {name: "it is not selected" for name in reasons if name not in desired.scope}
     steps = _compaction(state, revision, compaction.reason)
     steps += _defragmentation(state, {name: why for name, why in reasons.items() if name not in obstacles}, revision)
@@ -98,7 +102,7 @@ def _plan_full(desired: Desired, state: ClusterState, statuses: Statuses) -> Pla
     """Plan for a cluster that rejects writes. If space was freed or the quota raised, only the alarm is left."""
     if left_out := sorted({member.name for member in state.members} - desired.scope):
         fault = f"the alarm NOSPACE concerns all members, the selection leaves out {', '.join(left_out)}"
-        return Plan(refusals=(f"{state.name}: {fault}; select all",), final=True)
+        return Plan(refusals=(Refusal("selection.partial", state.name, fault, remedy="select all"),), final=True)
     below = f"every database is below {space.FULL_PERCENT} % of its quota"
     if not (full := space.full_members(state)):
         disarm = Step(_any_host(state), Action.DISARM_NOSPACE, f"{below}: writes can work again")
@@ -114,15 +118,17 @@ def _plan_full(desired: Desired, state: ClusterState, statuses: Statuses) -> Pla
     return _completed(steps, [], desired, state)
 
 
-def _full_refusals(members: Sequence[MemberState], state: ClusterState, desired: Desired) -> Iterator[str]:
+def _full_refusals(members: Sequence[MemberState], state: ClusterState, desired: Desired) -> Iterator[Refusal]:
     """Yield why a full database cannot be made smaller. Compaction alone does not: the file keeps its size."""
     if unsafe := next(filter(None, (space.unknown_release(member.status) for member in members if member.status)), ""):
         remedy = f"{space.more_quota(state)}, then this command again"
-        yield f"{state.name}: the database is full; {remedy}; to shrink it, {unsafe}"
+        yield Refusal(
+            "defragment.release", state.name, "the database is full", remedy=f"{remedy}; to shrink it, {unsafe}"
+        )
         return
     for member in members:
         if why := _obstacle(member, state, desired):
-            yield f"{member.name}: the database is full, and is not defragmented; {why}"
+            yield why.within("the database is full, and is not defragmented").refusal("defragment.unsafe", member.name)
 
 
 def _must_stop(member: MemberState) -> bool:
@@ -134,31 +140,31 @@ def _free_space(status: MemberStatus) -> str:
     return f"{mib(free)} of {mib(status.db_size)} are free ({100 * free / status.db_size:.0f} %)"
 
 
-def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> str:
-    """Return why a member must not be defragmented, even in a cluster that is well; empty if it may."""
+def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> Fault | None:
+    """Return why a member must not be defragmented, even in a cluster that is well; None if it may."""
     if member.status is None:
-        return "it does not answer"
+        return Fault("it does not answer")
     if unsafe := space.unknown_release(member.status):
-        return unsafe
+        return Fault(unsafe)
     stops = space.must_stop(member.status)
     if stops and not desired.get(Maintenance).accept_restart and not space.nospace_alarms(state):
         remedy = f"pass {argument('accept_restart', '=True')}"
-        return f"{member.status.version} is only defragmented safely while it is stopped; {remedy}"
+        return Fault(f"{member.status.version} is only defragmented safely while it is stopped", remedy)
     is_unconfirmed = space.needs_every_member(state) and not desired.accept_downtime
     if is_unconfirmed and (downtime := lost_quorum(Question("offline" if stops else "pause", state, member.name))):
-        return str(downtime)
-    if no_room := _without_room(member, member.status):
+        return downtime
+    if (no_room := _without_room(member, member.status)) or not stops:
         return no_room
-    return stop_obstacle(member, desired.get(Maintenance).starts.get(member.name), may_get_tool=True) if stops else ""
+    return stop_obstacle(member, desired.get(Maintenance).starts.get(member.name), may_get_tool=True)
 
 
-def _without_room(member: MemberState, status: MemberStatus) -> str:
-    """Return why the member's disk may not hold the new file beside the old one; empty if it does."""
+def _without_room(member: MemberState, status: MemberStatus) -> Fault | None:
+    """Return why the member's disk may not hold the new file beside the old one; None if it does."""
     volumes = member.host_details.volumes
     if elsewhere := data_elsewhere(member):
-        return str(elsewhere)
+        return elsewhere
     if isinstance(volumes, Unknown):
-        return f"the free space of {member.paths.data} is not known: {volumes.reason}"
+        return Fault(f"the free space of {member.paths.data} is not known: {volumes.reason}")
     return space.room_first(member, status)
 
 
@@ -239,17 +245,28 @@ def _before_stops(steps: list[Step], desired: Desired, state: ClusterState) -> l
     return first
 
 
-def step_refusal(step: Step, state: ClusterState, desired: Desired) -> str:
-    """Return why a new, deep observation does not allow a step of this plan; empty if it does."""
+def step_refusal(step: Step, state: ClusterState, desired: Desired) -> Refusal | None:
+    """Return why a new, deep observation does not allow a step of this plan; None if it does."""
     if problem := health_problem(state):
-        return f"{step.host}: {step.action} was not started: {problem}; {SEE}"
+        return Refusal("cluster.unwell", step.host, f"{step.action} was not started: {problem}", remedy=SEE)
     if step.action in DEFRAGMENTS and (why := _obstacle(state.member(step.host), state, desired)):
-        return f"{step.host}: not defragmented; {why}"
+        return why.within("not defragmented").refusal("defragment.unsafe", step.host)
     if step.action is Action.DEFRAGMENT and _must_stop(state.member(step.host)):
-        return f"{step.host}: not defragmented; it runs another release than planned; run the same command again"
+        return Refusal(
+            "plan.outdated",
+            step.host,
+            "not defragmented",
+            remedy="it runs another release than planned; run the same command again",
+        )
     for member in space.full_members(state) if step.action is Action.DISARM_NOSPACE else ():
         found = mib(member.status.db_size if member.status else 0)
-        fault = f"expected a database below {mib(space.full_limit(member, state))}, found {found} of present keys"
         remedy = f"delete keys, or {space.more_quota(state)}; then run this command again"
-        return f"{member.name}: the alarm stays: {fault}; {remedy}"
-    return ""
+        return Refusal(
+            "database.full",
+            member.name,
+            "the alarm stays",
+            expected=f"a database below {mib(space.full_limit(member, state))}",
+            found=f"{found} of present keys",
+            remedy=remedy,
+        )
+    return None

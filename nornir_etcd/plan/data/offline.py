@@ -12,14 +12,16 @@ from nornir_etcd.offline.base import StartReading
 from nornir_etcd.pki.certificate import issued_by, load_all
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.space import is_unfinished
-from nornir_etcd.plan.deployment.stopped import masking
+from nornir_etcd.plan.deployment.stopped import mask_fault, masking
 from nornir_etcd.plan.gate.question import SEE
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Maybe, Unknown
 
 
-def stop_obstacle(member: MemberState, reading: Maybe[StartReading] | None, *, may_get_tool: bool = False) -> str:
-    """Return why a member is not stopped; empty if it would start again, and its host has the tool.
+def stop_obstacle(
+    member: MemberState, reading: Maybe[StartReading] | None, *, may_get_tool: bool = False
+) -> Fault | None:
+    """Return why a member is not stopped; None if it would start again, and its host has the tool.
 
     Args:
         member: a member that answers.
@@ -27,16 +29,16 @@ def stop_obstacle(member: MemberState, reading: Maybe[StartReading] | None, *, m
         may_get_tool: whether a step can still bring the tool to the host.
     """
     if isinstance(reading, Unknown):
-        return f"it is not known whether it would start again: {reading.reason}"
+        return Fault(f"it is not known whether it would start again: {reading.reason}")
     if fault := _start_fault(member, reading):
-        return f"it is not stopped, since it may not start again: {fault}"
+        return fault.within("it is not stopped, since it may not start again")
     if reading is None or member.status is None:
-        return ""
+        return None
     if link := reading.first("link"):
-        return f"{link} is a link, which a new file would replace; put the file itself there"
+        return Fault(f"{link} is a link, which a new file would replace", "put the file itself there")
     if reading.first("tool") or (may_get_tool and gets_tool(member, reading)):
-        return ""
-    return str(offline_of(member).tool_fault(member, parse_version(member.status.version)))
+        return None
+    return offline_of(member).tool_fault(member, parse_version(member.status.version))
 
 
 def gets_tool(member: MemberState, reading: Maybe[StartReading] | None) -> bool:
@@ -51,8 +53,8 @@ def _start_fault(member: MemberState, reading: StartReading | None) -> Fault | N
     if not member.form.can_start:
         remedy = "stop it yourself when `nornir-etcd safe-to-stop` agrees, and run `etcdutl defrag --data-dir DIR`"
         return Fault(f"it was started by {member.form.starter}", remedy)
-    if masked := masking(member):
-        return masked._replace(remedy=masked.remedy.partition("; then ")[0])
+    if masked := mask_fault(member):
+        return masked
     if member.is_moving or member.starts_twice:
         return Fault(f"{member.paths.elsewhere} starts etcd, or did so", SEE)
     return _file_fault(member, reading) or _trust_fault(member) or offline_of(member).start_fault(member, reading)
@@ -61,8 +63,11 @@ def _start_fault(member: MemberState, reading: StartReading | None) -> Fault | N
 def _file_fault(member: MemberState, reading: StartReading | None) -> Fault | None:
     """Return that etcd lacks a file that it needs to start."""
     if reading is not None and not reading.first("pid"):
-        fault = f"expected that its etcd has {member.paths.database} open, found that none has"
-        return Fault(fault, "correct etcd_data_dir")
+        return Fault(
+            expected=f"that its etcd has {member.paths.database} open",
+            found="that none has",
+            remedy="correct etcd_data_dir",
+        )
     if reading is not None and (path := reading.first("missing")):
         return Fault(f"{path} is missing or unusable", "put it back")
     if reading is not None and (path := reading.first("denied")):
@@ -92,7 +97,7 @@ def finishing(state: ClusterState, scope: Collection[str]) -> Plan | None:
     It needs no quorum: the member may be the only one.
     """
     members = [member for member in state.on(scope) if is_unfinished(member)]
-    masked = [f"{member.name}: {fault}" for member in members if (fault := masking(member))]
+    masked = [fault.refusal("member.masked", member.name) for member in members if (fault := masking(member))]
     if masked:
         return Plan(refusals=tuple(masked), final=True)
     reason = "a run was interrupted while it defragmented the member: it is started, unless it runs"

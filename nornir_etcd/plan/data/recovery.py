@@ -15,6 +15,7 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import Disk
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
@@ -133,7 +134,10 @@ def _plan_new_cluster(desired: Desired, state: ClusterState, source: SourceDisk 
     if refusals := tuple(dict.fromkeys(_refusals(desired, state))):
         return Plan(refusals=refusals, final=True)
     if source is None:
-        return Plan(refusals=(f"{state.name}: no disk is left that can be used; {RESTORE}",), final=True)
+        return Plan(
+            refusals=(Refusal("recover.no_data", state.name, "no disk is left that can be used", remedy=RESTORE),),
+            final=True,
+        )
     return _rebuild(desired, state, source, before)
 
 
@@ -218,7 +222,7 @@ def _uncommitted(state: ClusterState, member: MemberState) -> tuple[LogEntry, ..
     return () if disk is None or isinstance(disk, Unknown) else disk.log.uncommitted
 
 
-def _refusals(desired: Desired, state: ClusterState) -> Iterator[str]:
+def _refusals(desired: Desired, state: ClusterState) -> Iterator[Refusal]:
     """Yield why the cluster must not be rebuilt, one line each."""
     lost = desired.get(Recovery).lost
     name = state.name
@@ -230,47 +234,72 @@ def _refusals(desired: Desired, state: ClusterState) -> Iterator[str]:
     with_data = _with_data(state, desired.get(Recovery))
     if len(able := _able(state, desired.get(Recovery))) >= quorum:
         names = ", ".join(member.name for member in able)
-        yield f"{name}: a quorum still has its data ({names}): start it with `nornir-etcd deploy`, and nothing is lost"
+        fault = f"a quorum still has its data ({names})"
+        yield Refusal("recover.needless", name, fault, remedy="start it with `nornir-etcd deploy`, and nothing is lost")
     elif not with_data and all(member.name in lost or not isinstance(member.data, Unknown) for member in state.members):
-        yield f"{name}: no host has its data any more; {RESTORE}"
+        yield Refusal("recover.no_data", name, "no host has its data any more", remedy=RESTORE)
     for member in state.members:
         yield from _member_refusals(member, lost)
     for member in with_data:
         if isinstance(disk := state.observation.disks.get(member.name), Unknown):
-            yield f"{disk.reason}; pass {argument('lost')} {member.name} to do without this disk"
+            yield Refusal(
+                "data.unreadable",
+                "",
+                disk.reason,
+                remedy=f"pass {argument('lost')} {member.name} to do without this disk",
+            )
     clusters = {hexadecimal(source.disk.log.cluster_id) for source in _sources(state, desired.get(Recovery))}
     if len(clusters) > 1:
-        yield f"{name}: the disks are of different clusters ({', '.join(sorted(clusters))}); move the wrong data away"
+        yield Refusal(
+            "recover.mixed_disks",
+            name,
+            f"the disks are of different clusters ({', '.join(sorted(clusters))})",
+            remedy="move the wrong data away",
+        )
 
 
-def _voter_refusals(state: ClusterState, lost: frozenset[str], voters: Sequence[MemberInfo]) -> Iterator[str]:
+def _voter_refusals(state: ClusterState, lost: frozenset[str], voters: Sequence[MemberInfo]) -> Iterator[Refusal]:
     """Yield which members the inventory does not have, and which lost members there never were."""
     if unknown := sorted(lost - {member.name for member in state.members} - {voter.label for voter in voters}):
-        yield f"{argument('lost')}: {', '.join(unknown)}: no member of {state.name}"
+        yield Refusal("recover.no_member", "", f"{argument('lost')}: {', '.join(unknown)}: no member of {state.name}")
     expected = {member.peer_url for member in state.members}
     for voter in voters:
         if not expected & set(voter.peer_urls) and voter.label not in lost:
             fault = f"member {voter.label} ({', '.join(voter.peer_urls)}) is not in the inventory"
             remedy = f"add it, or pass {argument('lost')} {voter.label} if its disk is gone for good"
-            yield f"{state.name}: {fault}: {remedy}"
+            yield Refusal("member.unlisted", state.name, fault, remedy=remedy)
 
 
-def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[str]:
+def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[Refusal]:
     data = member.host.data
     host = member.host
     if host.error is not None:
         if member.name not in lost:
             remedy = f"start the host, or pass {argument('lost')} {member.name} if its disk is gone for good"
-            yield f"{host.error.reason}; {remedy}"
+            yield host.unreadable.with_remedy(remedy)
         return
     if isinstance(data, Unknown):
         copied = f"copy {member.paths.guard}/snap/db to this machine"
         remedy = f"if its log is damaged, {copied}, and run `nornir-etcd restore --file db`"
-        yield f"{member.name}: {member.settings.etcd_data_dir} could not be read: {data.reason}; {remedy}"
+        yield Refusal(
+            "data.unreadable",
+            member.name,
+            f"{member.settings.etcd_data_dir} could not be read: {data.reason}",
+            remedy=remedy,
+        )
     if member.status is not None and member.status.leader:
-        yield f"{member.name}: it has a leader ({hexadecimal(member.status.leader)}), so the cluster may have a quorum"
+        yield Refusal(
+            "recover.may_serve",
+            member.name,
+            f"it has a leader ({hexadecimal(member.status.leader)}), so the cluster may have a quorum",
+        )
     elif not member.has_data and not member.is_surely_down:
-        yield f"{member.name}: etcd runs there without its data, so it may still vote; see `nornir-etcd verify`"
+        yield Refusal(
+            "recover.may_serve",
+            member.name,
+            "etcd runs there without its data, so it may still vote",
+            remedy="see `nornir-etcd verify`",
+        )
     yield from filter(None, (login_refusal(member), runtime_refusal(member)))
 
 

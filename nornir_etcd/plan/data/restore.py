@@ -17,6 +17,7 @@ from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.paths import REMOVED
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
@@ -207,44 +208,75 @@ def _serves(state: ClusterState) -> bool:
     return any(member.host.apiserver is not None or not progress.replaced_tokens(member) for member in state.members)
 
 
-def _refusals(state: ClusterState, restoration: Restoration) -> Iterator[str]:
+def _refusals(state: ClusterState, restoration: Restoration) -> Iterator[Refusal]:
     """Yield why the cluster cannot be restored, one line each."""
     settings = state.members[0].settings
-    name = f"{state.name}: {restoration.name}"
     manifest = restoration.manifest
     version = parse_version(settings.etcd_version)
     if manifest is not None and parse_version(manifest.etcd_version).line != version.line:
         minor = ".".join(map(str, parse_version(manifest.etcd_version).line))
-        fault = f"expected etcd_version {minor}, which wrote the data, found {settings.etcd_version}"
-        yield f"{name}: {fault}; set it to a release of {minor}, and run `nornir-etcd upgrade` after the restore"
+        yield Refusal(
+            "restore.version",
+            state.name,
+            restoration.name,
+            expected=f"etcd_version {minor}, which wrote the data",
+            found=settings.etcd_version,
+            remedy=f"set it to a release of {minor}, and run `nornir-etcd upgrade` after the restore",
+        )
     if restoration.size + REQUEST_BYTES >= settings.etcd_quota_backend_bytes:
         fault = f"{restoration.size} bytes fill etcd_quota_backend_bytes ({settings.etcd_quota_backend_bytes})"
-        yield f"{name}: {fault}, and etcd would refuse all writes; raise it, and defragment after the restore"
+        yield Refusal(
+            "restore.quota",
+            state.name,
+            f"{restoration.name}: {fault}, and etcd would refuse all writes",
+            remedy="raise it, and defragment after the restore",
+        )
     expected = {member.peer_url for member in state.members}
     for info in state.listed:
         if not expected & set(info.peer_urls):
             fault = f"member {info.label} ({', '.join(info.peer_urls)}) is live and not in the inventory"
-            yield f"{state.name}: {fault}: it would keep running with the present data; {unlisted_remedy(info)}"
+            yield Refusal(
+                "member.unlisted",
+                state.name,
+                f"{fault}: it would keep running with the present data",
+                remedy=unlisted_remedy(info),
+            )
     for member in state.members:
         yield from _host_refusals(member, restoration)
 
 
-def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[str]:
+def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[Refusal]:
     data = member.data
     apiserver = member.host.apiserver
-    at = f"{member.name}: {member.settings.etcd_data_dir}"
     if isinstance(data, Unknown):
-        yield f"{at} could not be read: {data.reason}; nothing is changed while its state is unclear"
+        yield Refusal(
+            "data.unreadable",
+            member.name,
+            f"{member.settings.etcd_data_dir} could not be read: {data.reason}",
+            remedy="nothing is changed while its state is unclear",
+        )
     elif data.state == "other" and not {"member"} >= {name.partition("/")[0] for name in data.content}:
         names = ", ".join(data.content[:5])
-        yield f"{at}: expected data of etcd or none, found {names}; empty it or set etcd_data_dir to another directory"
+        yield Refusal(
+            "data.foreign",
+            member.name,
+            member.settings.etcd_data_dir,
+            expected="data of etcd or none",
+            found=names,
+            remedy="empty it or set etcd_data_dir to another directory",
+        )
     yield from filter(None, [runtime_refusal(member)])
     if isinstance(apiserver, Unknown):
-        yield f"{member.name}: it is unknown whether an API server runs: {apiserver.reason}"
+        yield Refusal("apiserver.unknown", member.name, f"it is unknown whether an API server runs: {apiserver.reason}")
     elif apiserver is not None and (apiserver.manifest is None or isinstance(apiserver.manifest, Unknown)):
         why = apiserver.manifest.reason if apiserver.manifest else f"none at {member.paths.apiserver_manifest}"
-        fault = f"expected the manifest of the API server that runs, found {why}"
-        yield f"{member.name}: {fault}; set etcd_apiserver_manifest"
+        yield Refusal(
+            "apiserver.manifest",
+            member.name,
+            expected="the manifest of the API server that runs",
+            found=why,
+            remedy="set etcd_apiserver_manifest",
+        )
     volumes = member.host_details.volumes
     is_restored = restoration.token in progress.restored_tokens(member)
     if is_restored or isinstance(volumes, Unknown) or member.paths.data not in volumes:
@@ -254,7 +286,12 @@ def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[st
     if free < needed:
         mib = 1024 * 1024
         remedy = room_remedy(member, "make room", needed - free)
-        yield f"{at}: {free // mib} MiB free, {needed // mib + 1} MiB are needed beside the present data; {remedy}"
+        yield Refusal(
+            "restore.space",
+            member.name,
+            f"{member.settings.etcd_data_dir}: {free // mib} MiB free, {needed // mib + 1} MiB are needed beside the present data",
+            remedy=remedy,
+        )
 
 
 def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> Iterator[str]:

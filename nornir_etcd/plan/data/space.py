@@ -96,18 +96,18 @@ def stopped_for_defragmentation(member: MemberState) -> Fault | None:
     return Fault(reason, "unless that run still works, run `nornir-etcd maintain`: it starts the member")
 
 
-def room_first(member: MemberState, status: MemberStatus) -> str:
-    """Return that a disk cannot hold the new file beside the old one, and what to do; empty unless that is known."""
+def room_first(member: MemberState, status: MemberStatus) -> Fault | None:
+    """Return that a disk cannot hold the new file beside the old one, and what to do; None unless that is known."""
     volumes = member.host_details.volumes
     if isinstance(volumes, Unknown):
-        return ""
+        return None
     path = member.paths.data
     free = volumes[path].free
     needed = status.db_size_in_use + RESERVE
     if free >= needed:
-        return ""
+        return None
     remedy = room_remedy(member, "free space there", needed - free)
-    return f"expected {mib(needed)} free in {path} for the new file, found {mib(free)}; {remedy}"
+    return Fault(expected=f"{mib(needed)} free in {path} for the new file", found=mib(free), remedy=remedy)
 
 
 def nospace_alarms(state: ClusterState) -> set[int]:

@@ -16,6 +16,7 @@ from nornir_etcd.model.host_paths import FILES
 from nornir_etcd.model.in_place import FLAGS
 from nornir_etcd.model.manifest import command_flags, image_of, trusted_ca
 from nornir_etcd.model.paths import Layout
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
@@ -73,14 +74,24 @@ def present_layout(member: MemberState) -> Layout:
     )
 
 
-def deploy_first(state: ClusterState, scope: frozenset[str]) -> list[str]:
+def deploy_first(state: ClusterState, scope: frozenset[str]) -> list[Refusal]:
     """Return that members in `scope` still have the role's setup, in one line; empty if none has."""
     names = sorted(member.name for member in role_members(state) if member.name in scope)
-    fault = "deployed by the Ansible role; run `nornir-etcd deploy` first"
-    return [f"{state.name}: {', '.join(names)}: {fault}"] if names else []
+    return (
+        [
+            Refusal(
+                "role.not_taken_over",
+                state.name,
+                f"{', '.join(names)}: deployed by the Ansible role",
+                remedy="run `nornir-etcd deploy` first",
+            )
+        ]
+        if names
+        else []
+    )
 
 
-def role_refusals(state: ClusterState) -> Iterator[str]:
+def role_refusals(state: ClusterState) -> Iterator[Refusal]:
     """Yield why members from the role cannot be changed: they would reject members with other names.
 
     See https://etcd.io/docs/v3.5/op-guide/configuration/, Security.
@@ -90,7 +101,7 @@ def role_refusals(state: ClusterState) -> Iterator[str]:
         flags = _flags(member)
         if names := [f"--{name}={flags[name]}" for name in BY_NAME if name in flags]:
             fault = f"{', '.join(names)}: it would refuse members with a certificate for their own name"
-            yield f"{member.name}: {fault}; remove it from the manifests, {in_turn}"
+            yield Refusal("role.allowed_names", member.name, fault, remedy=f"remove it from the manifests, {in_turn}")
 
 
 def role_notes(state: ClusterState, manifests: Mapping[str, str]) -> tuple[str, ...]:

@@ -13,6 +13,7 @@ from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.new_texts import started_text
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.model.uneditable import Uneditable, by_hand
 from nornir_etcd.plan.actions import Action
@@ -33,12 +34,17 @@ _JOINING = frozenset(
 """A host that stays in the cluster needs another text after each of these."""
 
 
-def edit_refusals(desired: Desired, state: ClusterState, edited: Edited) -> Iterator[str]:
+def edit_refusals(desired: Desired, state: ClusterState, edited: Edited) -> Iterator[Refusal]:
     """Yield why a command that starts members cannot be planned, one line each."""
     if members := [member for member in state.hosts if not member.form.can_start]:
         names = ", ".join(member.name for member in members)
         reason = "so nornir-etcd cannot stop or start etcd, which this command needs"
-        yield f"{names}: etcd_deploy_mode is {members[0].form.mode}, {reason}; these work: {READING}"
+        yield Refusal(
+            "member.read_only",
+            names,
+            f"etcd_deploy_mode is {members[0].form.mode}, {reason}",
+            remedy=f"these work: {READING}",
+        )
         return
     for member in state.on(desired.scope):
         is_new = member in state.members and member.lacks_manifest and not member.host.has(member.paths.stopped)
@@ -46,7 +52,7 @@ def edit_refusals(desired: Desired, state: ClusterState, edited: Edited) -> Iter
         if fault is None and edited == "release":
             fault = _release_fault(member)
         if fault is not None:
-            yield f"{member.name}: {fault}"
+            yield fault.refusal("file.uneditable", member.name)
 
 
 def _release_fault(member: MemberState) -> Fault | None:
@@ -57,12 +63,12 @@ def _release_fault(member: MemberState) -> Fault | None:
     return Fault(f"{member.paths.manifest}: {member.hidden_by}", by_hand(member, {}, str(release)))
 
 
-def join_refusals(planned: Plan, desired: Desired, state: ClusterState) -> Iterator[str]:
+def join_refusals(planned: Plan, desired: Desired, state: ClusterState) -> Iterator[Refusal]:
     """Yield the hosts that could not start again after a plan has removed their members, or changed their URLs."""
     hosts = {step.host for step in planned.steps if step.action in _JOINING}
     for member in (member for member in state.members if member.name in hosts and member.paths.foreign):
         if fault := desired.uneditable.get(member.name) or _join_fault(member, desired.manifests[member.name], state):
-            yield f"{member.name}: {fault}"
+            yield fault.refusal("file.uneditable", member.name)
 
 
 def _join_fault(member: MemberState, text: str, state: ClusterState) -> Fault | None:
@@ -77,6 +83,9 @@ def _join_fault(member: MemberState, text: str, state: ClusterState) -> Fault | 
     # Without --data-dir, the folder is named after the member, so it is not that of the member whose text this was.
     data = host_flags(texts[0]).get("data-dir")
     if data and posixpath.normpath(data) != member.paths.data:
-        reason = f"expected etcd's data in {member.paths.data}, found that it would keep them in {data}"
-        return Fault(reason, f"set etcd_data_dir of this host to {data}")
+        return Fault(
+            expected=f"etcd's data in {member.paths.data}",
+            found=f"that it would keep them in {data}",
+            remedy=f"set etcd_data_dir of this host to {data}",
+        )
     return None

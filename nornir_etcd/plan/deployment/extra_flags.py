@@ -7,17 +7,23 @@ hosts show the release and the other flags.
 from collections import defaultdict
 
 from nornir_etcd.etcd.flag_values import value_faults
-from nornir_etcd.etcd.flags import flag_faults
+from nornir_etcd.etcd.flags import FlagFault, flag_faults
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan
 
 
-def flag_refusals(desired: Desired, plan: Plan) -> list[str]:
+def flag_refusal(fault: FlagFault, hosts: list[str]) -> Refusal:
+    """Return the refusal for a flag with which etcd would not start on these hosts."""
+    return Refusal("flag.rejected", ", ".join(hosts), f"--{fault.flag}", fault.expected, fault.found, fault.remedy)
+
+
+def flag_refusals(desired: Desired, plan: Plan) -> list[Refusal]:
     """Return why members whose manifest the plan changes would not start, one line for each flag."""
     changed = {step.host for step in plan.steps if step.action.touches == "manifest"}
-    hosts = defaultdict[str, list[str]](list)
+    hosts = defaultdict[FlagFault, list[str]](list)
     for member in desired.cluster.members:
         extra = member.settings.etcd_extra_args
         if not extra or member.name not in changed or not desired.manifests.get(member.name):
@@ -25,7 +31,7 @@ def flag_refusals(desired: Desired, plan: Plan) -> list[str]:
         version = parse_version(member.settings.etcd_version)
         flags = command_flags(desired.manifests[member.name])  # an upgrade may have translated the extra ones
         faults = [*flag_faults({name: value for name, value in flags.items() if name in extra}, version)]
-        faults += [f"--{name}: {fault}" for name, fault in value_faults(flags, version) if name in extra]
+        faults += [fault for fault in value_faults(flags, version) if fault.flag in extra]
         for fault in faults:
             hosts[fault].append(member.name)
-    return [f"{', '.join(names)}: {fault}" for fault, names in hosts.items()]
+    return [flag_refusal(fault, names) for fault, names in hosts.items()]

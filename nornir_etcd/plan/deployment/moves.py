@@ -5,7 +5,9 @@ A member keeps its data, its certificates, its name and its flags. Only what sta
 
 from collections.abc import Collection, Iterator
 
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.ansible_role import is_roles
@@ -16,39 +18,44 @@ from nornir_etcd.texts.service import docker_options
 from nornir_etcd.unknown import Unknown
 
 
-def move_refusals(state: ClusterState, scope: Collection[str]) -> Iterator[str]:
+def move_refusals(state: ClusterState, scope: Collection[str]) -> Iterator[Refusal]:
     """Yield why members in `scope` cannot be moved to their expected form of deployment, one line each."""
     for member in _moving(state, scope):
-        if not member.form.takes_new_members:
-            fault = "etcd_deploy_mode: docker is only for clusters that run in Docker already; use manifest or systemd"
-        elif member.paths.foreign and "etcd_deploy_mode" not in member.set_variables:
-            fault = f"{_expected_mode(member)}, found none; set it, or {member.form.mode} to move the member"
-        elif is_roles(member):
-            remedy = "set etcd_deploy_mode to manifest, and run `nornir-etcd deploy` first"
-            fault = f"deployed by the Ansible role; {remedy}"
-        elif isinstance(member.written_flags, Unknown):
-            fault = f"not moved, since its flags are unknown: {member.written_flags.reason}"
-        elif "config-file" in member.written_flags:
-            why = "its flags are in a file, and a move keeps only those of the command and its environment"
-            fault = f"not moved, since it has --config-file: {why}"
-        else:
-            continue
-        yield f"{member.name}: {fault}"
+        if fault := _move_fault(member):
+            yield fault.refusal("move.impossible", member.name)
 
 
-def before_upgrade(state: ClusterState, scope: Collection[str]) -> Iterator[str]:
+def _move_fault(member: MemberState) -> Fault | None:
+    if not member.form.takes_new_members:
+        fault = "etcd_deploy_mode: docker is only for clusters that run in Docker already"
+        return Fault(fault, "use manifest or systemd")
+    if member.paths.foreign and "etcd_deploy_mode" not in member.set_variables:
+        return _other_mode(member, "none", f"set it, or {member.form.mode} to move the member")
+    if is_roles(member):
+        remedy = "set etcd_deploy_mode to manifest, and run `nornir-etcd deploy` first"
+        return Fault("deployed by the Ansible role", remedy)
+    if isinstance(member.written_flags, Unknown):
+        return Fault(f"not moved, since its flags are unknown: {member.written_flags.reason}")
+    if "config-file" in member.written_flags:
+        why = "its flags are in a file, and a move keeps only those of the command and its environment"
+        return Fault(f"not moved, since it has --config-file: {why}")
+    return None
+
+
+def before_upgrade(state: ClusterState, scope: Collection[str]) -> Iterator[Refusal]:
     """Yield which members in `scope` must be moved to their expected form of deployment before an upgrade."""
     for member in _moving(state, scope):
-        fault = f"{_expected_mode(member)}, found {member.form.mode}"
-        yield f"{member.name}: {fault}; correct it, or run `nornir-etcd deploy` first"
+        fault = _other_mode(member, member.form.mode, "correct it, or run `nornir-etcd deploy` first")
+        yield fault.refusal("move.pending", member.name)
 
 
 def _moving(state: ClusterState, scope: Collection[str]) -> list[MemberState]:
     return [member for member in state.on(scope) if member.is_moving]
 
 
-def _expected_mode(member: MemberState) -> str:
-    return f"etcd_deploy_mode: expected {member.form.other_mode}, since {member.starting_file} starts etcd"
+def _other_mode(member: MemberState, found: str, remedy: str) -> Fault:
+    expected = f"{member.form.other_mode}, since {member.starting_file} starts etcd"
+    return Fault("etcd_deploy_mode", remedy, expected=expected, found=found)
 
 
 def move_has_begun(member: MemberState) -> bool:

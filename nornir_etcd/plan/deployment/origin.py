@@ -17,6 +17,7 @@ from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.manifest import trusted_ca
 from nornir_etcd.model.own_urls import PEER_URLS, lost_addresses
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.runtimes import runtime
@@ -43,7 +44,7 @@ REPLACE = "run `nornir-etcd backup create` now, then replace the members one at 
 _UNIT = r"(?<![\w@:.\\-])([\w@:\\-][\w@:.\\-]{0,255}\.service)"
 
 
-def origin_refusals(state: ClusterState, *, data: bool = True, files: bool = True) -> list[str]:
+def origin_refusals(state: ClusterState, *, data: bool = True, files: bool = True) -> list[Refusal]:
     """Return why a cluster must not be changed: others run it, or it does not match the inventory.
 
     Args:
@@ -53,32 +54,44 @@ def origin_refusals(state: ClusterState, *, data: bool = True, files: bool = Tru
             its files say, nor who listens on loopback, which may be a member of another cluster.
     """
     return [
-        f"{member.name}: {reason}"
+        refusal
         for member in state.hosts
         if member.host.error is None
         and (
-            reason := _process(member, loopback=files)
+            refusal := _process(member, loopback=files)
             or (_text(member) if files or not member.paths.foreign else _other_address(member))
-            or (data and (data_elsewhere(member) or log_elsewhere(member)))
+            or (_misplaced_data(member) if data else None)
             or _address(member)
         )
     ]
 
 
-def _process(member: MemberState, *, loopback: bool) -> str:
-    """Return that an etcd without a kubelet uses the member's ports; empty if there is none."""
+def _misplaced_data(member: MemberState) -> Refusal | None:
+    fault = data_elsewhere(member) or log_elsewhere(member)
+    return fault.refusal("data.elsewhere", member.name) if fault else None
+
+
+def _process(member: MemberState, *, loopback: bool) -> Refusal | None:
+    """Return that an etcd without a kubelet uses the member's ports; None if there is none."""
     listeners = () if isinstance(member.host.listeners, Unknown) else member.host.listeners
     listeners = tuple(listener for listener in listeners if loopback or not is_loopback(listener.address))
     etcds = [listener for listener in conflicts(listeners, member) if _is_foreign(listener, member)]
     listener = next((etcd for etcd in etcds if not _is_moved(etcd, member)), None)
     if listener is None:
-        return ""
+        return None
     expected = member.settings.container_runtime
     if member.has_manifest and re.search(_CONTAINER, listener.cgroup):
         unlisted = f"a container that {runtime(expected).client} does not list (pid {listener.pid})"
         remedy = "set container_runtime to the runtime of the kubelet"
-        return f"etcd runs here in {unlisted}: expected one of {expected}; {remedy}"
-    return f"etcd runs here outside {member.form.starter}: {_process_details(listener)}; {_adopting(member)}"
+        return Refusal(
+            "origin.runtime", member.name, f"etcd runs here in {unlisted}", expected=f"one of {expected}", remedy=remedy
+        )
+    return Refusal(
+        "origin.process",
+        member.name,
+        f"etcd runs here outside {member.form.starter}: {_process_details(listener)}",
+        remedy=_adopting(member),
+    )
 
 
 def _is_foreign(listener: Listener, member: MemberState) -> bool:
@@ -123,24 +136,29 @@ def _process_details(listener: Listener) -> str:
     return ", ".join(details)
 
 
-def _text(member: MemberState) -> str:
+def _text(member: MemberState) -> Refusal | None:
     """Return that another tool manages the member, or that the inventory does not match it.
 
-    Empty if the manifest or unit is ours, the Ansible role's, missing, or the one that the inventory describes.
+    None if the manifest or unit is ours, the Ansible role's, missing, or the one that the inventory describes.
     """
     path = member.starting_file
     text = member.present
     certificate = member.flag("cert-file")
     if member.form.can_start and (not text or (not member.paths.foreign and (trusted_ca(text) or is_roles(member)))):
-        return ""
+        return None
     if isinstance(member.written_flags, Unknown) and not member.hidden_by:
-        return f"{member.written_flags.reason}; correct it"
+        return Refusal("file.unreadable", member.name, member.written_flags.reason, remedy="correct it")
     if member.paths.foreign:
         return mismatch(member)
     if certificate.endswith("/etcd/server.crt"):
-        return f"{path} is kubeadm's; {_adopting(member)}"
+        return Refusal("origin.tool", member.name, f"{path} is kubeadm's", remedy=_adopting(member))
     files = f"--cert-file={certificate}" if certificate else "no certificate"
-    return f"{path} was written by another tool: it starts etcd with {files}; {_adopting(member)}"
+    return Refusal(
+        "origin.tool",
+        member.name,
+        f"{path} was written by another tool: it starts etcd with {files}",
+        remedy=_adopting(member),
+    )
 
 
 def _adopting(member: Member) -> str:
@@ -149,8 +167,8 @@ def _adopting(member: Member) -> str:
     return f"to operate this cluster as it is, run `{command}`, which writes a workspace for it"
 
 
-def mismatch(member: MemberState) -> str:
-    """Return the first variable that does not match a member that others built; empty if all do.
+def mismatch(member: MemberState) -> Refusal | None:
+    """Return the first variable that does not match a member that others built; None if all do.
 
     Both count: what it runs with, and what it gets at its next start.
     """
@@ -166,8 +184,15 @@ def mismatch(member: MemberState) -> str:
         for flag, (variable, present) in variables.items():
             expected = flags.get(flag, "default" if flag == "name" else "")
             if expected != present and not _is_set_at_start(member, flag):
-                return f"{variable}: expected {expected or 'none'}, {source}, found {present}; correct it"
-    return ""
+                return Refusal(
+                    "origin.mismatch",
+                    member.name,
+                    variable,
+                    expected=f"{expected or 'none'}, {source}",
+                    found=present,
+                    remedy="correct it",
+                )
+    return None
 
 
 def _is_set_at_start(member: MemberState, flag: str) -> bool:
@@ -175,14 +200,21 @@ def _is_set_at_start(member: MemberState, flag: str) -> bool:
     return member.flag(flag) != member.written_flag(flag) and "$(" in member.written_flag(flag)
 
 
-def _other_address(member: MemberState) -> str:
-    """Return that a member has another peer URL than the inventory, now and after its next start; empty if not."""
+def _other_address(member: MemberState) -> Refusal | None:
+    """Return that a member has another peer URL than the inventory, now and after its next start; None if not."""
     known = [flags for flags in (member.written_flags, member.flags) if not isinstance(flags, Unknown)]
     urls = [url for flags in known for url in flags.get(PEER_URLS, "http://localhost:2380").split(",")]
     if not known or has_url(urls, member.peer_url) or lost_addresses(member):
-        return ""
+        return None
     addresses = " or ".join(dict.fromkeys(filter(None, (urlsplit(url).hostname for url in urls)))) or "none"
-    return f"etcd_address: expected {addresses}, from its peer URL, found {member.address}; correct it"
+    return Refusal(
+        "origin.address",
+        member.name,
+        "etcd_address",
+        expected=f"{addresses}, from its peer URL",
+        found=member.address,
+        remedy="correct it",
+    )
 
 
 def data_elsewhere(member: MemberState) -> Fault | None:
@@ -193,10 +225,12 @@ def data_elsewhere(member: MemberState) -> Fault | None:
     if directory == expected:
         return None
     if not directory:
-        fault = f"expected a folder of the host as data directory in {member.starting_file}, found none"
-        return Fault(f"{fault}: the data is lost with the container", REPLACE)
-    fault = f"expected {directory}, the data directory of its etcd, found {expected}"
-    return Fault(f"etcd_data_dir: {fault}", "correct it")
+        return Fault(
+            expected=f"a folder of the host as data directory in {member.starting_file}",
+            found="none: the data is lost with the container",
+            remedy=REPLACE,
+        )
+    return Fault("etcd_data_dir", "correct it", expected=f"{directory}, the data directory of its etcd", found=expected)
 
 
 def log_elsewhere(member: MemberState) -> Fault | None:
@@ -206,15 +240,15 @@ def log_elsewhere(member: MemberState) -> Fault | None:
     expected = f"{member.paths.guard}/wal"
     remedy = f"stop etcd, move the log to {expected}, and remove --wal-dir or the log's own volume"
     in_turn = "one member at a time, each healthy before the next"
-    return Fault(f"expected the log in {expected}, found {directory}", f"{remedy}, {in_turn}")
+    return Fault(expected=f"the log in {expected}", found=directory, remedy=f"{remedy}, {in_turn}")
 
 
-def unclaimed_among(state: ClusterState, hosts: Collection[str]) -> list[str]:
+def unclaimed_among(state: ClusterState, hosts: Collection[str]) -> list[Refusal]:
     """Return why data on these `hosts` is not used, one line each: see `unclaimed`."""
-    return [f"{member.name}: {fault}" for member in state.on(hosts) if (fault := unclaimed(member))]
+    return list(filter(None, map(unclaimed, state.on(hosts))))
 
 
-def unclaimed(member: MemberState) -> Fault | None:
+def unclaimed(member: MemberState) -> Refusal | None:
     """Return why data is not used although its IDs match: none of our files is beside it. Otherwise None.
 
     This can be an etcd that others have stopped for a while, or a host that was reinstalled.
@@ -227,26 +261,43 @@ def unclaimed(member: MemberState) -> Fault | None:
         return None
     why = "nothing is changed, since nothing on the host shows that this program started it"
     remedy = f"if no other tool starts that etcd, hand it over: run `touch {paths.former}` on the host"
-    return Fault(f"{paths.data} holds the data of an etcd that does not run", f"{why}; {remedy}")
+    return Refusal(
+        "data.unclaimed",
+        member.name,
+        f"{paths.data} holds the data of an etcd that does not run",
+        remedy=f"{why}; {remedy}",
+    )
 
 
-def _address(member: MemberState) -> str:
-    """Return that etcd cannot use the inventory's address on this host; empty if that is uncertain."""
+def _address(member: MemberState) -> Refusal | None:
+    """Return that etcd cannot use the inventory's address on this host; None if that is uncertain."""
     host = member.host
     status = member.status
     listeners = () if isinstance(host.listeners, Unknown) else host.listeners
     # The kernel may allow etcd to listen on an address that does not exist yet (ip_nonlocal_bind).
     if host.has_address is False and all(listener.address != member.address for listener in listeners):
-        return f"etcd_address: expected an address of this host, found {member.address}; correct it"
+        return Refusal(
+            "origin.address",
+            member.name,
+            "etcd_address",
+            expected="an address of this host",
+            found=member.address,
+            remedy="correct it",
+        )
     if isinstance(host.listeners, Unknown) or isinstance(host.data, Unknown):
-        return ""
+        return None
     # If an etcd has just started or stopped, only one of the two observations saw it. Its data is on this host.
     if status is None or member.endpoint.via == "ssh" or host.listens_on(CLIENT_PORT):
-        return ""
+        return None
     if host.data.node_id == status.member_id:
-        return ""
+        return None
     fault = f"an etcd answers at {member.address} port {CLIENT_PORT}, and nothing on this host listens there"
-    return f"{fault}: the port is forwarded to a container or another machine; nothing is changed"
+    return Refusal(
+        "origin.forwarded",
+        member.name,
+        f"{fault}: the port is forwarded to a container or another machine",
+        remedy="nothing is changed",
+    )
 
 
 def foreign_listeners(listeners: Iterable[Listener], containers: Maybe[tuple[Container, ...]]) -> list[Listener]:

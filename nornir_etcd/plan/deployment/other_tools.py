@@ -5,16 +5,17 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.versions import parse_version, version_or_none
-from nornir_etcd.exceptions import argument
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.in_place import replaced_by_packages
 from nornir_etcd.model.kubeadm_config import NAME, with_image_tag
 from nornir_etcd.model.manifest import command_flags, image_of, manifest_diff
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.paths import REMOVED
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.planner import KubeadmConfig, config_host
+from nornir_etcd.plan.apiserver.planner import NOT_KUBEADMS, KubeadmConfig, config_host, option_refusal
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.texts.arguments import variable_name
@@ -60,7 +61,7 @@ def _packaged(members: Iterable[MemberState], desired: Desired) -> dict[str, dic
     return packages
 
 
-def program_refusals(members: Iterable[MemberState], desired: Desired) -> Iterator[str]:
+def program_refusals(members: Iterable[MemberState], desired: Desired) -> Iterator[Refusal]:
     """Refuse a release that another etcd on a host, which gets the same program, could not start with."""
     for member, expected in _replaced(members, desired):
         for service, version in member.host.beside.items():
@@ -68,7 +69,7 @@ def program_refusals(members: Iterable[MemberState], desired: Desired) -> Iterat
             if present and not 0 <= parse_version(expected).minor - present.minor <= 1:
                 why = f"{service} starts the same program and runs etcd {present}, which cannot change to {expected}"
                 remedy = "upgrade by one minor release at a time, and restart this service after each"
-                yield f"{member.name}: {why}; {remedy}"
+                yield Refusal("upgrade.shared_program", member.name, why, remedy=remedy)
 
 
 def _on_services(members: Iterable[MemberState], desired: Desired) -> Iterator[str]:
@@ -150,15 +151,15 @@ def with_kubeadm_config(planned: Plan, desired: Desired, state: ClusterState) ->
     if config is None:
         return planned
     tag = member.settings.etcd_version
-    option = f"{state.name}: {argument('update_kubeadm_config')}"
     if member.settings.etcd_preset != "kubeadm":
-        return Plan(refusals=(f"{option}: expected a cluster of kubeadm, found another; leave it out",))
+        return Plan(refusals=(option_refusal(state, NOT_KUBEADMS),))
     if isinstance(config, Unknown):
-        return Plan(refusals=(f"{option}: {config.reason}; leave it out, or make kubectl work there",))
+        fault = Fault(config.reason, "leave it out, or make kubectl work there")
+        return Plan(refusals=(option_refusal(state, fault),))
     try:
         diff = manifest_diff(config, with_image_tag(config, member.settings.etcd_image), NAME)
     except ValueError as error:
-        return Plan(refusals=(f"{option}: {error}; leave it out",))
+        return Plan(refusals=(option_refusal(state, Fault(str(error), "leave it out")),))
     if not diff:
         return planned
     note = f"{state.name}: kubeadm then uses etcd {tag}, also in every later upgrade, until {NAME} is changed"

@@ -8,6 +8,7 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState, known_status
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.texts.service import release_of
 from nornir_etcd.unknown import Maybe, Unknown
@@ -92,10 +93,10 @@ def newest_release(state: ClusterState) -> Version | None:
     return max(filter(None, map(version_or_none, versions)), default=None)
 
 
-def downgrade_refusal(state: ClusterState) -> str:
-    """Return why no member may start with the expected release: another one has a newer release. Empty if none has."""
+def downgrade_refusal(state: ClusterState) -> Refusal | None:
+    """Return why no member may start with the expected release: another one has a newer release. None if none has."""
     fault = _downgrade_fault(state)
-    return f"{state.name}: {fault}" if fault else ""
+    return fault.refusal("version.older", state.name) if fault else None
 
 
 def _downgrade_fault(state: ClusterState) -> Fault | None:
@@ -106,7 +107,7 @@ def _downgrade_fault(state: ClusterState) -> Fault | None:
     remedy = f"set etcd_version to {tag_of(state, newest)} in the inventory"
     if downgrade_has_begun(state):
         remedy = f"run `nornir-etcd upgrade --to {expected}` to finish the downgrade"
-    return Fault(f"etcd_version: expected {newest} or later, which a member has, found {expected}", remedy)
+    return Fault("etcd_version", remedy, expected=f"{newest} or later, which a member has", found=expected)
 
 
 def downgrade_has_begun(state: ClusterState) -> bool:
@@ -120,7 +121,7 @@ def enabled_downgrades(state: ClusterState) -> list[str]:
     return sorted({member.status.downgrade for member in state.hosts if member.status is not None} - {""})
 
 
-def version_refusals(state: ClusterState, *, joining: bool = False) -> list[str]:
+def version_refusals(state: ClusterState, *, joining: bool = False) -> list[Refusal]:
     """Refuse a version change on a member with data: that is an upgrade, which needs more than a new manifest.
 
     Args:
@@ -129,7 +130,9 @@ def version_refusals(state: ClusterState, *, joining: bool = False) -> list[str]
     """
     if joining and newest_release(state) == expected_release(state):
         return []
-    return [f"{subject}: {fault}" for subject, fault in _version_faults(state).items()]
+    if older := downgrade_refusal(state):
+        return [older]
+    return [fault.refusal("version.differs", host) for host, fault in _version_faults(state).items()]
 
 
 def _version_faults(state: ClusterState) -> dict[str, Fault]:
@@ -143,7 +146,7 @@ def _version_faults(state: ClusterState) -> dict[str, Fault]:
         later = "run `nornir-etcd upgrade` when the members run"
         remedy = f"set etcd_version to {tag_of(state, newest)} in the inventory, and {later}"
     return {
-        member.name: Fault(f"etcd_version: expected {member.settings.etcd_version}, found {present}", remedy)
+        member.name: Fault("etcd_version", remedy, expected=member.settings.etcd_version, found=present)
         for member in state.members
         if (present := present_version(member))
         and version_or_none(present) != parse_version(member.settings.etcd_version)

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.versions import parse_version, version_or_none
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, is_healthy
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment import moves
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
     from nornir_etcd.plan.desired import Desired
 
 
-def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tuple[Step, ...]], list[str]]:
+def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tuple[Step, ...]], list[Refusal]]:
     """Plan to start the members that are not serving.
 
     Members that cannot answer without each other start together in the first wave: those of a cluster without a quorum,
@@ -34,7 +35,7 @@ def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tup
     """
     together: list[Step] = []
     alone: list[tuple[Step, ...]] = []
-    refusals: list[str | None] = []
+    refusals: list[Refusal | None] = []
     for member in state.on(diffs.keys() - state.healthy):
         diff = diffs[member.name]
         refused = runtime_refusal(member)
@@ -57,27 +58,31 @@ def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tup
     return [tuple(together), *alone], list(filter(None, refusals))
 
 
-def unprovable(state: ClusterState, hosts: frozenset[str]) -> list[str]:
+def unprovable(state: ClusterState, hosts: frozenset[str]) -> list[Refusal]:
     """Return why no member in `hosts` can be started: the controller could not check whether it becomes healthy.
 
     If the controller can reach a host, it gets an answer even if etcd does not run: the connection is refused.
     """
     return [
-        f"{member.name}: not started, since its health could not be checked afterwards: {port.reason}; "
-        "let this machine connect to that port"
+        Refusal(
+            "member.unprovable",
+            member.name,
+            f"not started, since its health could not be checked afterwards: {port.reason}",
+            remedy="let this machine connect to that port",
+        )
         for member in state.on(hosts)
         if member.host.error is None and isinstance(port := member.endpoint.client_port, Unknown)
     ]
 
 
-def in_doubt(state: ClusterState, diffs: Mapping[str, str]) -> Iterator[str]:
+def in_doubt(state: ClusterState, diffs: Mapping[str, str]) -> Iterator[Refusal]:
     """Yield why members of a cluster without a known quorum must not be restarted: they may be serving others."""
     for member in state.on(diffs) if state.live is None else ():
         if doubt := may_serve(member, state):
-            yield f"{member.name}: {doubt}"
+            yield Refusal("member.may_serve", member.name, doubt)
 
 
-def restart_refusals(state: ClusterState, planned: frozenset[str]) -> Iterator[str]:
+def restart_refusals(state: ClusterState, planned: frozenset[str]) -> Iterator[Refusal]:
     """Yield why no healthy member may be restarted: another member may not run with its own manifest.
 
     This happens after a failed change. Only that member may be changed until it is healthy again. Members in `planned`
@@ -90,9 +95,19 @@ def restart_refusals(state: ClusterState, planned: frozenset[str]) -> Iterator[s
         endpoint = member.endpoint
         is_unseen = endpoint.blind is not None or isinstance(endpoint.client_port, Unknown)  # lost, but not failed
         if member.name not in state.healthy and not is_unseen and member.was_replaced:
-            yield f"{member.name}: does not answer since its manifest was replaced; make it healthy first: {then}"
+            yield Refusal(
+                "member.unhealthy",
+                member.name,
+                "does not answer since its manifest was replaced",
+                remedy=f"make it healthy first: {then}",
+            )
         elif member.is_overdue:
-            yield f"{member.name}: its kubelet has not applied the new manifest; see the kubelet's log: {then}"
+            yield Refusal(
+                "member.overdue",
+                member.name,
+                "its kubelet has not applied the new manifest",
+                remedy=f"see the kubelet's log: {then}",
+            )
 
 
 def awaits(state: ClusterState, hosts: frozenset[str]) -> Iterator[Step]:
@@ -113,14 +128,14 @@ def awaits(state: ClusterState, hosts: frozenset[str]) -> Iterator[Step]:
 
 def rolling(
     desired: Desired, state: ClusterState, diffs: Mapping[str, str], action: Action = Action.REPLACE_MANIFEST
-) -> tuple[list[tuple[Step, ...]], list[str]]:
+) -> tuple[list[tuple[Step, ...]], list[Refusal]]:
     """Plan to replace manifests of serving members one at a time. If another member leads, the leader comes last.
 
     Returns:
         The waves, each with one step, and the refusals. A change of leader in the meantime does no harm.
     """
     waves: list[tuple[Step, ...]] = []
-    refusals: list[str | None] = []
+    refusals: list[Refusal | None] = []
     # Members that start earlier are healthy when the first of these is stopped: their step has proved it.
     by_then = replace(state, healthy=state.healthy | diffs.keys())
     for member in sorted(state.on(diffs.keys() & state.healthy), key=lambda member: member.name == state.leader):

@@ -1,9 +1,11 @@
 """What starts members that people have stopped: by moving a manifest out, or by masking a unit. Pure: no I/O."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.step import Plan
 
@@ -22,12 +24,12 @@ def missing_manifest_remedy(member: MemberState, state: ClusterState) -> str:
     return f"{back}; if the file is lost, let the tool that built the cluster write it again"
 
 
-def unwritable_manifests(state: ClusterState) -> Iterator[str]:
+def unwritable_manifests(state: ClusterState) -> Iterator[Refusal]:
     """Yield the members that others built whose manifest cannot be written: no host shows their flags and release."""
     for member in () if _has_sibling(state) else state.members:
         if member.paths.foreign and member.has_data and member.lacks_manifest and not member.is_moving:
             fault = f"{member.paths.manifest} is missing, and no other member shows how etcd is started"
-            yield f"{member.name}: {fault}; {missing_manifest_remedy(member, state)}"
+            yield Refusal("file.missing", member.name, fault, remedy=missing_manifest_remedy(member, state))
 
 
 def _has_sibling(state: ClusterState) -> bool:
@@ -35,6 +37,12 @@ def _has_sibling(state: ClusterState) -> bool:
 
 
 def masking(member: MemberState) -> Fault | None:
+    """Return that a member's unit is masked, and how the member starts again; None if it is not masked."""
+    fault = mask_fault(member)
+    return replace(fault, remedy=f"{fault.remedy}; then {DEPLOY}") if fault else None
+
+
+def mask_fault(member: MemberState) -> Fault | None:
     """Return that a member's unit is masked; None if it is not. That is done on purpose, so only people undo it."""
     masks = [path for path in member.form.masks if path in member.host.files]
     mask = next((path for path in masks if member.host.files[path].target == "/dev/null"), None)
@@ -45,15 +53,15 @@ def masking(member: MemberState) -> Fault | None:
     remedy = f"on {member.name}, run `systemctl unmask{runtime} {unit}`"
     if mask == member.paths.unit:  # the link has taken the unit's place
         remedy += f", and put the unit back at {mask} if you have it"
-    return Fault(f"{unit} is masked, so nothing starts etcd", f"{remedy}; then {DEPLOY}")
+    return Fault(f"{unit} is masked, so nothing starts etcd", remedy)
 
 
-def start_refusals(state: ClusterState, planned: Plan) -> Iterator[str]:
+def start_refusals(state: ClusterState, planned: Plan) -> Iterator[Refusal]:
     """Yield why members that people have stopped are not started by a plan, one line each."""
     started = state.on({step.host for step in planned.steps if step.action.starts})
     for member in started:
         if fault := masking(member):
-            yield f"{member.name}: {fault}"
+            yield fault.refusal("member.masked", member.name)
     is_restoring = any(member.host.has(member.paths.stopped) for member in state.members)  # it keeps the manifests
     if started and not is_restoring:
         yield from unwritable_manifests(state)

@@ -5,6 +5,7 @@ and need a confirmation instead.
 """
 
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from typing import NamedTuple, get_args
 
 from nornir_etcd.plan.actions import Disturbance
@@ -16,11 +17,13 @@ class Danger(NamedTuple):
     """One way in which a disturbance can do harm.
 
     Attributes:
+        code: the code of a refusal because of it.
         find: returns its objection, or None.
         concerns: the disturbances for which it counts.
         subject: what it checks, for a line that names what was not checked.
     """
 
+    code: str
     find: Callable[[Question], Objection | None]
     concerns: frozenset[Disturbance]
     subject: str = ""
@@ -38,24 +41,24 @@ LINKS = "the links between the members"
 BOOT = "the start at boot"
 API = "API servers"
 
-NO_QUORUM = Danger(voters.without_quorum, ALL)
+NO_QUORUM = Danger("quorum.none", voters.without_quorum, ALL)
 OF_A_CLUSTER = (
-    Danger(voters.differing_lists, ALL),
-    Danger(voters.corruption, ALL - {"hand-over"}),  # a corrupt leader hands over before its repair
-    Danger(voters.silent_runtime, frozenset({"restart", "offline"})),
-    Danger(voters.unfinished_join, INTERRUPTS),
-    Danger(voters.lost_quorum, ABSENCE),
-    Danger(links.unfit_leader, frozenset({"take-over"})),
-    Danger(links.parted_voters, ABSENCE, LINKS),
-    Danger(links.cut_off_by_leader, LEADERSHIP, LINKS),
-    Danger(links.shut_out, RETURNS),
-    Danger(machine.expired_peer, MACHINE | {"offline"}),
-    Danger(machine.no_return, MACHINE, BOOT),
+    Danger("cluster.differing_lists", voters.differing_lists, ALL),
+    Danger("data.corrupt", voters.corruption, ALL - {"hand-over"}),  # a corrupt leader hands over first
+    Danger("runtime.silent", voters.silent_runtime, frozenset({"restart", "offline"})),
+    Danger("member.joining", voters.unfinished_join, INTERRUPTS),
+    Danger("quorum.lost", voters.lost_quorum, ABSENCE),
+    Danger("leader.unfit", links.unfit_leader, frozenset({"take-over"})),
+    Danger("links.parted", links.parted_voters, ABSENCE, LINKS),
+    Danger("leader.cuts_off", links.cut_off_by_leader, LEADERSHIP, LINKS),
+    Danger("links.shut_out", links.shut_out, RETURNS),
+    Danger("certificate.expired", machine.expired_peer, MACHINE | {"offline"}),
+    Danger("machine.no_return", machine.no_return, MACHINE, BOOT),
 )
 """These are checked while a quorum answers, in each cluster on a machine that stops."""
 OF_A_MACHINE = (
-    Danger(machine.other_etcds, MACHINE, "other etcds"),
-    Danger(machine.lost_api, MACHINE, API),
+    Danger("machine.other_etcd", machine.other_etcds, MACHINE, "other etcds"),
+    Danger("apiserver.last", machine.lost_api, MACHINE, API),
 )
 """These also count if the member itself is down."""
 DANGERS = (NO_QUORUM, *OF_A_CLUSTER, *OF_A_MACHINE)
@@ -78,8 +81,7 @@ def _all_objections(question: Question) -> Iterator[Objection]:
     yield from _of_its_cluster(question)
     for neighbour in question.neighbours:
         for objection in _of_its_cluster(neighbour):
-            reason = f"it also carries {neighbour.host} of cluster {neighbour.state.name}: {objection.reason}"
-            yield objection._replace(reason=reason)
+            yield objection.within(f"it also carries {neighbour.host} of cluster {neighbour.state.name}")
     yield from _found(question, OF_A_MACHINE)
 
 
@@ -91,4 +93,4 @@ def _of_its_cluster(question: Question) -> Iterator[Objection]:
 def _found(question: Question, dangers: tuple[Danger, ...]) -> Iterator[Objection]:
     for danger in dangers:
         if question.disturbance in danger.concerns and (objection := danger.find(question)):
-            yield objection._replace(subject=danger.subject)
+            yield replace(objection, subject=danger.subject, code=danger.code)

@@ -8,6 +8,7 @@ one, which also covers TLS, and needs no SSH. But if packets are dropped, they s
 """
 
 from collections.abc import Collection
+from dataclasses import replace
 from itertools import combinations
 from typing import NamedTuple
 
@@ -96,7 +97,7 @@ def parted_voters(question: Question) -> Objection | None:
     objection = gravest([_broken(first, second, question) for first, second in pairs])
     if objection is None or objection.certainty != "certain":
         return objection
-    return objection._replace(reason=f"the voters that stay must reach each other, and {objection.reason}")
+    return replace(objection, problem=f"the voters that stay must reach each other, and {objection.problem}")
 
 
 def shut_out(question: Question) -> Objection | None:
@@ -106,7 +107,7 @@ def shut_out(question: Question) -> Objection | None:
         return None
     needed = staying(question) if question.leads else {question.leader_id}  # any of them may lead afterwards
     blocked = gravest([_blocked(voter, other, question.state) for other in _running(question, needed)])
-    return blocked._replace(reason=f"it would not come back: {blocked.reason}") if blocked else None
+    return blocked.within("it would not come back") if blocked else None
 
 
 def _unfit_to_lead(candidate: _Voter, question: Question) -> Objection | None:
@@ -138,14 +139,16 @@ def cut_off_by_leader(question: Question) -> Objection | None:
     if not objections or None in objections:
         return None
     mildest = max(filter(None, objections), key=lambda objection: objection.certainty != "certain")
-    return mildest._replace(reason=f"{rule}, and {mildest.reason}")
+    return replace(mildest, problem=f"{rule}, and {mildest.problem}")
 
 
 def unfit_leader(question: Question) -> Objection | None:
     """The member that is to lead is no healthy voter, or the present leader cannot be asked to hand over."""
     state = question.state
     if question.host not in state.healthy - state.restarting or question.entry is None or question.entry.is_learner:
-        return Objection("expected a healthy voter as the new leader, found that it is none", f"choose another, {SEE}")
+        return Objection(
+            expected="a healthy voter as the new leader", found="that it is none", remedy=f"choose another, {SEE}"
+        )
     if state.leader not in state.healthy:
-        return Objection("expected a leader that answers and is in the inventory, found none")
+        return Objection(expected="a leader that answers and is in the inventory", found="none")
     return None

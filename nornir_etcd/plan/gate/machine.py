@@ -89,12 +89,11 @@ def other_etcds(question: Question) -> Objection | None:
     etcds = member.host.error or member.host.other_etcds
     if isinstance(etcds, Unknown):
         return Objection(f"it is not known which other etcds it carries: {etcds.reason}", READABLE, "unseen")
-    objections = []
-    for etcd in etcds:
-        if objection := _needed(etcd):
-            reason = f"it also carries {etcd.label}, which is not in the inventory: {objection.reason}"
-            objections.append(objection._replace(reason=reason))
-    return gravest(objections)
+    return gravest(
+        objection.within(f"it also carries {etcd.label}, which is not in the inventory")
+        for etcd in etcds
+        if (objection := _needed(etcd))
+    )
 
 
 def _needed(etcd: OtherEtcd) -> Objection | None:

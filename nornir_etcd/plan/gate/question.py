@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import TYPE_CHECKING, Literal
 
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.own_urls import advertises, is_cut_off
 from nornir_etcd.plan import live
 
@@ -23,16 +24,14 @@ Certainty = Literal["certain", "unclear", "unseen"]
 danger could not be checked, which an operator may accept."""
 
 
-class Objection(NamedTuple):
-    """Why a member must not be disturbed."""
+@dataclass(frozen=True)
+class Objection(Fault):
+    """Why a member must not be disturbed, and how certain that is. A command turns it into its answer or refusal."""
 
-    reason: str
     remedy: str = SEE
     certainty: Certainty = "certain"
     subject: str = ""  # what was to be checked; the gate sets it
-
-    def __str__(self) -> str:
-        return f"{self.reason}; {self.remedy}" if self.remedy else self.reason
+    code: str = ""  # of its danger; the gate sets it
 
 
 def gravest(objections: Iterable[Objection | None]) -> Objection | None:

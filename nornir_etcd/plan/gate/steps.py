@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Disturbance
 from nornir_etcd.plan.gate.dangers import objections
@@ -22,8 +23,8 @@ NOT_DONE: dict[Disturbance, str] = {
 }
 
 
-def _line(question: Question, objection: Objection) -> str:
-    return f"{question.host}: {NOT_DONE[question.disturbance]}: {objection}"
+def _refusal(question: Question, objection: Objection) -> Refusal:
+    return objection.within(NOT_DONE[question.disturbance]).refusal(objection.code, question.host)
 
 
 def _questions(wave: Sequence[Step], state: ClusterState, *, accept_downtime: bool) -> list[Question]:
@@ -44,26 +45,26 @@ def _questions(wave: Sequence[Step], state: ClusterState, *, accept_downtime: bo
     ]
 
 
-def wave_refusal(wave: Sequence[Step], state: ClusterState, *, accept_downtime: bool = False) -> str:
-    """Return why a wave must not begin in this state; empty if it may."""
+def wave_refusal(wave: Sequence[Step], state: ClusterState, *, accept_downtime: bool = False) -> Refusal | None:
+    """Return why a wave must not begin in this state; None if it may."""
     questions = _questions(wave, state, accept_downtime=accept_downtime)
-    return next((_line(question, objection) for question in questions for objection in objections(question)), "")
+    return next((_refusal(question, objection) for question in questions for objection in objections(question)), None)
 
 
-def foreseen_refusal(question: Question) -> str:
+def foreseen_refusal(question: Question) -> Refusal | None:
     """Return why a plan must not disturb a member. What is not seen yet is read before the member's turn."""
     foreseen = [objection for objection in objections(question) if objection.certainty != "unseen"]
-    return _line(question, foreseen[0]) if foreseen else ""
+    return _refusal(question, foreseen[0]) if foreseen else None
 
 
-def stop_refusal(member: MemberState, state: ClusterState, *, accept_downtime: bool = False) -> str:
+def stop_refusal(member: MemberState, state: ClusterState, *, accept_downtime: bool = False) -> Refusal | None:
     """Return why a member must not be restarted, for a planner that reports this with its other reasons."""
     return foreseen_refusal(Question("restart", state, member.name, accept_downtime=accept_downtime))
 
 
 def gated(planned: Plan, state: ClusterState, *, accept_downtime: bool) -> Plan:
     """Return the plan; a refused one if the gate would end it on its way. Later plans of the run are asked in turn."""
-    refusals: list[str] = []
+    refusals: list[Refusal | None] = []
     for wave in planned.waves[: planned.horizon]:
         refusals += map(foreseen_refusal, _questions(wave, state, accept_downtime=accept_downtime))
         proven = {step.host for step in wave if step.action.starts}  # such a step ends when its member is healthy

@@ -8,7 +8,7 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, hiding_refusal, is_blind, list_disagreement, no_quorum
 from nornir_etcd.plan.corruption import corrupt_alarms, damages
-from nornir_etcd.plan.gate.question import SEE, Objection, Question
+from nornir_etcd.plan.gate.question import SEE, Certainty, Objection, Question
 from nornir_etcd.plan.quorum import Margin, runtime_fault
 from nornir_etcd.plan.unlisted import is_joining, unlisted
 from nornir_etcd.unknown import Unknown
@@ -27,8 +27,9 @@ def without_quorum(question: Question) -> Objection | None:
         return Objection("no member returns the member list", certainty="unclear")
     is_unseen = all(endpoint.blind is not None for endpoint in state.observation.endpoints.values())
     is_unseen |= hiding_refusal(state) is not None
-    line = no_quorum(state, SEE).removeprefix(f"{state.name}: ")
-    return Objection(line, "", "unclear" if is_unseen else "certain")
+    refusal = no_quorum(state, SEE)
+    certainty: Certainty = "unclear" if is_unseen else "certain"
+    return Objection(refusal.problem, refusal.remedy, certainty, expected=refusal.expected, found=refusal.found)
 
 
 def may_serve(member: MemberState, state: ClusterState) -> str:

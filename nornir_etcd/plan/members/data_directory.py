@@ -7,12 +7,12 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
 from nornir_etcd.etcd.answers import MemberInfo
-from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.manifest import TEMPLATE, advertised_address
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.model.own_urls import lost_addresses as new_addresses
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.origin import data_elsewhere, log_elsewhere, unclaimed
 from nornir_etcd.plan.deployment.stopped import unwritable_manifests
@@ -28,7 +28,7 @@ MEMBERS = "run `nornir-etcd members apply`"
 REMOVED = f"if others have removed it, remove it from the inventory too; otherwise {MEMBERS} to add it"
 
 
-def member_refusals(state: ClusterState, new: frozenset[str] = frozenset()) -> Iterator[str]:
+def member_refusals(state: ClusterState, new: frozenset[str] = frozenset()) -> Iterator[Refusal]:
     """Yield every reason why this cluster must not be changed, one line each. `new` hosts that join are no reason."""
     yield from _list_refusals(state, new)
     yield from unwritable_manifests(state)
@@ -37,12 +37,7 @@ def member_refusals(state: ClusterState, new: frozenset[str] = frozenset()) -> I
             yield from _stranded(member, state) or data_refusals(member, state)
 
 
-def data_refusals(member: MemberState, state: ClusterState) -> list[str]:
-    """Return `data_faults` as refusals."""
-    return [f"{member.name}: {fault}" for fault in data_faults(member, state)]
-
-
-def moved_members(state: ClusterState) -> list[str]:
+def moved_members(state: ClusterState) -> list[Refusal]:
     """Return the members whose address in the live list differs from the inventory, one line each.
 
     If that address belongs to another host, this host has the other host's data.
@@ -50,10 +45,9 @@ def moved_members(state: ClusterState) -> list[str]:
     refusals = []
     for member in state.members:
         if (entry := _moved_entry(member, state)) is not None:
-            fault = (
-                f"expected the address at which it is a member ({', '.join(entry.peer_urls)}), found {member.address}"
-            )
-            refusals.append(f"{member.name}: etcd_address: {fault}; {MEMBERS} to move the member there")
+            expected = f"the address at which it is a member ({', '.join(entry.peer_urls)})"
+            remedy = f"{MEMBERS} to move the member there"
+            refusals.append(Refusal("member.moved", member.name, "etcd_address", expected, member.address, remedy))
     return refusals
 
 
@@ -64,7 +58,7 @@ def _moved_entry(member: MemberState, state: ClusterState) -> MemberInfo | None:
     return entry if entry is not None and not peer_urls & set(entry.peer_urls) else None
 
 
-def _stranded(member: MemberState, state: ClusterState) -> list[str]:
+def _stranded(member: MemberState, state: ClusterState) -> list[Refusal]:
     """Return what to do if a member's address has changed but no quorum answers; otherwise nothing.
 
     Its peers connect to the old address until a quorum has agreed on a new one.
@@ -74,9 +68,21 @@ def _stranded(member: MemberState, state: ClusterState) -> list[str]:
     if state.live is not None or not member.has_data or former in {"", member.address}:
         return []
     if new_addresses(member):
-        return [f"{member.name}: its host has another address than in {path}: {former}; {MEMBERS}"]
-    fault = f"expected {former}, as {path} has it, found {member.address}: no member can move without a quorum"
-    return [f"{member.name}: etcd_address: {fault}; set it to {former} again, and run `nornir-etcd deploy`"]
+        return [
+            Refusal(
+                "member.moved", member.name, f"its host has another address than in {path}: {former}", remedy=MEMBERS
+            )
+        ]
+    return [
+        Refusal(
+            "member.moved",
+            member.name,
+            "etcd_address",
+            expected=f"{former}, as {path} has it",
+            found=f"{member.address}: no member can move without a quorum",
+            remedy=f"set it to {former} again, and run `nornir-etcd deploy`",
+        )
+    ]
 
 
 def contents(data: DataDirectory) -> str:
@@ -95,40 +101,58 @@ def lacks_log(data: DataDirectory) -> bool:
     return data.state == "other" and "member/snap" in data.content and {"member", "member/snap"} >= set(data.content)
 
 
-def _list_refusals(state: ClusterState, new: frozenset[str]) -> Iterator[str]:
+def _list_refusals(state: ClusterState, new: frozenset[str]) -> Iterator[Refusal]:
     if state.live is None:
         return
     hosts = {member.peer_url: member.name for member in state.members}
     live_urls = {url for info in state.listed for url in info.peer_urls}
     for url in sorted(url for url in hosts.keys() - live_urls if hosts[url] not in new):
         remedy = MEMBERS if state.cluster.managed else REMOVED
-        yield f"{hosts[url]}: {url} is not in the live member list of {state.name}; {remedy}"
+        yield Refusal(
+            "member.not_listed", hosts[url], f"{url} is not in the live member list of {state.name}", remedy=remedy
+        )
     for info in state.listed:
         name = info.name or hexadecimal(info.id)
         if not hosts.keys() & set(info.peer_urls):
-            yield f"{state.name}: member {name} ({', '.join(info.peer_urls)}) {unlisted(info, state.cluster)}"
+            fault = unlisted(info, state.cluster)
+            problem = f"member {name} ({', '.join(info.peer_urls)}) {fault.reason}"
+            yield Refusal("member.unlisted", state.name, problem, remedy=fault.remedy)
         elif info.is_learner and not new & {hosts.get(url, "") for url in info.peer_urls}:
-            yield f"{name}: is a learner, expected a voter; {MEMBERS}"
+            yield Refusal("member.learner", name, "is a learner, expected a voter", remedy=MEMBERS)
 
 
-def data_faults(member: MemberState, state: ClusterState) -> Iterator[Fault]:
+def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
     """Yield why etcd must not start from a host's data directory: the data is foreign, doubtful or lost."""
     data = member.host.data
     directory = member.settings.etcd_data_dir
     if elsewhere := data_elsewhere(member) or log_elsewhere(member):
-        yield elsewhere
+        yield elsewhere.refusal("data.elsewhere", member.name)
     elif isinstance(data, Unknown):
-        yield Fault(f"{directory} could not be read: {data.reason}", "make it readable for root")
+        yield Refusal(
+            "data.unreadable",
+            member.name,
+            f"{directory} could not be read: {data.reason}",
+            remedy="make it readable for root",
+        )
     elif lacks_log(data) and member.has_manifest:
         why = "its first start was interrupted, or its log is lost"
         remedy = "see the container's log, then run the same command again"
         if member.entry is not None and not never_started(member.entry):  # a kubelet restarts it for ever
             why = "it has lost its data"
             remedy = returning(member.name)
-        yield Fault(f"{directory}: expected member/wal, found only member/snap: {why}", remedy)
+        yield Refusal(
+            "data.lost", member.name, directory, expected="member/wal", found=f"only member/snap: {why}", remedy=remedy
+        )
     elif data.state == "other":
         remedy = "find out what needs it, and empty the directory or set etcd_data_dir to another one"
-        yield Fault(f"{directory}: expected absent or empty, found {contents(data)}, which is no etcd data", remedy)
+        yield Refusal(
+            "data.foreign",
+            member.name,
+            directory,
+            expected="absent or empty",
+            found=f"{contents(data)}, which is no etcd data",
+            remedy=remedy,
+        )
     elif _moved_entry(member, state) is not None:
         return  # it is the member's own data; the live list has another address for it
     elif data.state == "member":
@@ -156,7 +180,7 @@ def obsolete_data(member: MemberState, cluster_id: int) -> str:
     return f"its data is of member {hexadecimal(data.node_id)}, which was removed from the cluster"
 
 
-def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState) -> Iterator[Fault]:
+def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState) -> Iterator[Refusal]:
     entry = member.entry
     is_member = state.owner_of_data(member) is not None or (entry is not None and not never_started(entry))
     if not is_member and (obsolete := obsolete_data(member, state.cluster_id)):
@@ -165,7 +189,7 @@ def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState)
             remedy = returning(member.name)
         if not member.replaced_cluster:
             remedy = f"remove this host from the inventory, or {remedy}"
-        yield Fault(obsolete, remedy)
+        yield Refusal("data.obsolete", member.name, obsolete, remedy=remedy)
         return
     if state.live is None:
         yield from filter(None, [_doubtful_data(member, data, state)])
@@ -178,12 +202,18 @@ def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState)
         yield _foreign(member, data, f"{expected} cluster {hexadecimal(state.cluster_id)}", remedy)
 
 
-def _foreign(member: MemberState, data: DataDirectory, expected: str, remedy: str) -> Fault:
-    fault = f"{member.settings.etcd_data_dir} holds foreign data: expected {expected}, found {contents(data)}"
-    return Fault(fault, f"it is left untouched; {remedy}")
+def _foreign(member: MemberState, data: DataDirectory, expected: str, remedy: str) -> Refusal:
+    return Refusal(
+        "data.foreign",
+        member.name,
+        f"{member.settings.etcd_data_dir} holds foreign data",
+        expected=expected,
+        found=contents(data),
+        remedy=f"it is left untouched; {remedy}",
+    )
 
 
-def _doubtful_data(member: MemberState, data: DataDirectory, state: ClusterState) -> Fault | None:
+def _doubtful_data(member: MemberState, data: DataDirectory, state: ClusterState) -> Refusal | None:
     """Return why data may not be the member's, if no quorum can confirm its IDs; None if nothing speaks against it.
 
     The IDs of a bootstrap only prove something if they match. A cluster has other ones if another tool built it, if it
@@ -207,7 +237,7 @@ def _doubtful_data(member: MemberState, data: DataDirectory, state: ClusterState
     return None
 
 
-def _disagreement(member: MemberState, disks: Mapping[str, DataDirectory], state: ClusterState) -> Fault | None:
+def _disagreement(member: MemberState, disks: Mapping[str, DataDirectory], state: ClusterState) -> Refusal | None:
     """Return how a member's data contradicts that on other hosts; None if it does not, or a quorum agrees with it."""
     data = disks[member.name]
     directory = member.settings.etcd_data_dir
@@ -217,7 +247,7 @@ def _disagreement(member: MemberState, disks: Mapping[str, DataDirectory], state
     alike = by_cluster.pop(data.cluster_id)
     if twins := [name for name in alike if disks[name].node_id == data.node_id and name != member.name]:
         fault = f"{directory} holds foreign data here or on {twins[0]}: both have {contents(data)}"
-        return Fault(fault, f"it is left untouched; {UNPROVEN}")
+        return Refusal("data.foreign", member.name, fault, remedy=f"it is left untouched; {UNPROVEN}")
     if not by_cluster or len(alike) >= state.cluster.quorum:
         return None
     other_id, names = max(by_cluster.items(), key=lambda item: len(item[1]))
@@ -225,10 +255,10 @@ def _disagreement(member: MemberState, disks: Mapping[str, DataDirectory], state
     if len(names) >= state.cluster.quorum:
         return _foreign(member, data, f"member data {other}, as on {', '.join(names)}", UNPROVEN)
     fault = f"{directory} holds {contents(data)}, and the data on {', '.join(names)} is {other}"
-    return Fault(fault, f"it is left untouched; {UNPROVEN}")
+    return Refusal("data.foreign", member.name, fault, remedy=f"it is left untouched; {UNPROVEN}")
 
 
-def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Fault]:
+def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
     """Refuse to start a member that has lost its data. Only a bootstrap leaves a prepared directory."""
     absent = f"{member.settings.etcd_data_dir} is absent or empty"
     entry = member.entry
@@ -236,7 +266,7 @@ def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Fault]:
     # An entry without client URLs does not prove that the member has never voted, but the guard directory does.
     if entry is not None and not (member.is_prepared and never_started(entry)):
         fault = f"{absent}, but {entry.name} ({hexadecimal(entry.id)}) has been a member: {lost}"
-        yield Fault(fault, returning(member.name))
+        yield Refusal("data.lost", member.name, fault, remedy=returning(member.name))
     elif member.is_prepared:
         return
     elif member.has_manifest:
@@ -244,13 +274,13 @@ def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Fault]:
         if all(host.host.error is None and not host.has_data for host in state.members):
             new = f"to create a new cluster, move {member.paths.manifest} away on all hosts"
             remedy = f"restore a backup with `nornir-etcd restore`; {new}"
-        yield Fault(f"{absent}, but the member has a manifest: {lost}", remedy)
+        yield Refusal("data.lost", member.name, f"{absent}, but the member has a manifest: {lost}", remedy=remedy)
     elif state.life == "starting":
         circumstance = "while other members of the cluster have data or a manifest, and no bootstrap was begun here"
-        yield Fault(f"{absent} {circumstance}", quorum_remedy(state))
+        yield Refusal("data.lost", member.name, f"{absent} {circumstance}", remedy=quorum_remedy(state))
 
 
-def ownership_refusals(state: ClusterState, manifests: Mapping[str, str]) -> Iterator[str]:
+def ownership_refusals(state: ClusterState, manifests: Mapping[str, str]) -> Iterator[Refusal]:
     """Yield why members would not start with the new `manifests`, because other users own their data. One line each.
 
     Some hardening guides give the data directory to a separate user (`chown etcd:etcd /var/lib/etcd`). Root in a
@@ -265,7 +295,7 @@ def ownership_refusals(state: ClusterState, manifests: Mapping[str, str]) -> Ite
         if not reads_all and (other_users := sorted(owners - {user})):
             fault = f"user ID {', '.join(map(str, other_users))} owns files that etcd could not read as user ID {user}"
             remedy = f"add DAC_OVERRIDE to the capabilities in {TEMPLATE}"
-            yield f"{member.name}: {member.settings.etcd_data_dir}: {fault}; {remedy}"
+            yield Refusal("data.owner", member.name, f"{member.settings.etcd_data_dir}: {fault}", remedy=remedy)
 
 
 def _user(manifest: str) -> tuple[int, bool]:

@@ -22,6 +22,7 @@ from nornir_etcd.model.own_urls import (
     runs_elsewhere,
     unheld,
 )
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.live import LiveMember
 from nornir_etcd.plan.members.data_directory import MOVE_AWAY, contents, lacks_log, obsolete_data
 from nornir_etcd.plan.unlisted import LEAVES, UNLISTED, is_joining, never_started, unlisted_remedy
@@ -76,27 +77,13 @@ class Change(NamedTuple):
         return self.kind == "remove" and not self.votes
 
 
-class MemberRefusal(NamedTuple):
-    """Why the membership is not changed."""
-
-    host: str  # empty if it is about a member that the inventory does not have
-    reason: str
-
-    def __str__(self) -> str:
-        return f"{self.host}: {self.reason}" if self.host else self.reason
-
-
 @dataclass
 class Differences:
     """The differences, not ordered yet. If there are refusals, nothing is changed."""
 
     changes: list[Change] = field(default_factory=list)
-    refusals: list[MemberRefusal] = field(default_factory=list)
+    refusals: list[Refusal] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
-
-    def refuse(self, host: str, reason: str) -> None:
-        """Add a refusal."""
-        self.refusals.append(MemberRefusal(host, reason))
 
 
 def member_differences(
@@ -128,7 +115,7 @@ def member_differences(
             aside = Change("clear", "repair", host.name, 0, host.peer_url, votes=False)
             differences.changes += aside, _add(host, "add")
         elif entry is None and (unfit := _unfit(host)):
-            differences.refuse(host.name, unfit)
+            differences.refusals.append(unfit)
         elif entry is None:
             differences.changes.append(_add(host, "add"))
         elif host.name not in with_data and never_started(entry) and obsolete_data(host, cluster_id):
@@ -146,7 +133,7 @@ def member_differences(
     return differences
 
 
-def _taken(changes: Sequence[Change], entries: Sequence[LiveMember]) -> Iterator[MemberRefusal]:
+def _taken(changes: Sequence[Change], entries: Sequence[LiveMember]) -> Iterator[Refusal]:
     """Yield hosts that need the name or the peer URL of another member that stays.
 
     In --initial-cluster, two members with the same name count as one member with two peer URLs. etcd refuses to start
@@ -156,12 +143,17 @@ def _taken(changes: Sequence[Change], entries: Sequence[LiveMember]) -> Iterator
     for change in changes:
         for entry in entries:
             if taken := ({entry.name, *entry.peer_urls} & change.takes) - freed:
-                owner = f"found that member {hexadecimal(entry.id)} has {', '.join(sorted(taken))}"
                 remedy = f"give this host another one; to remove the member, {LEAVES}"
-                yield MemberRefusal(change.name, f"expected a name and an address of its own, {owner}; {remedy}")
+                yield Refusal(
+                    "member.taken",
+                    change.name,
+                    expected="a name and an address of its own",
+                    found=f"that member {hexadecimal(entry.id)} has {', '.join(sorted(taken))}",
+                    remedy=remedy,
+                )
 
 
-def _unbindable(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iterator[MemberRefusal]:
+def _unbindable(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iterator[Refusal]:
     """Yield hosts that join, and lack one of their further addresses for peers: etcd would not start there."""
     joining = {change.name for change in changes if change.kind == "add"}
     for host in hosts:
@@ -169,7 +161,12 @@ def _unbindable(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iter
         if host.name in joining and host.paths.foreign and (missing := unheld(sorted(further), host)):
             source = "etcd's flags" if host.has_manifest else host.paths.former
             fault = f"etcd is to listen at {', '.join(missing)}, which its host does not have"
-            yield MemberRefusal(host.name, f"{fault}; add the address to the host, or remove its URLs from {source}")
+            yield Refusal(
+                "member.unbindable",
+                host.name,
+                fault,
+                remedy=f"add the address to the host, or remove its URLs from {source}",
+            )
 
 
 def _given_up_addresses(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iterator[str]:
@@ -195,7 +192,7 @@ def _by_data(
         if data.node_id in holders:
             both = f"holds the data of member {hexadecimal(data.node_id)}, as {holders[data.node_id]} does"
             remedy = "find out which host runs etcd with them, and move the copy on the other one away"
-            differences.refuse(host.name, f"{both}; {remedy}")
+            differences.refusals.append(Refusal("data.copy", host.name, both, remedy=remedy))
         elif data.node_id in by_id:
             holders[data.node_id] = host.name
             with_data[host.name] = by_id[data.node_id]
@@ -208,8 +205,9 @@ def _with_data(host: MemberState, entry: LiveMember, differences: Differences) -
     member = f"member {hexadecimal(entry.id)}"
     if has_moved and entry.runs and host.host.is_idle:
         copy = f"the data of {member}, which runs at {', '.join(entry.peer_urls)}"
-        fault = f"holds {copy}, and no etcd runs here: it is a copy; move it away"
-        differences.refuse(host.name, fault)
+        differences.refusals.append(
+            Refusal("data.copy", host.name, f"holds {copy}, and no etcd runs here: it is a copy", remedy="move it away")
+        )
     elif entry.is_learner:
         # etcd's update turns a learner's entry into a voter's (UpdateMember in server/etcdserver/api/v3rpc/member.go).
         # So remove the learner and add it again: it has no vote, and its data is only a copy.
@@ -247,8 +245,16 @@ def _leaves(host: MemberState, entry: LiveMember | None, cluster_id: int, differ
         return
     is_foreign = data.state == "member" and data.cluster_id != cluster_id and not host.replaced_cluster
     if data.state == "other" or is_foreign:
-        fault = f"data directory: expected data of this cluster, found {contents(data)}"
-        differences.refuse(host.name, f"{fault}; {MOVE_AWAY}")
+        differences.refusals.append(
+            Refusal(
+                "data.foreign",
+                host.name,
+                "data directory",
+                expected="data of this cluster",
+                found=contents(data),
+                remedy=MOVE_AWAY,
+            )
+        )
     elif entry is None and (has_files or data.state not in {"absent", "empty"}):
         clear = Change("clear", "remove", host.name, data.node_id, host.peer_url, votes=False, clears=True)
         differences.changes.append(clear)
@@ -266,14 +272,18 @@ def _unlisted(entries: Sequence[LiveMember], differences: Differences, given_up:
             differences.changes.append(_remove(entry, "failed join", hexadecimal(entry.id)))
         elif never_started(entry) and kinds & {"add", "remove", "update"}:
             # Its --initial-cluster is the list of when it was added: etcd does not start with another one.
-            differences.refuse("", f"{member}, and has not started yet; {unlisted_remedy(entry)}")
+            differences.refusals.append(
+                Refusal("member.unlisted", "", f"{member}, and has not started yet", remedy=unlisted_remedy(entry))
+            )
         elif entry.is_learner and "add" in kinds:
             # --max-learners is 1 (https://etcd.io/docs/v3.5/learning/design-learner/).
             fault = "and is a learner: etcd takes one at a time"
-            differences.refuse("", f"{member}, {fault}; {unlisted_remedy(entry)}")
+            differences.refusals.append(
+                Refusal("member.unlisted", "", f"{member}, {fault}", remedy=unlisted_remedy(entry))
+            )
         elif not entry.is_learner and not entry.healthy and "add" in kinds:
             fault = "and is not known to be healthy: not adding others beside it"
-            differences.refuse("", f"{member}, {fault}; {UNLISTED}")
+            differences.refusals.append(Refusal("member.unlisted", "", f"{member}, {fault}", remedy=UNLISTED))
         else:
             differences.notes.append(f"{member}; it is left unchanged; {unlisted_remedy(entry)}")
 
@@ -323,13 +333,16 @@ def _remove(entry: LiveMember, purpose: Purpose, name: str) -> Change:
     )
 
 
-def _unfit(host: MemberState) -> str:
-    """Return why a member must not start on a host; empty if its data directory is missing or empty."""
+def _unfit(host: MemberState) -> Refusal | None:
+    """Return why a member must not start on a host; None if its data directory is missing or empty."""
     data = host.data
-    expected = "expected an empty data directory"
+    expected = "an empty data directory"
     if isinstance(data, Unknown):
-        return f"{expected}, found that it could not be read: {data.reason}; not adding the member"
-    return f"{expected}, found {contents(data)}; {MOVE_AWAY}" if data.state in {"member", "other"} else ""
+        found = f"that it could not be read: {data.reason}"
+        return Refusal("data.unreadable", host.name, expected=expected, found=found, remedy="not adding the member")
+    if data.state in {"member", "other"}:
+        return Refusal("data.foreign", host.name, expected=expected, found=contents(data), remedy=MOVE_AWAY)
+    return None
 
 
 def _without_data(host: MemberState, entry: LiveMember, differences: Differences) -> None:
@@ -349,15 +362,24 @@ def _without_data(host: MemberState, entry: LiveMember, differences: Differences
     elif not entry.healthy and has_started and not isinstance(data, Unknown) and lacks_log(data):
         differences.changes += _repair(host, entry)
     elif unfit := _unfit(host):
-        differences.refuse(host.name, unfit)
+        differences.refusals.append(unfit)
     elif entry.is_learner and not has_started:
         differences.changes += _repair(host, entry) if _lists_other_urls(host, entry) else (_resume(host, entry),)
     elif not entry.is_learner and entry.name and not has_started and host.is_prepared:
         differences.notes.append(f"{host.name}: {member} is prepared for its first start; run `nornir-etcd deploy`")
     elif entry.healthy:
-        differences.refuse(host.name, f"{member} is healthy, and its data directory is absent or empty; {remedy}")
+        differences.refusals.append(
+            Refusal(
+                "data.elsewhere",
+                host.name,
+                f"{member} is healthy, and its data directory is absent or empty",
+                remedy=remedy,
+            )
+        )
     elif entry.healthy is None and not entry.is_learner:
         silent = "an etcd on its host gives no answer: nothing is changed"
-        differences.refuse(host.name, f"{member} has no data in etcd_data_dir, and {silent}; {remedy}")
+        differences.refusals.append(
+            Refusal("data.elsewhere", host.name, f"{member} has no data in etcd_data_dir, and {silent}", remedy=remedy)
+        )
     else:
         differences.changes += _repair(host, entry)

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.members.differences import Change, Kind
 from nornir_etcd.plan.quorum import Margin
@@ -72,19 +73,26 @@ class Stage(NamedTuple):
         return stops and change.votes and change.healthy is not False
 
     @property
-    def refusal(self) -> str:
-        """Why the step is not allowed; empty if it is."""
+    def refusal(self) -> Refusal | None:
+        """Why the step is not allowed; None if it is."""
         if self.action in ON_ONE_HOST:
-            return ""
+            return None
         if not self.after.voters:
-            return f"{self.change.name}: is the last member and is not removed; add another one first"
+            return Refusal(
+                "member.last", self.change.name, "is the last member and is not removed", remedy="add another one first"
+            )
         if self.before.spare < 0:
             fault = f"{self.action} needs a quorum, and none is known to be healthy ({self.before})"
-            return f"{self.change.name}: {fault}; see `nornir-etcd verify`"
+            return Refusal("quorum.none", self.change.name, fault, remedy="see `nornir-etcd verify`")
         if self.least.spare < 0:
             fault = f"{self.action} would take the cluster below quorum ({self.least})"
-            return f"{self.change.name}: {fault}; make the other members healthy first, see `nornir-etcd verify`"
-        return ""
+            return Refusal(
+                "quorum.lost",
+                self.change.name,
+                fault,
+                remedy="make the other members healthy first, see `nornir-etcd verify`",
+            )
+        return None
 
 
 def in_safe_order(changes: Sequence[Change]) -> tuple[tuple[Change, ...], tuple[Change, ...]]:

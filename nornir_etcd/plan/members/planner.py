@@ -10,6 +10,7 @@ from typing import NamedTuple
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.own_urls import lost_addresses
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, is_blind, no_quorum
 from nornir_etcd.plan import corruption, hashes, live
 from nornir_etcd.plan.actions import Action
@@ -18,7 +19,7 @@ from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.deployment import images, origin, releases, rolling_restart
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.members import data_directory
-from nornir_etcd.plan.members.differences import Change, Differences, MemberRefusal, member_differences
+from nornir_etcd.plan.members.differences import Change, Differences, member_differences
 from nornir_etcd.plan.members.order import in_safe_order, stages, steps_of
 from nornir_etcd.plan.quorum import login_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves
@@ -62,10 +63,17 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     awaited = {step.host for step in awaiting}
     margin = live.margin(entries, [number for number, host in state.by_id.items() if host.name in awaited])
     sequence = stages(order, margin)
-    refusals = [*map(str, selected.refusals), *(stage.refusal for stage in sequence if stage.refusal)]
+    refusals = [*selected.refusals, *(stage.refusal for stage in sequence if stage.refusal)]
     if stuck:
         names = ", ".join(change.name for change in stuck)
-        refusals.append(f"{names}: each takes the peer URL of another; give one of them another address first")
+        refusals.append(
+            Refusal(
+                "member.taken",
+                names,
+                "each takes the peer URL of another",
+                remedy="give one of them another address first",
+            )
+        )
     preparing, unprepared = _preparing(desired, state, store, order)
     changed = {change.name for change in order if change.kind != "remove" or change.clears}
     refusals += [*unprepared, *filter(None, (login_refusal(host) for host in state.hosts if host.name in changed))]
@@ -106,14 +114,26 @@ def _at_new_addresses(desired: Desired, state: ClusterState, store: StoreContent
         first = moving[0].name
         command = f"`ip address add {former} dev INTERFACE`, also in the inventory"
         fault = "all hosts have other addresses, so no member finds another"
-        return Plan(refusals=(f"{state.name}: {fault}; give {first} its former address back ({command})",))
+        return Plan(
+            refusals=(
+                Refusal("member.moved", state.name, fault, remedy=f"give {first} its former address back ({command})"),
+            )
+        )
     running = sum(not member.is_surely_down for member in staying)
     moving = moving[: max(state.cluster.quorum - running, 1)]
     names = frozenset(member.name for member in moving)
-    refusals = [f"{name}: has another address, and is not selected; select it too" for name in names - desired.scope]
+    refusals = [
+        Refusal("selection.partial", name, "has another address, and is not selected", remedy="select it too")
+        for name in names - desired.scope
+    ]
     if not desired.accept_downtime:
-        why = f"runs, and its host has another address: it is restarted; pass {argument('accept_downtime', '=True')}"
-        refusals += [f"{member.name}: {why} to confirm" for member in moving if not member.is_surely_down]
+        why = "runs, and its host has another address: it is restarted"
+        remedy = f"pass {argument('accept_downtime', '=True')} to confirm"
+        refusals += [
+            Refusal("confirm.downtime", member.name, why, remedy=remedy)
+            for member in moving
+            if not member.is_surely_down
+        ]
     certificates = plan_certificates(desired._replace(scope=names), state, store, moving=names)
     if refusals := [*refusals, *certificates.refusals]:
         return Plan(refusals=tuple(refusals))
@@ -156,17 +176,17 @@ def _in_scope(state: ClusterState, differences: Differences, scope: frozenset[st
     return Differences(chosen, refusals, notes)
 
 
-def _parted(chosen: Sequence[Change], left_out: Sequence[Change]) -> Iterator[MemberRefusal]:
+def _parted(chosen: Sequence[Change], left_out: Sequence[Change]) -> Iterator[Refusal]:
     """Yield changes that depend on another one that is not selected."""
     learner = next((change for change in left_out if change.kind == "resume" or change.removes_learner), None)
     for change in chosen:
         frees = next((other for other in left_out if change.takes & other.frees), None)
         if frees is not None:
             why = f"takes the name or the peer URL of {frees.name}, which is not selected"
-            yield MemberRefusal(change.name, f"{why}; select both")
+            yield Refusal("selection.partial", change.name, why, remedy="select both")
         elif change.kind == "add" and learner is not None:
             why = f"{learner.name}, which is not selected, is a learner: etcd takes one at a time"
-            yield MemberRefusal(change.name, f"not added while {why}; select both")
+            yield Refusal("selection.partial", change.name, f"not added while {why}", remedy="select both")
 
 
 def _disarming(state: ClusterState) -> tuple[Step, ...]:
@@ -189,7 +209,7 @@ def _disarming(state: ClusterState) -> tuple[Step, ...]:
 
 def _preparing(
     desired: Desired, state: ClusterState, store: StoreContent, changes: Sequence[Change]
-) -> tuple[Waves, list[str]]:
+) -> tuple[Waves, list[Refusal]]:
     """Return the steps before the first membership change, and the reasons why they are impossible."""
     moves = frozenset(change.name for change in changes if change.kind in {"update", "settle"})
     joining = frozenset(change.name for change in changes if change.kind in {"add", "resume"} and not change.runs)
@@ -220,7 +240,7 @@ def _consents(state: ClusterState, changes: Sequence[Change], narrow: str) -> It
 def member_lines(state: ClusterState) -> Iterator[str]:
     """Yield lines with the live members, the expected members, the margin and the differences."""
     if state.live is None:
-        yield no_quorum(state, REMEDY)
+        yield str(no_quorum(state, REMEDY))
         return
     entries = live.entries_of(state)
     for entry in entries:

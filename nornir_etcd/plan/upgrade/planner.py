@@ -13,6 +13,7 @@ from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import before_restarts
@@ -50,8 +51,16 @@ def plan_upgrade(desired: Desired, state: ClusterState, store: StoreContent) -> 
     roles = ansible_role.deploy_first(state, desired.scope)
     refusals = [*data_directory.member_refusals(state), *certificates.refusals, *roles]
     if not roles and (due := [*certificates.issue, *certificates.place]):
-        fault = f"expected nothing to do, found {due[0].host or 'the controller'}: {due[0].reason}"
-        refusals.append(f"{state.name}: certificates: {fault}; run `nornir-etcd certs` first")
+        refusals.append(
+            Refusal(
+                "certificate.due",
+                state.name,
+                "certificates",
+                expected="nothing to do",
+                found=f"{due[0].host or 'the controller'}: {due[0].reason}",
+                remedy="run `nornir-etcd certs` first",
+            )
+        )
     planned = _plan_members(desired, state)
     if planned.refusals or (refusals and planned.waves):
         return Plan(refusals=(*refusals, *planned.refusals), notes=planned.notes)
@@ -95,11 +104,14 @@ def _plan_members(desired: Desired, state: ClusterState) -> Plan:
     return Plan(tuple(filter(None, waves)), tuple(refusals), path + verdict.warnings)
 
 
-def unasked_downgrade(desired: Desired, state: ClusterState) -> list[str]:
+def unasked_downgrade(desired: Desired, state: ClusterState) -> list[Refusal]:
     """Refuse a release that is older than that of a member, unless the operator has named it or begun a downgrade."""
-    refusal = "" if desired.names_version or releases.downgrade_has_begun(state) else releases.downgrade_refusal(state)
+    if desired.names_version or releases.downgrade_has_begun(state):
+        return []
+    refusal = releases.downgrade_refusal(state)
     expected = state.members[0].settings.etcd_version
-    return [f"{refusal} or, to downgrade to {expected}, pass it with {argument('to')}"] if refusal else []
+    alternative = f"or, to downgrade to {expected}, pass it with {argument('to')}"
+    return [replace(refusal, remedy=f"{refusal.remedy} {alternative}")] if refusal else []
 
 
 def judge_upgrade(desired: Desired, state: ClusterState, begun: Collection[str] = ()) -> Verdict:
@@ -150,10 +162,19 @@ def _runs_another_image(member: MemberState) -> bool:
     return images[expected] != container.image_id
 
 
-def _without_manifest(desired: Desired, state: ClusterState) -> list[str]:
-    fault = "expected the manifest of the member that runs, found none; run `nornir-etcd deploy` first"
+def _without_manifest(desired: Desired, state: ClusterState) -> list[Refusal]:
     members = [member for member in state.on(desired.scope) if member.host.error is None and member.manifest is None]
-    return [f"{member.name}: {member.paths.manifest}: {fault}" for member in members]
+    return [
+        Refusal(
+            "file.missing",
+            member.name,
+            member.paths.manifest,
+            expected="the manifest of the member that runs",
+            found="none",
+            remedy="run `nornir-etcd deploy` first",
+        )
+        for member in members
+    ]
 
 
 def _backup(desired: Desired, state: ClusterState, *, started: bool) -> tuple[Step, ...]:

@@ -26,10 +26,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from nornir_etcd.etcd import versions
-from nornir_etcd.etcd.flags import flag_faults, is_on, unrecognized_flags
+from nornir_etcd.etcd.flags import FlagFault, flag_faults, is_on, unrecognized_flags
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.deployment.extra_flags import flag_refusal
 from nornir_etcd.plan.deployment.releases import expected_release
 from nornir_etcd.plan.upgrade.facts import Facts, Kind, VersionChange, path_text
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
@@ -56,7 +59,7 @@ class Verdict(NamedTuple):
 
     kind: Kind
     started: bool  # some members already run the expected release, others do not
-    refusals: tuple[str, ...]  # one line each: subject, expected, found; remedy
+    refusals: tuple[Refusal, ...]
     warnings: tuple[str, ...]
     stages: tuple[Version, ...]  # from the members' release to the expected one; empty if there is no path
 
@@ -94,7 +97,7 @@ def judge_change(
     )
 
 
-def may_go_back(from_: Version, to: Version, *, still_on_old: bool) -> str | None:
+def may_go_back(from_: Version, to: Version, *, still_on_old: bool) -> Refusal | None:
     """Return why members cannot simply start the old release `to` again, or None if they can.
 
     Within a minor version, they always can. Between minor versions, they can only while a member still runs the old
@@ -108,61 +111,81 @@ def may_go_back(from_: Version, to: Version, *, still_on_old: bool) -> str | Non
     if from_.line in versions.DOWNGRADES:
         remedy = "use etcd's own downgrade (validate, then enable), one minor at a time, or restore a snapshot"
     expected = f"a member that still runs {to.major}.{to.minor}" if is_next else "one minor back at most"
-    return _refuse(f"going back to {to}", expected, f"a cluster that runs {from_}", remedy)
+    return _refuse("upgrade.no_way_back", f"going back to {to}", expected, f"a cluster that runs {from_}", remedy)
 
 
-def release_refusals(state: ClusterState) -> list[str]:
+def release_refusals(state: ClusterState) -> list[Refusal]:
     """Return why a new cluster must not start with its release. `upgrade` handles existing clusters."""
     if state.life != "new":
         return []
-    return [f"{state.name}: {line}" for line in _bad_release(expected_release(state))]
+    return [refusal.under(state.name) for refusal in _bad_release(expected_release(state))]
 
 
-def _bad_release(version: Version) -> Iterator[str]:
+def _bad_release(version: Version) -> Iterator[Refusal]:
     bad = versions.known_bad(version)
     if bad is not None and bad.refused:
         expected = "a release that keeps its data and starts again"
-        yield _refuse("etcd_version", expected, f"{version}: {bad.why} ({bad.source})", f"choose {bad.use} or later")
+        yield _refuse(
+            "version.bad",
+            "etcd_version",
+            expected,
+            f"{version}: {bad.why} ({bad.source})",
+            f"choose {bad.use} or later",
+        )
 
 
-def _unread(change: VersionChange) -> Iterator[str]:
+def _unread(change: VersionChange) -> Iterator[Refusal]:
     for name, unknown in change.unread.items():
         remedy = "make the member answer first"
-        yield _refuse(f"{name}: version", "one that can be read", f"none: {unknown.reason}", remedy)
+        yield _refuse("version.unknown", "version", "one that can be read", f"none: {unknown.reason}", remedy).under(
+            name
+        )
     if not change.running and not change.unread:
-        yield _refuse("version", "the members' versions", "no member", "name the members in the inventory")
+        yield _refuse(
+            "version.unknown", "version", "the members' versions", "no member", "name the members in the inventory"
+        )
 
 
-def _unsupported(change: VersionChange) -> Iterator[str]:
+def _unsupported(change: VersionChange) -> Iterator[Refusal]:
     minors = ", ".join(f"{major}.{minor}" for major, minor in versions.SUPPORTED)
     for version in sorted({*change.running.values(), change.expected}):
         if version.line not in versions.SUPPORTED:
             remedy = "go to or from it by hand, by etcd's own guide"
-            yield _refuse("version", f"one of {minors}, whose rules are known here", str(version), remedy)
+            yield _refuse(
+                "version.unsupported", "version", f"one of {minors}, whose rules are known here", str(version), remedy
+            )
 
 
-def _apart(change: VersionChange) -> Iterator[str]:
+def _apart(change: VersionChange) -> Iterator[Refusal]:
     if change.running and change.kind == "unclear":
         actual = "; ".join(f"{version} on {names}" for version, names in change.by_version(change.running).items())
-        yield _refuse("versions", "members of neighbouring minors", actual, "bring them to neighbouring minors by hand")
+        yield _refuse(
+            "upgrade.apart",
+            "versions",
+            "members of neighbouring minors",
+            actual,
+            "bring them to neighbouring minors by hand",
+        )
 
 
-def _distance(change: VersionChange) -> Iterator[str]:
+def _distance(change: VersionChange) -> Iterator[Refusal]:
     """Only one minor version at a time, up or down (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/)."""
     if change.kind != "unclear" and len(change.borders) > 1:
         remedy = "restore a snapshot of that minor"
         if change.stages:
             remedy = f"go in stages, each a change of its own: {path_text(change.stages)}"
-        yield _refuse("etcd_version", "one minor at a time", f"{change.expected} after {change.origin}", remedy)
+        yield _refuse(
+            "upgrade.too_far", "etcd_version", "one minor at a time", f"{change.expected} after {change.origin}", remedy
+        )
 
 
-def _offered(change: VersionChange) -> Iterator[str]:
+def _offered(change: VersionChange) -> Iterator[Refusal]:
     """The server must support the downgrade (versions.DOWNGRADES)."""
     if change.kind == "downgrade-minor" and change.minors[-1] not in versions.DOWNGRADES:
         yield from filter(None, [may_go_back(max(change.running.values()), change.expected, still_on_old=False)])
 
 
-def _floors(change: VersionChange) -> Iterator[str]:
+def _floors(change: VersionChange) -> Iterator[Refusal]:
     """The minimum patch release of the lower minor version to run beside the next one (versions.STEP_FLOORS).
 
     This applies to upgrades and downgrades, because no older release can be upgraded again. It does not apply to a
@@ -181,10 +204,13 @@ def _floors(change: VersionChange) -> Iterator[str]:
             least = missed[-1].least
             reasons = "; ".join(f"{floor.why} ({floor.source})" for floor in missed)
             expected = f"{least} or later beside {version.major}.{version.minor + 1}"
-            yield _refuse(names, expected, f"{version}: {reasons}", f"{verb} {least} or later first")
+            refusal = _refuse(
+                "upgrade.patch_first", "", expected, f"{version}: {reasons}", f"{verb} {least} or later first"
+            )
+            yield refusal.under(names) if change.kind == "minor" else refusal.under("", names)
 
 
-def _expected(change: VersionChange) -> Iterator[str]:
+def _expected(change: VersionChange) -> Iterator[Refusal | Advice]:
     """No release that loses data or may not start, except for a rollback to the members' current release."""
     expected = change.expected
     is_back = change.kind == "rollback" and expected in change.running.values()
@@ -211,7 +237,7 @@ def _newest(version: Version, available: Iterable[Version]) -> Version | None:
     return max((patch for patch in newer if versions.known_bad(patch) is None), default=None)
 
 
-def _present(change: VersionChange) -> Iterator[str]:
+def _present(change: VersionChange) -> Iterator[Advice]:
     """Upgrade to the newest patch release first (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/)."""
     for version, names in change.by_version(change.running).items():
         bad = versions.known_bad(version)
@@ -226,29 +252,37 @@ def _present(change: VersionChange) -> Iterator[str]:
             yield _advise(names, "the newest patch before the next minor", actual, remedy)
 
 
-def _cluster(change: VersionChange) -> Iterator[str]:
+def _cluster(change: VersionChange) -> Iterator[Advice]:
     version = change.facts.cluster_version
     if change.kind == "minor" and isinstance(version, Unknown):
         remedy = "see etcdcluster of /version on a member"
         yield _advise("cluster version", "to know it", f"none: {version.reason}", remedy)
 
 
-def _auth(change: VersionChange) -> Iterator[str]:
+def _auth(change: VersionChange) -> Iterator[Refusal | Advice]:
     """No rolling change between 3.4 and 3.5 with authentication on, in either direction (versions.AUTH_FORMAT)."""
     auth = change.facts.auth
     if versions.AUTH_FORMAT not in change.borders or auth is False:
         return
     expected = "off, since 3.4 and 3.5 do not read each other's WAL entries of it (etcd#11943)"
     if not isinstance(auth, Unknown):
-        yield _refuse("authentication", expected, "on", "switch it off for the step: etcdctl auth disable")
+        yield _refuse(
+            "upgrade.authentication",
+            "authentication",
+            expected,
+            "on",
+            "switch it off for the step: etcdctl auth disable",
+        )
     elif change.kind != "rollback":
-        yield _refuse("authentication", expected, f"none that could be read: {auth.reason}", _ASK_AUTH)
+        yield _refuse(
+            "upgrade.authentication", "authentication", expected, f"none that could be read: {auth.reason}", _ASK_AUTH
+        )
     else:
         remedy = f"{_ASK_AUTH}; 3.4 may then not read what 3.5 has written (etcd#11943)"
         yield _advise("authentication", "to know that it is off", f"none: {auth.reason}", remedy)
 
 
-def _v2(change: VersionChange) -> Iterator[str]:
+def _v2(change: VersionChange) -> Iterator[Refusal | Advice]:
     """No upgrade to 3.6 with custom data of the v2 API (https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/: V2 store).
 
     The flags do not show whether the v2 API was ever on: kubespray had it on for years, and later off.
@@ -270,7 +304,9 @@ def _v2(change: VersionChange) -> Iterator[str]:
         else:
             unchecked[clean.reason].append(name)
             continue
-        yield _refuse(f"{name}: v2 store", "no custom data, on which 3.6 does not start", actual, remedy)
+        yield _refuse(
+            "upgrade.v2_data", "v2 store", "no custom data, on which 3.6 does not start", actual, remedy
+        ).under(name)
     for reason, names in unchecked.items():
         actual = f"the v2 API off now, and no check ({reason})"
         remedy = "if it was ever on, 3.6 may not start"
@@ -283,7 +319,7 @@ def _v2_on(flags: Mapping[str, str]) -> bool:
     return is_on(flags, "enable-v2") or bool(flags.get("experimental-enable-v2v3"))
 
 
-def _downgrade(change: VersionChange) -> Iterator[str]:
+def _downgrade(change: VersionChange) -> Iterator[Refusal | Advice]:
     """No change to another minor while a downgrade is enabled (https://etcd.io/docs/v3.6/downgrades/)."""
     target = change.facts.downgrade
     if not change.reports_downgrade or target is None:
@@ -291,7 +327,7 @@ def _downgrade(change: VersionChange) -> Iterator[str]:
     if isinstance(target, Unknown):
         refuses = change.kind == "minor"
         expected = f"to know {'that none' if refuses else 'whether one'} is enabled"
-        line = _refuse("downgrade", expected, f"none: {target.reason}", _SEE_STATUS)
+        line = _refuse("upgrade.downgrade_enabled", "downgrade", expected, f"none: {target.reason}", _SEE_STATUS)
     elif change.kind == "downgrade-minor" and target.line == change.expected.line:
         return
     else:
@@ -299,21 +335,24 @@ def _downgrade(change: VersionChange) -> Iterator[str]:
         expected = f"none enabled{f' for a change to {change.expected}' if refuses else ''}"
         minor = f"{target.major}.{target.minor}"
         remedy = f"pass a release of {minor} with {argument('to')} to finish it, or cancel it"
-        line = _refuse("downgrade", expected, f"one to {minor}", f"{remedy}: etcdctl downgrade cancel")
+        line = _refuse(
+            "upgrade.downgrade_enabled", "downgrade", expected, f"one to {minor}", f"{remedy}: etcdctl downgrade cancel"
+        )
     yield line if refuses else Advice(line)
 
 
-def _protocol(change: VersionChange) -> Iterator[str]:
+def _protocol(change: VersionChange) -> Iterator[Refusal | Advice]:
     """Old binaries need the old protocol and storage. An upgrade requires the cluster to have the previous version."""
     cluster = change.facts.cluster_version
     expected = change.expected
     if change.kind == "rollback":
-        reported = {"cluster version": cluster}
-        reported |= {f"{name}: storage version": version for name, version in change.facts.storage.items()}
-        for subject, version in reported.items():
+        reported = [("", "cluster version", cluster)]
+        reported += [(name, "storage version", version) for name, version in change.facts.storage.items()]
+        for host, subject, version in reported:
             if not isinstance(version, Unknown) and version.line > expected.line:
                 remedy = "use etcd's own downgrade if it offers one, or restore the snapshot that was taken before"
-                yield _refuse(subject, f"{expected.major}.{expected.minor} at most", str(version), remedy)
+                highest = f"{expected.major}.{expected.minor} at most"
+                yield _refuse("upgrade.no_way_back", subject, highest, str(version), remedy).under(host)
         # A member runs the old minor version, so the storage should be the old one too, but this is not confirmed.
         for name, present in change.running.items():
             storage = change.facts.storage.get(name, NOT_READ)
@@ -322,29 +361,35 @@ def _protocol(change: VersionChange) -> Iterator[str]:
     elif change.kind == "minor" and not isinstance(cluster, Unknown) and cluster.line < change.minors[0]:
         least = "{}.{}".format(*change.minors[0])
         remedy = "see that every member answers, and wait for the leader to raise it"
-        yield _refuse("cluster version", f"{least}, which every member runs at least", str(cluster), remedy)
+        yield _refuse(
+            "upgrade.cluster_version",
+            "cluster version",
+            f"{least}, which every member runs at least",
+            str(cluster),
+            remedy,
+        )
 
 
-def _flags(change: VersionChange) -> Iterator[str]:
+def _flags(change: VersionChange) -> Iterator[Refusal | Advice]:
     """No flag that the expected release rejects: 3.7 has no --experimental-*, 3.6 has no v2 flags."""
-    faults: dict[str, list[str]] = defaultdict(list)
+    faults: dict[FlagFault, list[str]] = defaultdict(list)
     unknown: dict[str, list[str]] = defaultdict(list)
     for name, flags in change.facts.expected_flags.items() if change.kind != "none" else ():
         for fault in flag_faults(flags, change.expected):
             faults[fault].append(name)
         for flag in unrecognized_flags(flags, change.expected):
             unknown[flag].append(name)
-    yield from (f"{', '.join(names)}: {fault}" for fault, names in faults.items())
+    yield from (flag_refusal(fault, names) for fault, names in faults.items())
     for flag, names in unknown.items():
         remedy = f"see etcd --help of {change.expected}: etcd does not start with a flag that it does not know"
         yield _advise(f"{', '.join(names)}: --{flag}", "flags that are known here", "one that is not", remedy)
 
 
-def _refuse(subject: str, expected: str, actual: str, remedy: str) -> str:
-    """Return a problem in one line."""
-    return " ".join(f"{subject}: expected {expected}, found {actual}; {remedy}".split())
+def _refuse(code: str, subject: str, expected: str, actual: str, remedy: str) -> Refusal:
+    """Return a refusal that concerns the whole cluster."""
+    return Refusal(code, "", subject, expected, " ".join(actual.split()), remedy)
 
 
 def _advise(subject: str, expected: str, actual: str, remedy: str) -> Advice:
     """Return a warning in one line."""
-    return Advice(_refuse(subject, expected, actual, remedy))
+    return Advice(Fault(subject, remedy, expected=expected, found=" ".join(actual.split())))

@@ -11,6 +11,7 @@ from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, value_form
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.forms import reader_of
 from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment import images, releases
@@ -38,7 +39,16 @@ def plan_alone(desired: Desired, state: ClusterState, verdict: Verdict) -> Plan:
         return Plan(refusals=verdict.refusals)
     if verdict.kind == "downgrade-minor" and not releases.enabled_downgrades(state):
         why = "an older minor version only starts on data that etcd has converted, which changes the cluster"
-        return Plan(refusals=(f"{state.name}: not rehearsed: {why}; the downgrade itself rehearses after that",))
+        return Plan(
+            refusals=(
+                Refusal(
+                    "upgrade.not_rehearsed",
+                    state.name,
+                    f"not rehearsed: {why}",
+                    remedy="the downgrade itself rehearses after that",
+                ),
+            )
+        )
     steps = tuple(_step(desired, member.name, Action.REHEARSE_UPGRADE) for member in state.on(desired.scope))
     return Plan(tuple(filter(None, (images.pulls(state, desired.scope), steps))), notes=verdict.warnings)
 

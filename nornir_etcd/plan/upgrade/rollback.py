@@ -6,6 +6,7 @@ from nornir_etcd.etcd.urls import normal_url, urls_in
 from nornir_etcd.etcd.versions import Version, version_or_none
 from nornir_etcd.model.manifest import command_flags, image_of, manifest_diff, starts_alike, without_ca_fingerprint
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.steps import stop_refusal
@@ -38,7 +39,7 @@ def undo_manifest(state: ClusterState, manifests: Mapping[str, str], host: str) 
         why = f"{paths.former} holds no usable manifest that was replaced within the last day"
         return f"not rolled back, since {why}; see the container and its log"
     # One of several members may serve others, even if it does not answer the controller. A single member serves nobody.
-    refused = _outdated(member, state)
+    refused: str | Refusal | None = _outdated(member, state)
     margin = ""
     if len(state.members) > 1:
         margin = str(margin_without(member, state))
@@ -101,7 +102,8 @@ def _outdated(member: MemberState, state: ClusterState) -> str:
     to = _release_in(former)
     if from_ is None or to is None:
         return ""  # it has the same image: see _differs
-    return may_go_back(from_, to, still_on_old=_keeps_protocol(state, to)) or ""
+    refusal = may_go_back(from_, to, still_on_old=_keeps_protocol(state, to))
+    return str(refusal) if refusal else ""
 
 
 def _release_in(manifest: str) -> Version | None:
