@@ -8,6 +8,7 @@ from nornir.core.task import AggregatedResult
 
 from nornir_etcd.apply.steps import step_report
 from nornir_etcd.exceptions import LocksRefused
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.planner import Planner, plan
 from nornir_etcd.plan.step import Plan
@@ -84,7 +85,7 @@ def _is_skipped(session: Session, host: str, is_done: Callable[[str], bool]) -> 
     return True
 
 
-def _foreseen(session: Session, situation: Situation, pending: list[str]) -> Iterator[str]:
+def _foreseen(session: Session, situation: Situation, pending: list[str]) -> Iterator[Refusal | None]:
     """Yield why the gate would end the loop on its way. If a member is down, the others depend on its turn."""
     down = [host for host in pending if host not in situation.state.healthy]
     for host in down or pending:
@@ -119,7 +120,7 @@ def _locked(session: Session, situation: Situation, locks: Locks) -> Iterator[No
                 situation.announce("locked")
             except LocksRefused as error:  # noqa: PERF203 - it waits for seconds anyway
                 if monotonic() >= end or session.run.interrupted():
-                    raise session.refuse(*error.problems) from error
+                    raise session.refuse(*Refusal.all_of("lock.failed", error)) from error
                 sleep(LOCK_PAUSE)
         try:
             yield

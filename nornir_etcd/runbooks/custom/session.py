@@ -13,8 +13,10 @@ from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.report.model import REBOOT, TASK, ClusterReport, Outcome, StepReport, StepStatus
+from nornir_etcd.report.refusal import refusal_fields
 from nornir_etcd.run.context import RunContext
 
 _Turn = TypeVar("_Turn")
@@ -135,9 +137,9 @@ class Session:
         """Return the report of a part that has observed no member."""
         return ClusterReport(name=self.cluster.name, outcome=outcome, members=[], **fields)
 
-    def refuse(self, *refusals: str) -> Ended:
+    def refuse(self, *refusals: Refusal) -> Ended:
         """Record why the runbook does not go on, and return the exception that ends it."""
-        self.add_part(self.part(Outcome.REFUSED, refusals=list(refusals)))
+        self.add_part(self.part(Outcome.REFUSED, **refusal_fields(refusals, self.cluster.name)))
         return Ended()
 
     def loop(self, turns: Generator[_Turn, None, None], member_of: Callable[[_Turn], _Member]) -> Iterator[_Member]:

@@ -13,6 +13,7 @@ from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks
 from nornir_etcd.apply.steps import on_hosts, step_report
 from nornir_etcd.apply.task_host import remaining_problem
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.steps import wave_refusal
 from nornir_etcd.plan.step import Step
@@ -37,8 +38,8 @@ def observed_machine(session: Session, host: str) -> Iterator[ObservedMachine]:
         yield machine
 
 
-def gate_refusal(session: Session, machine: ObservedMachine) -> str:
-    """Return why a machine must not stop; empty if it may."""
+def gate_refusal(session: Session, machine: ObservedMachine) -> Refusal | None:
+    """Return why a machine must not stop; None if it may."""
     return machine_refusal(
         machine.question(),
         accept_downtime=session.run.options.accept_downtime,
@@ -163,7 +164,7 @@ class MemberTurn:
                 )
                 self.neighbours.append(self._resources.enter_context(locks))
         except LocksRefused as error:
-            raise self.session.refuse(*error.problems) from error
+            raise self.session.refuse(*Refusal.all_of("lock.failed", error)) from error
         return machine.observed_again()
 
     def _hand_over(self, tenant: Tenant) -> None:
@@ -183,9 +184,8 @@ class MemberTurn:
 
     def _require_locks(self) -> None:
         if lost := self._lost():
-            raise self.session.refuse(
-                f"{self.host}: not changed: another operator may be changing the cluster: {lost}; {AGAIN}"
-            )
+            problem = f"not changed: another operator may be changing the cluster: {lost}"
+            raise self.session.refuse(Refusal("lock.lost", self.host, problem, remedy=AGAIN))
 
     def _lock_again(self) -> str:
         """Take the host's lock again, which a reboot has ended. Return why that failed."""
