@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 
 from nornir_etcd.report.model import ClusterReport, Finding, Report, StepReport
 from nornir_etcd.report.part import Part
+from nornir_etcd.report.refusal import RefusalReport
 
 _Part = TypeVar("_Part", bound=Part)
 
@@ -14,8 +15,9 @@ COMMAND = r"`nornir-etcd (?!adopt|checks)[^`]*(?=`)"
 """A command that reads a workspace, without its closing backtick."""
 ADVISING: dict[type[Part], tuple[str, ...]] = {
     Report: ("warnings", "clusters"),
-    ClusterReport: ("refusals", "notes", "error", "plan", "findings", "hidden"),
-    StepReport: ("reason", "undo", "error"),
+    ClusterReport: ("refusals", "refused", "notes", "error", "plan", "findings", "hidden"),
+    StepReport: ("reason", "undo", "error", "refusal"),
+    RefusalReport: ("problem", "expected", "found", "remedy"),
     Finding: ("message", "remedy"),
 }
 """The fields that can have advice. Diffs, logs, evidence, keys and waivers are the texts of others, and stay."""
@@ -30,7 +32,9 @@ def _with_option(part: _Part, option: str) -> _Part:
     return part.model_copy(update={name: _completed(getattr(part, name), option) for name in ADVISING[type(part)]})
 
 
-def _completed(value: str | Part | list[Any], option: str) -> object:
+def _completed(value: str | Part | list[Any] | None, option: str) -> object:
+    if value is None:
+        return None
     if isinstance(value, str):
         return re.sub(COMMAND, lambda command: command[0] + option, value)
     if isinstance(value, list):

@@ -14,6 +14,7 @@ from pydantic import Field
 
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.part import Part
+from nornir_etcd.report.refusal import RefusalReport
 from nornir_etcd.report.table import Table
 from nornir_etcd.report.usage.model import MemberUsage, UsageReport
 from nornir_etcd.texts.harmless import harmless
@@ -127,6 +128,7 @@ class StepReport(Part):
     started_at: Annotated[datetime | None, Field(description="Null if it was not started")] = None
     seconds: Annotated[float, Field(ge=0.0)] = 0.0
     error: str = ""
+    refusal: Annotated[RefusalReport | None, Field(description="Why it was not started; null unless refused")] = None
     log: Annotated[list[str], Field(description="Last lines of the container's log, if the step failed")] = []
     pause_seconds: Annotated[float | None, Field(description="How long a defragmented member did not answer")] = None
     changed: Annotated[bool | None, Field(description="Whether it changed something; null if unknown or not run")] = (
@@ -260,6 +262,7 @@ class ClusterReport(Part):
     members: list[MemberReport]
     plan: list[StepReport] = []
     refusals: Annotated[list[str], Field(description="Why nothing, or not everything, was done")] = []
+    refused: Annotated[list[RefusalReport], Field(description="The refusals as data, in the same order")] = []
     notes: list[str] = []
     findings: list[Finding] = []
     hidden: Annotated[list[Finding], Field(description="Findings below min_severity; only metrics use them")] = []

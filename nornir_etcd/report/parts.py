@@ -26,6 +26,9 @@ def combined(parts: Sequence[ClusterReport], state: ClusterReport, notes: Sequen
         "members": [member.model_copy(update={"changed": member.name in changed}) for member in state.members],
         "plan": [step for report in parts for step in report.plan],
         "refusals": list(dict.fromkeys(refusal for report in parts for refusal in report.refusals)),
+        "refused": list(
+            {line: data for part in parts for line, data in zip(part.refusals, part.refused, strict=False)}.values()
+        ),
         "notes": list(dict.fromkeys([*(note for report in parts for note in report.notes), *notes, *state.notes])),
         "error": "; ".join(dict.fromkeys(report.error for report in reports if report.error)),
         "usage": next((report.usage for report in parts if report.usage), None),
