@@ -62,12 +62,13 @@ class _Several(NornirEtcdError):
     """Several problems at once.
 
     Args:
-        problems: the problems, one line each.
+        problems: the problems. The text of each is one line.
     """
 
-    def __init__(self, *problems: str) -> None:
-        self.problems = problems
-        super().__init__("; ".join(problems))
+    def __init__(self, *problems: object) -> None:
+        self.causes = problems  # those that are errors or refusals keep their fields
+        self.problems = tuple(map(str, problems))
+        super().__init__("; ".join(self.problems))
 
     def __str__(self) -> str:
         return "\n".join(self.problems)

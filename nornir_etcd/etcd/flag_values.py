@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from nornir_etcd.etcd.flags import BOOLEAN, DURATION, WHOLE_NUMBER, ValueForm, value_form
+from nornir_etcd.etcd.flags import BOOLEAN, DURATION, WHOLE_NUMBER, FlagFault, ValueForm, value_form
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.notation.quantities import HOUR, MILLISECOND, MINUTE, SECOND, seconds_in
 
@@ -96,7 +96,7 @@ def never_compacts(flags: Mapping[str, str]) -> bool:
     return flags.get(MODE) == "revision" and bool(seconds_in(flags.get(RETENTION)))
 
 
-def value_faults(flags: Mapping[str, str], version: Version) -> Iterator[tuple[str, str]]:
+def value_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFault]:
     """Yield the flags with whose values a release does not start, because of its age or of the others, and why.
 
     Args:
@@ -105,13 +105,14 @@ def value_faults(flags: Mapping[str, str], version: Version) -> Iterator[tuple[s
     """
     for name, pattern, since in _LATER_VALUES:
         if name in flags and version < since and re.fullmatch(pattern, flags[name]):
-            yield name, f"expected {_FORMS[name].expected} for etcd {version}, found {flags[name]!r}"
+            yield FlagFault(name, f"{_FORMS[name].expected} for etcd {version}", repr(flags[name]))
     if flags.get(MODE) == "" and (version.line >= (3, 6) or seconds_in(flags.get(RETENTION))):
-        yield MODE, f"expected {_FORMS[MODE].expected}, found no value"
+        yield FlagFault(MODE, _FORMS[MODE].expected, "no value")
     rotates = flags.get("enable-log-rotation", "")
     files = set(flags.get("log-outputs", "default").split(",")) - set(_STREAMS)
     is_capnslog = version.line == (3, 4) and flags.get("logger") != "zap"
     if is_capnslog and flags.get("log-outputs", "default") not in _STREAMS:
-        yield "log-outputs", f"expected one of {', '.join(_STREAMS)} for etcd {version}; set logger to zap for others"
+        expected = f"one of {', '.join(_STREAMS)} for etcd {version}"
+        yield FlagFault("log-outputs", expected, remedy="set logger to zap for others")
     if re.fullmatch(BOOLEAN.pattern, rotates) and rotates[0] in "1tT" and len(files) != 1:
-        yield "enable-log-rotation", f"expected one file in --log-outputs, found {len(files)}; name one there"
+        yield FlagFault("enable-log-rotation", "one file in --log-outputs", str(len(files)), "name one there")

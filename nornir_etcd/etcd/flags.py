@@ -305,8 +305,17 @@ def value_form(name: str) -> ValueForm:
     return _FORMS.get(name.removeprefix("experimental-"), TEXT if name in FLAG_LIVES else UNKNOWN)
 
 
-def flag_faults(flags: Mapping[str, str], version: Version) -> Iterator[str]:
-    """Yield why a release would not start with these flags, one line each.
+class FlagFault(NamedTuple):
+    """Why etcd does not start with a flag. The flag has no dashes."""
+
+    flag: str
+    expected: str
+    found: str = ""
+    remedy: str = ""
+
+
+def flag_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFault]:
+    """Yield why a release would not start with these flags.
 
     Args:
         flags: flags from etcd_extra_args or from a whole manifest, by name without dashes.
@@ -316,12 +325,11 @@ def flag_faults(flags: Mapping[str, str], version: Version) -> Iterator[str]:
         removed_in = GONE_VALUES.get((name, value))
         if knows_flag(version, name) is False:
             life = FLAG_LIVES.get(name, FlagLife(_3_4, _NO_EXPERIMENTS))
-            yield f"--{name}: expected flags that etcd {version} knows, found one {_describe_support(life, version)}"
+            history, remedy = _describe_support(life, version)
+            yield FlagFault(name, f"flags that etcd {version} knows", f"one {history}", remedy)
         elif removed_in is not None and version >= removed_in:
-            yield (
-                f"--{name}: expected a value that etcd {version} takes, found {value}, "
-                f"which was removed in {removed_in}; remove the flag from etcd_extra_args"
-            )
+            found = f"{value}, which was removed in {removed_in}"
+            yield FlagFault(name, f"a value that etcd {version} takes", found, "remove the flag from etcd_extra_args")
 
 
 def refused_with_tls_min(flags: Mapping[str, str]) -> list[str]:
@@ -335,16 +343,16 @@ def refused_with_tls_min(flags: Mapping[str, str]) -> list[str]:
     return [name for name, is_refused in refused.items() if is_refused and name in flags]
 
 
-def _describe_support(life: FlagLife, version: Version) -> str:
+def _describe_support(life: FlagLife, version: Version) -> tuple[str, str]:
     """Return which releases know the flag, and what to do."""
     if life.until is None or version < life.until:
         since = " and ".join(f"{first} of {first.major}.{first.minor}" for first in life.since)
-        return f"that came with {since}; remove it from etcd_extra_args while etcd is {version}"
+        return f"that came with {since}", f"remove it from etcd_extra_args while etcd is {version}"
     if life.instead.startswith("feature-gates="):
         gate = life.instead.partition("=")[2]
-        return f"that was removed in {life.until} (it became the feature gate {gate}); remove it from etcd_extra_args"
+        return f"that was removed in {life.until} (it became the feature gate {gate})", "remove it from etcd_extra_args"
     put = f"write {life.instead} in its place" if life.instead else "remove it from etcd_extra_args"
-    return f"that was removed in {life.until}; {put}"
+    return f"that was removed in {life.until}", put
 
 
 def translate_flags(flags: Mapping[str, str], version: Version) -> tuple[dict[str, str | None], list[str]]:

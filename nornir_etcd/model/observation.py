@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 from nornir_etcd.etcd.answers import Alarm, HashKv, MemberInfo, MemberList, MemberStatus, Metrics, Probes
 from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.model.denial import Denial
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 if TYPE_CHECKING:
@@ -236,6 +237,12 @@ class HostObservation:
     boot: Maybe[Boot] = NOT_READ  # read with the host details
     other_etcds: Maybe[tuple[OtherEtcd, ...]] = NOT_READ  # not in the inventory; only read before the machine stops
     process: Process | None = field(default=None, repr=False)  # None: no etcd is seen on its ports
+    failure: Refusal | None = field(default=None, compare=False)  # the parts of `error`, if the attempt has failed
+
+    @property
+    def unreadable(self) -> Refusal:
+        """The refusal to change a host that has an `error`."""
+        return self.failure or Refusal("host.unreadable", "", self.error.reason if self.error else "")
 
     @property
     def container(self) -> Container | None:

@@ -17,6 +17,7 @@ from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import CLOCK_LIMIT, ClockOffset, HostObservation
 from nornir_etcd.model.paths import layout
+from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.observe.connect import maybe
 from nornir_etcd.observe.scripts.preflight import clock_offset
 from nornir_etcd.observe.scripts.survey import READ_CLOCK, Survey
@@ -59,6 +60,7 @@ def observe_host(task: Task, cluster: Cluster, *, host_details: bool = False, fu
         logger.warning("%s", harmless(str(error)))
         refusal = error if isinstance(error, (AuthenticationFailed, HostKeyUnknown)) else None
         unread = HostObservation(member.name, Unknown(str(error)), refusal, refuses_ssh=isinstance(error, HostRefused))
+        unread = replace(unread, failure=Refusal.of("host.unreadable", error))
         return Result(task.host, result=unread, severity_level=logging.DEBUG)
     times = (time.time() - done.seconds, time.time())
     host = replace(survey.parse(member.name, done.stdout, times), sudo_seconds=done.sudo_seconds)

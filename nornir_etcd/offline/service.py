@@ -34,7 +34,7 @@ class OfflineService(Offline):
         """A package may have the tools in another one, as Debian's etcd-client."""
         tool = tools_of(release)[0]
         remedy = f"install it there or copy it to {PROGRAMS}/{release}/, or set etcd_programs to that release's archive"
-        return Fault(f"expected {tool} of {release} on the host, found none", remedy)
+        return Fault(expected=f"{tool} of {release} on the host", found="none", remedy=remedy)
 
     def can_get_tool(self, member: MemberState) -> bool:
         """Whether the inventory names programs."""
@@ -61,7 +61,7 @@ class OfflineService(Offline):
 def _unit_fault(unit: str, reading: StartReading) -> Fault | None:
     """Return that systemd would not stop and start this process, or not it alone."""
     if (load_state := reading.first("LoadState")) != "loaded":
-        return Fault(f"expected that systemd has loaded {unit}, found {load_state or 'no answer'}", _see(unit))
+        return Fault(expected=f"that systemd has loaded {unit}", found=load_state or "no answer", remedy=_see(unit))
     if reading.first("outside") or reading.first("ActiveState") != "active":
         fault = f"expected that {unit} runs its etcd (pid {reading.first('pid')}), found that something else does"
         return Fault(fault, f"let {unit} run it, or correct etcd_unit_path")

@@ -34,7 +34,9 @@ class OfflinePod(Offline):
         """Return that the kubelet would not start it, or not as it runs now."""
         path = member.paths.manifest
         if member.manifest is None:
-            return Fault(f"expected its manifest at {path}, found none", "put it there, or correct etcd_manifest_path")
+            return Fault(
+                expected=f"its manifest at {path}", found="none", remedy="put it there, or correct etcd_manifest_path"
+            )
         try:
             fault = _kubelet_fault(member) or _image_fault(member, member.manifest)
             return fault or (_flag_fault(member, member.manifest, reading) if reading else None)
@@ -47,7 +49,7 @@ class OfflinePod(Offline):
         image = image_of(member.manifest or "")
         client = member.form.runtime.run("", "", (), "").split()[0]
         remedy = f"see that `{client} run` works on the host; if the image has no such program, upgrade etcd"
-        return Fault(f"expected {tools} of {release} in {image}, found none that runs", remedy)
+        return Fault(expected=f"{tools} of {release} in {image}", found="none that runs", remedy=remedy)
 
     def can_get_tool(self, member: MemberState) -> bool:  # noqa: ARG002
         """Only its image has them."""

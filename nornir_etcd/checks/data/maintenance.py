@@ -53,7 +53,7 @@ def defragment_remedy(member: MemberState, status: MemberStatus, facts: ClusterF
         return _with_inventory(status, ACCEPT_RESTART * restarts) if space.must_stop(status) else _by_hand(DEFRAGMENT)
     no_room = space.room_first(member, status)
     if facts.is_maintained:
-        return no_room or SEE_RUN
+        return str(no_room or SEE_RUN)
     maintain = _maintain(facts.state, restarts=restarts)
     return f"{no_room}; then {maintain}" if no_room else maintain
 

@@ -19,7 +19,7 @@ from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.deployment.diffs import manifest_diffs
 from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY
-from nornir_etcd.plan.members.data_directory import data_faults
+from nornir_etcd.plan.members.data_directory import data_refusals
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
@@ -84,7 +84,7 @@ def _manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - 
     if check.require(_text(member)) is None:
         return check.critical(*_without_manifest(member, check.state))
     if fault := check.facts.uneditable.get(member.name):
-        return check.warning(*fault)
+        return check.warning(fault.reason, fault.remedy)
     if member.name not in check.facts.manifests:
         return check.unknown("the manifest that deploy would write was not rendered")
     path = member.paths.manifest
@@ -107,17 +107,17 @@ def _manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - 
 def _without_manifest(member: MemberState, state: ClusterState) -> tuple[str, str]:
     """Return why a host has no manifest, if that is known, and the remedy."""
     if stopped := stopped_for_defragmentation(member):
-        return stopped
+        return stopped.reason, stopped.remedy
     if member.is_taken_out:
         move = f"mv {member.paths.taken_out} {member.paths.manifest}"
         remedy = f"run the interrupted command again, or on {member.name}: `{move}`"
         return "a restart has taken etcd's manifest out, and has not put it back yet", remedy
     if interrupted := interruption(state):
-        return interrupted
+        return interrupted.reason, interrupted.remedy
     remedy = DEPLOY
     if state.live is not None and member.entry is None:
         remedy = MEMBERS
-    elif state.live is None and (fault := next(data_faults(member, state), None)):
+    elif state.live is None and (fault := next(data_refusals(member, state), None)):
         remedy = fault.remedy
     return "there is no manifest on the host", remedy
 

@@ -53,9 +53,9 @@ def _running(check: Check, member: MemberState) -> Finding:
     runs = container is not None and container.running
     stopped = None if runs or masking(member) else stopped_for_defragmentation(member)
     if stopped and not explain_crash(member, check.state)[0]:
-        return check.critical(*stopped, interrupted="defragmentation")
+        return check.critical(stopped.reason, stopped.remedy, interrupted="defragmentation")
     if not runs and (fault := _nothing_starts(member, check.state)):
-        return check.critical(*fault)
+        return check.critical(fault.reason, fault.remedy)
     if container is None:
         log = member.form.start_log
         return check.critical("nothing has started etcd yet", f"{DEPLOY}; if it does not start, read `{log}` there")

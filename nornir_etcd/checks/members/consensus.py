@@ -30,7 +30,7 @@ def _health(check: Check, member: MemberState) -> Finding:
     """Does the member answer a linearizable read?"""
     endpoint = member.endpoint
     if endpoint.blind is not None and endpoint.refusal is not None and endpoint.refusal.cause != "tls":
-        return check.unknown(*endpoint.refusal.fault)
+        return check.unknown(endpoint.refusal.fault.reason, endpoint.refusal.fault.remedy)
     if endpoint.blind is not None and is_blind(endpoint):
         certs = "if the member refuses the controller's certificate, run `nornir-etcd certs`"
         fault = f"the controller cannot connect to it: {endpoint.blind.reason}"
@@ -151,7 +151,7 @@ def _split(check: Check) -> Finding:
     replaced = [host for host in check.state.hosts if host.endpoint.replaced_cluster]
     if not replaced:
         if unclear := list_disagreement(state):
-            return check.critical(*unclear)
+            return check.critical(unclear.reason, unclear.remedy)
         check.require(state.live or Unknown("no member answers with a quorum"))
         return check.ok("one cluster runs")
     names = [host.name for host in replaced]

@@ -7,7 +7,7 @@ from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
 from nornir_etcd.model.state import is_itself
 from nornir_etcd.plan.data.progress import interruption
 from nornir_etcd.plan.hashes import Disagreement, comparable, hash_disagreement
-from nornir_etcd.plan.members.data_directory import data_faults, returning
+from nornir_etcd.plan.members.data_directory import data_refusals, returning
 from nornir_etcd.unknown import Unknown
 
 check = Checks()
@@ -19,8 +19,8 @@ def _data(check: Check, member: MemberState) -> Finding:
     data = check.known(member.host.error or member.host.data)
     check = check.showing(directory=member.settings.etcd_data_dir, state=data.state)
     # During a restore, its data is where the restore needs it.
-    if fault := interruption(check.state) or next(data_faults(member, check.state), None):
-        return check.critical(*fault)
+    if fault := interruption(check.state) or next(data_refusals(member, check.state), None):
+        return check.critical(fault.reason, fault.remedy)
     if data.state != "member":
         message = "prepared for the first start" if member.has_manifest else "nothing is deployed"
         return check.critical(f"there is no data: {message}", "run `nornir-etcd deploy`")
@@ -48,7 +48,7 @@ def _hash(check: Check) -> Finding:
     if (differing := hash_disagreement(check.state)) is not None:
         return _unequal(check, differing)
     if refusal := check.state.user_refusal:
-        return check.unknown(*refusal.fault)
+        return check.unknown(refusal.fault.reason, refusal.fault.remedy)
     if unread := {name: one.reason for name, one in hashes.items() if isinstance(one, Unknown)}:
         return check.unknown(f"no hash of {', '.join(unread)}: {next(iter(unread.values()))}")
     if len(comparable(check.state)) > 1:

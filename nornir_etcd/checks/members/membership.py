@@ -146,9 +146,10 @@ def _unexpected(check: Check) -> Iterator[Finding]:
     expected = check.state.by_id.keys() | {info.id for info in owners}
     for info in check.state.listed:
         if info.id not in expected:
-            fault, remedy = unlisted(info, check.state.cluster)
+            fault = unlisted(info, check.state.cluster)
             evidence = {"id": hexadecimal(info.id), "peer_urls": ",".join(info.peer_urls)}
-            yield check.critical(f"member {info.name or hexadecimal(info.id)} {fault}", remedy, **evidence)
+            message = f"member {info.name or hexadecimal(info.id)} {fault.reason}"
+            yield check.critical(message, fault.remedy, **evidence)
 
 
 @check.cluster("member.unlisted", ENDPOINT, "warning", only=endpoints_alone)
