@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 from nornir_etcd.checks.data import database
 from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.etcd.metrics import parse_metrics, read_metrics
+from nornir_etcd.plan.data.maintenance import Maintenance
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
 from tests.unit.builders import NOW, deployed
@@ -44,9 +45,9 @@ def compacted(world: World, minutes_ago: float) -> World:
     return world
 
 
-def why_not(world: World, **options: object) -> str:
-    assert COMPACT not in ids(world, **options)
-    (note,) = planned(world, **options).notes
+def why_not(world: World, *inputs: object) -> str:
+    assert COMPACT not in ids(world, *inputs)
+    (note,) = planned(world, *inputs).notes
     return note.removeprefix("example: the database is near its quota, and is not compacted: ")
 
 
@@ -76,8 +77,10 @@ def test_the_flag_of_a_follower_compacts_nothing() -> None:
 
 
 def test_api_servers_are_trusted_until_their_compaction_is_overdue() -> None:
-    assert why_not(compacted(crowded(), 14), is_compacted_by_clients=True).endswith("after 15 min without a compaction")
-    step = planned(compacted(crowded(), 600), is_compacted_by_clients=True).steps[1]
+    assert why_not(compacted(crowded(), 14), Maintenance(is_compacted_by_clients=True)).endswith(
+        "after 15 min without a compaction"
+    )
+    step = planned(compacted(crowded(), 600), Maintenance(is_compacted_by_clients=True)).steps[1]
     assert step.id == COMPACT
     assert "nothing has compacted it for 600 min" in step.reason
 
@@ -86,9 +89,9 @@ def test_without_a_compaction_since_the_start_the_oldest_member_counts() -> None
     world = crowded()
     for name in world.names:
         metrics(world, name, compacted_at=0.0, started_at=NOW.timestamp() - MINUTE)
-    assert "API servers" in why_not(world, is_compacted_by_clients=True)
+    assert "API servers" in why_not(world, Maintenance(is_compacted_by_clients=True))
     metrics(world, "master-3", started_at=NOW.timestamp() - 16 * MINUTE)
-    assert COMPACT in ids(world, is_compacted_by_clients=True)
+    assert COMPACT in ids(world, Maintenance(is_compacted_by_clients=True))
 
 
 def test_a_release_that_only_counts_compactions_shows_that_there_was_none() -> None:
@@ -117,7 +120,9 @@ def test_it_acts_or_explains_whatever_verify_sends_it_and_never_advises_itself(
 ) -> None:
     alarm, by_clients, is_selected = choices
     world = cluster(total, total * percent // 100, size=size, alarm=alarm)
-    result = planned(world, is_compacted_by_clients=by_clients, scope=world.names if is_selected else frozenset())
+    result = planned(
+        world, Maintenance(is_compacted_by_clients=by_clients), scope=world.names if is_selected else frozenset()
+    )
     if any(MAINTAIN in finding.remedy for finding in findings(world).values()):
         assert result.steps or result.notes or result.refusals
     remedies = [finding.remedy for finding in database.check(replace(evidence(world), is_maintained=True))]

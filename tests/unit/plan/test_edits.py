@@ -43,7 +43,7 @@ def found(*texts: str | None, flags: dict[str, str] | None = None, **data: Any) 
             each.name,
             files={UNIT: FileState("file" if text else "absent")},
             texts={UNIT: text} if text else {},
-            process=Process(7, flags, ON_THE_HOST) if flags else None,
+            process=Process(7, {"initial-advertise-peer-urls": each.peer_url, **flags}, ON_THE_HOST) if flags else None,
         )
         for each, text in pairs
     }

@@ -14,8 +14,9 @@ from nornir_etcd.plan.data.leftovers import leftovers, room_remedy
 from nornir_etcd.plan.data.restore import restore_token
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import found, host, status
-from tests.unit.commands import BACKUP, RESTORE, desired_by, plan_of
+from tests.unit.commands import RESTORE, desired_by, plan_of
 from tests.unit.plan.test_maintenance import MIB, cluster, planned
+from tests.unit.plan.test_restore import BACKUP
 
 if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState

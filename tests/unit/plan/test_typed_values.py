@@ -59,7 +59,7 @@ def test_no_member_is_restarted_with_a_flag_that_its_release_rejects(flags: dict
     world = deployed()
     world.want(etcd_extra_args=json.dumps(flags))
     desired = desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW)
-    plan, _ = preflighted(desired, world.observe(), world.plan())
+    plan, _ = preflighted(DEPLOY.preflight, desired, world.observe(), world.plan())
     assert not plan.steps
     (refusal,) = plan.refusals
     assert refusal.startswith(f"master-1, master-2, master-3: {fault}")

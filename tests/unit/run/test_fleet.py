@@ -17,6 +17,7 @@ from nornir_etcd import InventoryError, clusters_in, deploy, load_workspace, run
 from nornir_etcd.checks import plugins
 from nornir_etcd.cli.fleet import Lines
 from nornir_etcd.cli.progress import ProgressProcessor
+from nornir_etcd.phases import usage
 from nornir_etcd.report.document import from_json
 from nornir_etcd.report.fleet import Standing
 from nornir_etcd.report.html import to_html
@@ -62,6 +63,10 @@ class Clusters:
 def clusters(monkeypatch: pytest.MonkeyPatch) -> Clusters:
     found = Clusters()
     monkeypatch.setattr(one_cluster, "run_cluster", found.run)
+    # `usage` has a sequence of its own, in which the report takes the place of the situation.
+    monkeypatch.setattr(usage, "read_cluster", lambda *arguments, **_: found.run(*arguments))
+    monkeypatch.setattr(usage, "cluster_report", lambda _, progress: progress.situation)
+    monkeypatch.setattr(usage, "_live_usage", lambda _: None)
     return found
 
 

@@ -14,7 +14,7 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.members.planner import member_lines, plan_members
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import EMPTY, NOW, World, deployed
-from tests.unit.commands import MEMBERS, desired_by, plan_of
+from tests.unit.commands import MEMBERS, command_of, desired_by, plan_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -405,7 +405,9 @@ def test_a_member_that_failed_to_join_is_removed_with_the_command_that_deploy_na
     observation = seen(world)
     state = cluster_state(world.cluster, observation)
     assert not plan_members(expected(world), state, world.store).steps
-    planned = plan_members(expected(world)._replace(given_up=frozenset({given_up})), state, world.store)
+    planned = plan_members(
+        expected(world).with_inputs(*command_of("members_apply", remove_joining=[given_up]).inputs), state, world.store
+    )
     assert [(step.action, step.member_id) for step in planned.steps] == [("remove-member", 0x77)]
     assert not planned.consents
 
@@ -413,7 +415,7 @@ def test_a_member_that_failed_to_join_is_removed_with_the_command_that_deploy_na
 def test_a_member_that_votes_is_not_removed_as_one_that_failed_to_join() -> None:
     world = deployed()
     world.more = (OLD,)
-    given_up = expected(world)._replace(given_up=frozenset({"77"}))
+    given_up = expected(world).with_inputs(*command_of("members_apply", remove_joining=["77"]).inputs)
     planned = plan_members(given_up, cluster_state(world.cluster, seen(world)), world.store)
     assert not planned.steps
     assert "to remove it, give its host `etcd_member: absent`" in planned.notes[0]
