@@ -27,7 +27,7 @@ MIB = 2**20
 CAPPED = """
 import gc, json, os, resource, sys
 from nornir_etcd.cli.main import main
-import nornir_etcd.report.saved, nornir_etcd.run.nornir_config, nornir_etcd.run.saved_usage
+import nornir_etcd.report.saved, nornir_etcd.run.nornir_config, nornir_etcd.phases.saved_usage
 import nornir_etcd.ansible.playbook, nornir_etcd.cli.progress, nornir_etcd.texts.yaml_document
 
 gc.freeze()

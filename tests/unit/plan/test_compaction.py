@@ -45,9 +45,9 @@ def compacted(world: World, minutes_ago: float) -> World:
     return world
 
 
-def why_not(world: World, *inputs: object) -> str:
-    assert COMPACT not in ids(world, *inputs)
-    (note,) = planned(world, *inputs).notes
+def why_not(world: World, *inputs: object, **options: object) -> str:
+    assert COMPACT not in ids(world, *inputs, **options)
+    (note,) = planned(world, *inputs, **options).notes
     return note.removeprefix("example: the database is near its quota, and is not compacted: ")
 
 

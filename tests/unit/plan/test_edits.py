@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
+from unittest.mock import patch
 
 import pytest
 
@@ -14,6 +15,7 @@ from nornir_etcd.model.member_state import UNASKED, MemberState
 from nornir_etcd.model.observation import ClusterObservation, FileState, HostObservation, Process
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.model.uneditable import IN_TURN, Uneditable, by_hand
+from nornir_etcd.plan import guards
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.edits import READING, join_refusals
 from nornir_etcd.plan.step import Plan, Step
@@ -43,7 +45,7 @@ def found(*texts: str | None, flags: dict[str, str] | None = None, **data: Any) 
             each.name,
             files={UNIT: FileState("file" if text else "absent")},
             texts={UNIT: text} if text else {},
-            process=Process(7, {"initial-advertise-peer-urls": each.peer_url, **flags}, ON_THE_HOST) if flags else None,
+            process=Process(7, flags, ON_THE_HOST) if flags else None,
         )
         for each, text in pairs
     }
@@ -70,7 +72,8 @@ def desired(state: ClusterState, command: Command) -> Desired:
 
 def refusals(state: ClusterState, command: Command) -> list[str]:
     """Return why a command is refused before it is planned."""
-    return [line for guard in command.plans.refuses for line in guard(desired(state, command), state)]
+    with patch.object(guards, "origin_refusals", return_value=[]):  # these hosts only show how etcd is started
+        return [line for guard in command.plans.refuses for line in guard(desired(state, command), state)]
 
 
 def test_a_script_only_stops_a_command_that_changes_its_flags() -> None:
