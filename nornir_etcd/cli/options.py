@@ -308,7 +308,7 @@ def offered(runbook: Callable[..., Any]) -> list[Parameter]:
     for name, argument in arguments.items():
         if (own := option_of(argument.annotation)) and not own.text:
             continue
-        if name in shipped or name in own_arguments(runbook):  # functions of users need no annotations
+        if own or name in shipped:  # functions of users need no annotations
             options[name] = argument if own else shipped[name]
     options.setdefault("events", shipped["events"])
     if taken := sorted(session.keys() & set(own_arguments(runbook))):
