@@ -33,7 +33,7 @@ def patch(
         return bool(result.exit_code == 0)
 
     run.backup()
-    run.on_all_hosts(task=shell, command=refresh, timeout=300)
+    run.on_all_hosts(task=shell, command=refresh, changes=False, timeout=300)
     for member in run.one_at_a_time(is_done=is_patched):
         member.run(task=shell, command=f"touch {NEEDS_REBOOT}")
         member.run(task=shell, command=install, timeout=1800)

@@ -117,7 +117,7 @@ def run_app(app: typer.Typer) -> None:
     for warning in warnings:
         prompts.warn(warning)
     try:
-        with spelled_as_options({**option_names(), "executor": "--dask"}):
+        with spelled_as_options({**option_names(), "executor": "--dask", "accept_unknown": "--accept-unknown"}):
             app(words)
     except _Ended:
         raise

@@ -49,6 +49,7 @@ def in_sequence(parts: Sequence[ClusterReport], notes: Sequence[str], *, reads_o
     """Return the report of a user's runbook. It has the latest members, and the latest findings of each check."""
     state = next(part for part in reversed(parts) if part.members)
     report = combined(parts, state, notes)
+    changed = report.changed_hosts
     has_failed = report.outcome is Outcome.REFUSED and report.changed  # also by a task, whose part has no members
     outcome = Outcome.FAILED if has_failed else report.outcome
     if report.changed and not report.stopped:
@@ -58,6 +59,7 @@ def in_sequence(parts: Sequence[ClusterReport], notes: Sequence[str], *, reads_o
         outcome = Outcome.UNCHANGED if is_skipped else Outcome.CHECKED
     update = {
         "outcome": outcome,
+        "members": [member.model_copy(update={"changed": member.name in changed}) for member in report.members],
         "findings": _latest([part.findings for part in parts]),
         "hidden": _latest([part.hidden for part in parts]),
         "authority": next((part.authority for part in reversed(parts) if part.authority), None),

@@ -140,7 +140,8 @@ class PlannedCommand:
         self._waves = self._change.carry_out(self._prepared)
         try:
             while host := self._advance(stop=not session.may_go_on):
-                turn = self._applying = MemberTurn(session, host, self._prepared.situation)
+                turn = MemberTurn(session, host, self._prepared.situation)
+                self._applying = turn
                 try:
                     yield turn
                     self.apply_turn(turn)
@@ -174,7 +175,9 @@ class PlannedCommand:
             except StopIteration as end:
                 self._finish(end.value)
                 break
-            session.applied = self._applied = turn.applied
+            self._applied = turn.applied
+            session.applied = turn.applied
+            session.is_in_plan = True
             session.locks = self._change.locks
             turn.applied.stopped |= stop
             if turn.host and not stop:
@@ -184,6 +187,7 @@ class PlannedCommand:
     def _finish(self, progress: Progress) -> None:
         session = self._session
         session.applied = Applied()  # the command's report has these steps
+        session.is_in_plan = False
         session.locks = None
         session.is_stopped |= progress.applied.stopped and not session.has_failed
         _add(session, self._change.command, cluster_report(self._change.command, progress))

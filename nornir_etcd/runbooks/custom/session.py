@@ -38,10 +38,11 @@ class Session:
         reads_only: whether the runbook has promised to change nothing.
         resources: closed when the runbook ends.
         parts: the reports of what has ended, in order.
-        applied: the steps since then. During a command's plan, that command's steps are among them.
+        applied: the steps since then.
         locks: those that it holds; None without any.
         first_state: the cluster before the first change of a task; None if there was none.
         turn_of: the host whose turn it is; empty outside a loop.
+        is_in_plan: whether `applied` is that of a command's plan, whose report will have these steps.
         is_stopped: whether the operator or the runbook has ended it early.
         is_stale: whether anything was changed, or listed in a dry run, since the last checks.
     """
@@ -58,6 +59,7 @@ class Session:
     locks: ClusterLocks | None = None
     first_state: ClusterState | None = None
     turn_of: str = ""
+    is_in_plan: bool = False
     is_stopped: bool = False
     is_stale: bool = False
     _step_ids: set[str] = field(default_factory=set)
@@ -125,6 +127,8 @@ class Session:
     def end_steps(self) -> None:
         """Make a part of the steps so far."""
         applied = self.applied
+        if self.is_in_plan:
+            return
         if applied.steps or applied.notes:
             is_planned = any(step.status is StepStatus.PLANNED for step in applied.steps)
             outcome = Outcome.FAILED if applied.failed else Outcome.PLANNED if is_planned else Outcome.CHECKED

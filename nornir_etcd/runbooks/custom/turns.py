@@ -86,8 +86,7 @@ class MemberTurn:
     def reboot(self, timeout: float) -> None:
         """Reboot the host. Earlier tasks may have taken long, or restarted the member, so the gate is asked again."""
         self.session.end_if_failed()
-        if self.is_disturbed:
-            self.pass_gate()
+        self.pass_gate()
         self.run(TaskCall(reboot_host, {"timeout": timeout}, "reboot", action=REBOOT))
         self.await_health()
         self.session.end_if_failed()
