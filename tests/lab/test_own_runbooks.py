@@ -1,0 +1,277 @@
+"""Users' own runbooks and the shipped scripts, on hosts whose systemd really restarts."""
+
+from __future__ import annotations
+
+import json
+import signal
+import sys
+import time
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+import nornir_etcd
+from nornir_etcd import Outcome, Run, runbook
+from nornir_etcd.lab.clusters import DEFAULT_VERSION
+from nornir_etcd.tasks import shell
+from tests.contract.releases import programs
+from tests.lab import workspace as labs
+from tests.lab.reboots import require_own_pid_namespaces
+from tests.lab.upgrades import hand_leadership, leader, writer
+from tests.lab.workspace import Workspace
+from tests.unit.program import ROOT
+
+if TYPE_CHECKING:
+    import subprocess
+    from pathlib import Path
+
+    from nornir_etcd.lab import Lab
+
+pytestmark = pytest.mark.lab
+
+NODES = ("node-1", "node-2", "node-3")
+HARMLESS = ("--refresh", "true", "--pending", "test -e /etc/patched || exit 100")
+INSTALL = "test ! -e /etc/broken && touch /etc/patched && echo installed"
+
+
+def deployed(lab: Lab, folder: Path, hosts: dict[str, Any] | None = None, **data: Any) -> Workspace:
+    workspace = Workspace(lab, folder)
+    workspace.inventory(data=data, hosts=hosts)
+    require_own_pid_namespaces(workspace.nornir())
+    for node in NODES:
+        lab.run(node, "rm -f /etc/patched /etc/broken /run/reboot-required")
+    assert script(workspace, "deploy").cluster["outcome"] == "changed"
+    return workspace
+
+
+def services(lab: Lab, folder: Path) -> Workspace:
+    source = str(programs(DEFAULT_VERSION.removesuffix("-0"), folder / "programs"))
+    return deployed(lab, folder, etcd_deploy_mode="systemd", etcd_programs=source, etcd_version=DEFAULT_VERSION)
+
+
+def start(workspace: Workspace, name: str, *words: str) -> subprocess.Popen[str]:
+    (workspace.directory / "report.json").unlink(missing_ok=True)
+    return workspace.launch(sys.executable, str(ROOT / "runbooks" / f"{name}.py"), *words, "--output", "report.json")
+
+
+def script(workspace: Workspace, name: str, *words: str, code: int = 0) -> labs.Run:
+    run = workspace.finish(start(workspace, name, *words))
+    assert run.code == code, f"{run.out}\n{run.err}"
+    assert "Traceback" not in run.out + run.err
+    return run
+
+
+def patch(workspace: Workspace, *words: str, install: str = INSTALL, code: int = 0) -> labs.Run:
+    return script(workspace, "patch", *HARMLESS, "--install", install, *words, code=code)
+
+
+def boots(lab: Lab) -> dict[str, str]:
+    return {node: lab.run(node, "cut -d ' ' -f 22 /proc/1/stat").stdout for node in NODES}
+
+
+def rebooted(run: labs.Run, status: str = "done") -> list[str]:
+    return [step["host"] for step in run.steps("reboot") if step["status"] == status]
+
+
+def await_file(lab: Lab, node: str, path: str) -> None:
+    lab.run(node, f"until test -e {path}; do sleep 0.1; done", timeout=90)
+
+
+def test_hosts_are_patched_and_rebooted_under_a_writer_and_a_failed_update_is_continued(
+    systemd_lab: Lab, tmp_path: Path
+) -> None:
+    lab = systemd_lab
+    workspace = deployed(lab, tmp_path)
+    hand_leadership(workspace, "node-1")
+    before = boots(lab)
+    lab.run("node-3", "touch /etc/broken")
+    with writer(workspace) as writes:
+        failed = patch(workspace, code=3)
+        assert rebooted(failed) == ["node-2"]
+        assert (
+            failed.cluster["plan"][-1]["error"] == "node-3: the command failed: expected exit code 0, found exit code 1"
+        )
+        assert [node for node in NODES if boots(lab)[node] != before[node]] == ["node-2"]
+
+        lab.run("node-3", "rm /etc/broken")
+        second = boots(lab)["node-2"]
+        continued = patch(workspace)
+        writes.wait()
+        verdict = writes.stop()
+    assert verdict.ok, verdict.judgement
+    assert rebooted(continued) == ["node-3", "node-1"], "the leader is last"
+    assert [step["host"] for step in continued.steps("move-leader")] == ["node-1"]
+    assert [step["output"] for step in continued.steps("task") if step["reason"] == INSTALL] == ["installed\n"] * 2
+    after = boots(lab)
+    assert after["node-2"] == second
+    assert set(after.values()).isdisjoint(before.values())
+    assert continued.amiss == []
+    assert continued.findings("cluster.quorum", "ok")
+
+
+@pytest.mark.long
+def test_services_are_patched_and_a_dry_run_and_a_second_run_change_nothing(systemd_lab: Lab, tmp_path: Path) -> None:
+    lab = systemd_lab
+    workspace = services(lab, tmp_path)
+    before = boots(lab)
+    planned = patch(workspace, "--dry-run")
+    assert planned.cluster["outcome"] == "planned"
+    assert rebooted(planned, "planned")[-1] == leader(workspace)
+    assert [lab.run(node, "ls /etc/patched /run/reboot-required || true").stdout for node in NODES] == [""] * 3
+
+    lab.run("node-3", "systemctl disable etcd")
+    refused = patch(workspace, code=3)
+    assert refused.cluster["outcome"] == "refused"
+    assert [line.partition(":")[0] for line in refused.cluster["refusals"]] == ["node-3"]
+    assert boots(lab) == before, "the gate is asked for all hosts before the first one changes"
+
+    lab.run("node-3", "systemctl enable etcd")
+    with writer(workspace) as writes:
+        assert sorted(rebooted(patch(workspace, "--processes", "1"))) == list(NODES)
+        writes.wait()
+        verdict = writes.stop()
+    assert verdict.ok, verdict.judgement
+    again = patch(workspace)
+    assert (again.cluster["outcome"], rebooted(again)) == ("unchanged", [])
+
+
+@pytest.mark.long
+def test_a_member_that_does_not_come_back_ends_the_run_and_keeps_the_others_from_their_turn(
+    systemd_lab: Lab, tmp_path: Path
+) -> None:
+    workspace = services(systemd_lab, tmp_path)
+    hand_leadership(workspace, "node-3")
+    breaking = (
+        "touch /etc/patched; printf '[Unit]\\nConditionPathExists=/none\\n' > /etc/systemd/system/etcd.service.d/x.conf"
+    )
+    breaking = f"mkdir -p /etc/systemd/system/etcd.service.d; {breaking}"
+    try:
+        failed = patch(workspace, "--set", "etcd_start_timeout=5", install=breaking, code=3)
+        assert rebooted(failed) == ["node-1"]
+        assert "node-1: expected it to serve within 5 s" in failed.cluster["plan"][-1]["error"]
+        refused = patch(workspace, code=3)
+        assert refused.cluster["outcome"] == "refused"
+        assert "node-1" in refused.cluster["refusals"][0]
+        assert rebooted(refused) == []
+    finally:
+        systemd_lab.run("node-1", "rm -rf /etc/systemd/system/etcd.service.d; systemctl daemon-reload")
+
+
+@pytest.mark.long
+def test_it_respects_a_hold_keeps_others_away_and_ends_at_an_interrupt(systemd_lab: Lab, tmp_path: Path) -> None:
+    lab = systemd_lab
+    workspace = deployed(lab, tmp_path)
+    nr = workspace.nornir()
+    hand_leadership(workspace, "node-3")
+    before = boots(lab)
+    assert workspace.finish(workspace.start("safe-to-stop", "node-2", "--hold", "10m")).code == 0
+    assert "the right to stop a member is held" in patch(workspace, code=3).cluster["refusals"][0]
+    assert workspace.finish(workspace.start("safe-to-stop", "node-2", "--release")).code == 0
+
+    slow = "touch /run/begun; until test -e /run/go-on; do sleep 0.1; done; touch /etc/patched"
+    process = start(workspace, "patch", *HARMLESS, "--install", slow, "--events", "events.jsonl")
+    await_file(lab, "node-1", "/run/begun")
+    assert "is being changed by" in nornir_etcd.safe_to_stop(nr, "node-2").line
+    process.send_signal(signal.SIGINT)
+    for _ in range(300):
+        if (workspace.directory / "err").read_text():
+            break
+        time.sleep(0.1)
+    lab.run("node-1", "touch /run/go-on")
+    interrupted = workspace.finish(process)
+    assert interrupted.code == 130, interrupted.out + interrupted.err
+    assert boots(lab) == before
+    events = [json.loads(line) for line in (workspace.directory / "events.jsonl").read_text().splitlines()]
+    assert ("step-finished", "node-1/shell-3", "done") in [(one["event"], one["step"], one["status"]) for one in events]
+
+    assert rebooted(patch(workspace)) == list(NODES), "the host that was updated still gets its reboot"
+
+
+@pytest.mark.long
+def test_a_single_member_needs_the_confirmation(systemd_lab: Lab, tmp_path: Path) -> None:
+    workspace = deployed(systemd_lab, tmp_path, hosts={"node-2": None, "node-3": None})
+    assert "--accept-downtime" in patch(workspace, code=3).cluster["refusals"][0]
+    assert rebooted(patch(workspace, "--accept-downtime")) == ["node-1"]
+
+
+@runbook(options_of=nornir_etcd.deploy)
+def drained(run: Run, fail_on: str = "") -> None:
+    for member in run.plan(nornir_etcd.deploy).one_at_a_time():
+        member.run(task=shell, name="drain", command=f"test {member.name} != '{fail_on}'")
+        member.apply()
+        member.read(task=shell, name="look", command="true")
+
+
+@pytest.mark.long
+def test_own_tasks_run_around_each_restart_of_a_plan_and_a_failed_one_ends_it(
+    systemd_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    workspace = deployed(systemd_lab, tmp_path)
+    monkeypatch.chdir(tmp_path)
+    hand_leadership(workspace, "node-3")
+    nr = workspace.nornir()
+    changed = {"etcd_snapshot_count": "20000"}
+    before = workspace.containers()
+
+    def steps(report: nornir_etcd.Report) -> list[str]:
+        return [f"{step.id} {step.status}" for step in report.plan if step.action != "await-member"]
+
+    planned = drained(nr, overrides=changed, dry_run=True)
+    assert steps(planned)[:3] == ["node-1/drain planned", "node-1/replace-manifest planned", "node-1/look done"]
+    assert workspace.containers() == before
+
+    failed = drained(nr, overrides=changed, fail_on="node-2")
+    assert steps(failed) == [
+        "node-1/drain done",
+        "node-1/replace-manifest done",
+        "node-1/look done",
+        "node-2/drain failed",
+        "node-2/replace-manifest skipped",
+        "node-3/move-leader skipped",
+        "node-3/replace-manifest skipped",
+    ]
+    assert [node for node in NODES if workspace.containers()[node] != before[node]] == ["node-1"]
+
+    continued = drained(nr, overrides=changed)
+    assert (continued.clusters[0].outcome, continued.exit_code) == (Outcome.CHANGED, 0), steps(continued)
+    assert [step.host for step in continued.plan if step.action == "replace-manifest"] == ["node-2", "node-3"]
+
+
+@pytest.mark.long
+def test_the_shipped_scripts_report_what_their_commands_do(systemd_lab: Lab, tmp_path: Path) -> None:
+    workspace = deployed(systemd_lab, tmp_path)
+    newer = systemd_lab.versions[systemd_lab.versions.index(DEFAULT_VERSION) + 1]
+
+    def essence(run: labs.Run) -> object:
+        cluster = run.cluster
+        findings = sorted((one["code"], one["subject"], one["severity"]) for one in cluster["findings"])
+        return run.report["runbook"], cluster["outcome"], [step["id"] for step in cluster["plan"]], findings
+
+    for name, *words in (
+        ("deploy",),
+        ("certs",),
+        ("verify", "--check", "cert"),
+        ("verify", "--no-ssh", "--check", "cluster"),
+        ("upgrade", "--to", newer, "--dry-run"),
+        ("upgrade", "--to", newer, "--rehearse-only"),
+    ):
+        assert essence(script(workspace, name, *words)) == essence(workspace.run(name, *words)), (name, words)
+    upgraded = script(workspace, "upgrade", "--to", newer)
+    assert {member["version"] for member in upgraded.cluster["members"]} == {newer.removesuffix("-0")}
+
+
+@pytest.mark.long
+def test_a_runbook_that_only_reads_has_its_results_beside_the_checks_also_without_a_host(
+    systemd_lab: Lab, tmp_path: Path
+) -> None:
+    workspace = deployed(systemd_lab, tmp_path)
+    kernel = systemd_lab.run("node-1", "uname -r").stdout.strip()
+    well = script(workspace, "kernels")
+    assert well.cluster["outcome"] == "checked"
+    assert [(step["output"], step["changed"]) for step in well.steps("task")] == [(kernel, False)] * 3
+    assert well.findings("cluster.quorum", "ok")
+
+    systemd_lab.kill("node-2")
+    lost = script(workspace, "kernels", code=3)
+    assert [step["status"] for step in lost.steps("task")] == ["done", "failed", "done"]
+    assert [finding["subject"] for finding in lost.findings("host.unreachable", "critical")] == ["node-2"]

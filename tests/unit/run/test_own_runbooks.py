@@ -1,0 +1,196 @@
+"""A user's runbook, on clusters whose hosts refuse connections. Its tasks run in this process."""
+
+from __future__ import annotations
+
+import inspect
+import re
+import sys
+from typing import TYPE_CHECKING, Annotated, Any
+
+import pytest
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+from nornir.core.task import Result, Task
+
+import nornir_etcd
+from nornir_etcd import InventoryError, Member, Outcome, Plan, Report, Run, StepStatus, load_workspace, runbook
+from nornir_etcd.report.document import from_json
+from tests.unit.program import ROOT, run
+from tests.unreachable_fleet import write_fleet
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+    from nornir.core import Nornir
+
+
+@pytest.fixture
+def nr(tmp_path: Path) -> Nornir:
+    return load_workspace(write_fleet(tmp_path, [""]))
+
+
+def reading(nr: Nornir, task: Callable[..., object], **arguments: Any) -> Report:
+    @runbook(reads_only=True)
+    def look(run: Run) -> None:
+        run.read(task=task, **arguments)
+
+    return look(nr)
+
+
+def test_results_of_a_task_and_its_subtasks_are_one_step(nr: Nornir) -> None:
+    def inner(task: Task) -> Result:
+        return Result(task.host, result={"load": 1}, diff="-a\n+b", changed=True)
+
+    def outer(task: Task, word: str) -> str:
+        task.run(task=inner)
+        return word
+
+    report = reading(nr, outer, word="[bold]ok")
+    (step,) = report.plan
+    assert (step.id, step.action, step.status, step.changed) == ("h0/outer", "task", StepStatus.DONE, True)
+    assert (step.output, step.diff) == ('{\n  "load": 1\n}\n[bold]ok', "-a\n+b")
+    assert step.started_at is not None
+    assert (report.runbook, [member.name for member in report.members]) == ("look", ["h0"])
+
+
+@settings(max_examples=15, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@given(st.text(st.characters()) | st.binary() | st.dictionaries(st.tuples(st.integers()), st.floats()))
+def test_whatever_a_task_returns_can_be_saved_and_read_again(nr: Nornir, value: object) -> None:
+    report = reading(nr, lambda _: value)
+    assert from_json(report.model_dump_json()).plan[0].output == report.plan[0].output
+
+
+def test_a_task_that_raises_is_one_line_and_hidden_output_is_nowhere(
+    nr: Nornir, caplog: pytest.LogCaptureFixture
+) -> None:
+    def leaking(task: Task, token: str) -> None:
+        task.run(task=lambda task: Result(task.host, result=token, diff=token))
+        raise KeyError(token)
+
+    shown = reading(nr, leaking, token="s3cret")  # noqa: S106 - test data
+    assert shown.plan[0].error == "h0: the task leaking raised KeyError: 's3cret'; see the log"
+    assert (shown.exit_code, shown.plan[0].output) == (3, "s3cret")
+    caplog.clear()
+    with caplog.at_level("DEBUG"):
+        hidden = reading(nr, leaking, token="s3cret", hide_output=True)  # noqa: S106 - test data
+    assert hidden.plan[0].error == "h0: the task leaking raised KeyError; its output is hidden"
+    assert "s3cret" not in hidden.model_dump_json() + caplog.text
+
+
+def test_after_a_failed_task_nothing_runs_whatever_the_runbook_catches(nr: Nornir) -> None:
+    calls = []
+
+    @runbook
+    def stubborn(run: Run) -> None:
+        try:
+            run.read(task=lambda task: Result(task.host, failed=True))
+        except Exception:  # noqa: BLE001 - as users write it
+            calls.append("except")
+        finally:
+            run.read(task=lambda _: calls.append("finally"))
+
+    report = stubborn(nr)
+    assert (calls, report.clusters[0].outcome) == ([], Outcome.FAILED)
+
+
+def test_a_host_that_cannot_be_read_refuses_all_turns_and_changes(nr: Nornir) -> None:
+    calls: list[object] = []
+
+    @runbook
+    def turns(run: Run) -> None:
+        calls.extend(run.one_at_a_time())
+
+    @runbook
+    def at_once(run: Run) -> None:
+        run.on_all_hosts(task=calls.append)
+
+    for report in (turns(nr), at_once(nr), turns(nr, dry_run=True)):
+        assert (report.clusters[0].outcome, report.exit_code) == (Outcome.REFUSED, 3)
+        assert report.clusters[0].refusals[0].startswith("h0: ")
+    assert calls == []
+
+
+@pytest.mark.parametrize(
+    ("steps", "expected"),
+    [
+        (lambda _: {}["key"], "KeyError: 'key'; see the log"),
+        (lambda _: sys.exit(4), "SystemExit: 4; see the log"),
+        (lambda run: run.read(task="uptime"), "task: expected a Nornir task, found str; for a command, use shell"),
+        (lambda run: list(run.one_at_a_time()), "one_at_a_time may change hosts, and the runbook only reads; remove"),
+        (lambda run: run.command(nornir_etcd.deploy), "deploy may change hosts, and the runbook only reads; remove"),
+        (lambda run: run.command(print), "expected a command of nornir_etcd, such as nornir_etcd.deploy, found print"),
+        (lambda run: run.verify(chek="cert"), "verify has no argument chek; help(nornir_etcd.verify) lists them"),
+        (lambda run: run.backup(dry_run=True), "dry_run applies to the whole runbook; pass it to the runbook's call"),
+        (lambda run: run.plan(nornir_etcd.maintain), "maintain only runs as a whole; use run.command(maintain)"),
+    ],
+)
+def test_a_mistake_in_the_runbook_is_one_line_with_its_place(nr: Nornir, steps: Any, expected: str) -> None:
+    report = runbook(reads_only=True)(steps)(nr)
+    assert re.match(rf"c0: test_own_runbooks.py line \d+: {re.escape(expected)}", report.clusters[0].error)
+    assert report.exit_code == 3
+
+
+def test_each_cluster_gets_a_call_with_the_runbooks_own_arguments(tmp_path: Path) -> None:
+    calls = []
+
+    @runbook(reads_only=True)
+    def own(run: Run, check: Annotated[str, "What to look at."] = "", *, force: bool = False) -> None:
+        calls.append((run.cluster, run.hosts, check, force))
+
+    report = own(load_workspace(write_fleet(tmp_path, [""] * 3)), hosts="h0,h2", check="a,b", force="no")
+    assert sorted(calls) == [("c0", ["h0"], "a,b", False), ("c2", ["h2"], "a,b", False)]
+    assert [cluster.outcome for cluster in report.clusters] == [Outcome.CHECKED] * 2
+    assert "    check: What to look at." in (own.__doc__ or "")
+    assert "dry_run" not in inspect.signature(own).parameters
+
+
+@pytest.mark.parametrize(
+    ("steps", "expected"),
+    [
+        (lambda: None, "expected a first parameter for the Run"),
+        (lambda run, dry_run=False: (run, dry_run), "every runbook has the argument dry_run; rename it"),
+        (lambda run, **more: (run, more), "expected parameters with names, found \\*\\*more"),
+        (lambda run: (yield run), "expected a plain function, without yield or async"),
+    ],
+)
+def test_a_function_that_cannot_be_a_runbook_is_refused_at_once(steps: Any, expected: str) -> None:
+    with pytest.raises(InventoryError, match=expected):
+        runbook(steps)
+
+
+def test_a_runbook_as_a_task_gets_one_line_with_the_right_call(nr: Nornir) -> None:
+    (result,) = nr.run(task=nornir_etcd.verify)["h0"]
+    assert result.failed
+    assert result.result.startswith("verify is a runbook for whole clusters, not a task; call `report = verify(nr)`")
+
+
+SCRIPT = """
+from __future__ import annotations
+from pathlib import Path
+from nornir_etcd import Run, runbook
+from nornir_etcd.cli import script
+
+@runbook(reads_only=True)
+def own(run: Run, source: Path, count: int = 1, skip: bool = False) -> None:
+    run.read(task=lambda task: f"{source.name} {count + 1} {skip}", name="show")
+
+if __name__ == "__main__":
+    script(own)
+"""
+
+
+@pytest.mark.parametrize("words", [(), ("--processes", "1")])
+def test_a_script_has_its_parameters_as_options_also_on_workers(tmp_path: Path, words: tuple[str, ...]) -> None:
+    (write_fleet(tmp_path, [""]) / "own.py").write_text(SCRIPT)
+    done = run(sys.executable, "own.py", "--source", "a/b", "--count", "-3", "--skip", *words, cwd=tmp_path)
+    assert (done.code, done.err) == (0, ""), done.out
+    assert "b -2 True" in done.out
+
+
+def test_the_page_names_all_that_a_runbook_can_call() -> None:
+    page = (ROOT / "docs" / "runbooks.md").read_text(encoding="utf-8")
+    for kind in (Run, Member, Plan):
+        (rows,) = re.findall(rf"^\| `{kind.__name__}` \|.*\n.*\n((?:\|.*\n)+)", page, re.MULTILINE)
+        named = set(re.findall(r"`(\w+)", " ".join(row.split(" | ")[0] for row in rows.splitlines())))
+        assert named - {"name"} == {name for name in vars(kind) if not name.startswith("_")}
