@@ -24,6 +24,9 @@ def keeps_its_lock(state: ClusterState) -> bool:
 
 def machine_refusal(question: Question, *, accept_downtime: bool, accept_unknown: bool) -> str:
     """Return why the turn of a host must not begin; empty if it may. Any task may stop the whole machine."""
+    if len(question.state.voters) == 1 and not question.is_harmless and not accept_downtime:
+        confirm = f"pass {argument('accept_downtime', '=True')} to confirm"
+        return f"{question.host}: not changed: the only member, stopping it stops etcd; {confirm}"
     neighbours = tuple(replace(other, accept_downtime=accept_downtime) for other in question.neighbours)
     for objection in objections(replace(question, accept_downtime=accept_downtime, neighbours=neighbours)):
         if objection.certainty != "unseen":

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import os
+import sys
 import time
 
 import pytest
 
+from nornir_etcd import load_workspace
 from nornir_etcd.lab.clusters import kubeadm
 from nornir_etcd.lab.kubernetes import control_plane
 from tests.kubernetes.plane import HOSTS, NO_OUTAGE, Plane, eventually
 from tests.lab.databases import MIB, fragment, sizes
 from tests.lab.in_place import vary_group
+from tests.lab.reboots import require_own_pid_namespaces
 from tests.lab.test_adopt import wrong
 from tests.lab.test_safe_to_stop import example
 from tests.lab.workspace import MANIFEST, PROGRAM
@@ -124,3 +127,18 @@ def test_a_host_is_drained_and_rebooted_as_the_page_shows_it(plane: Plane) -> No
         assert writer.lost() == set()
     assert pauses[other] < NO_OUTAGE
     assert plane.kubectl(f"get node {host} --output jsonpath={{.spec.unschedulable}}") == ""
+
+
+def test_the_hosts_are_patched_and_rebooted_and_the_api_stays(plane: Plane) -> None:
+    plane.build(plane.next_release)
+    plane.adopt()
+    workspace = plane.workspace
+    require_own_pid_namespaces(load_workspace(workspace.directory))
+    harmless = ("--refresh", "true", "--pending", "exit 100", "--install", "true", "--output", "report.json")
+    with plane.writing() as writer:
+        with plane.step("patch"):
+            run = workspace.finish(workspace.launch(sys.executable, "runbooks/patch.py", *harmless), timeout=900)
+        assert run.code == 0, run.out + run.err
+        assert writer.lost() == set()
+    assert sorted(step["host"] for step in run.steps("reboot")) == sorted(HOSTS)
+    assert plane.deploy_pod("after-the-reboots") in HOSTS

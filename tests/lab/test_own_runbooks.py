@@ -15,8 +15,11 @@ from nornir_etcd import Outcome, Run, runbook
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.tasks import shell
 from tests.contract.releases import programs
+from tests.faults.faults import NODES, wait_for
+from tests.lab import in_place
 from tests.lab import workspace as labs
 from tests.lab.reboots import require_own_pid_namespaces
+from tests.lab.shared_hosts import two_clusters
 from tests.lab.upgrades import hand_leadership, leader, writer
 from tests.lab.workspace import Workspace
 from tests.unit.program import ROOT
@@ -45,7 +48,7 @@ def deployed(lab: Lab, folder: Path, hosts: dict[str, Any] | None = None, **data
 
 
 def services(lab: Lab, folder: Path) -> Workspace:
-    source = str(programs(DEFAULT_VERSION.removesuffix("-0"), folder / "programs"))
+    source = str(programs(DEFAULT_VERSION, folder / "programs"))
     return deployed(lab, folder, etcd_deploy_mode="systemd", etcd_programs=source, etcd_version=DEFAULT_VERSION)
 
 
@@ -141,10 +144,10 @@ def test_a_member_that_does_not_come_back_ends_the_run_and_keeps_the_others_from
 ) -> None:
     workspace = services(systemd_lab, tmp_path)
     hand_leadership(workspace, "node-3")
+    folder = "/etc/systemd/system/etcd.service.d"
     breaking = (
-        "touch /etc/patched; printf '[Unit]\\nConditionPathExists=/none\\n' > /etc/systemd/system/etcd.service.d/x.conf"
+        f"touch /etc/patched; mkdir -p {folder}; printf '[Unit]\\nConditionPathExists=/none\\n' > {folder}/x.conf"
     )
-    breaking = f"mkdir -p /etc/systemd/system/etcd.service.d; {breaking}"
     try:
         failed = patch(workspace, "--set", "etcd_start_timeout=5", install=breaking, code=3)
         assert rebooted(failed) == ["node-1"]
@@ -154,12 +157,15 @@ def test_a_member_that_does_not_come_back_ends_the_run_and_keeps_the_others_from
         assert "node-1" in refused.cluster["refusals"][0]
         assert rebooted(refused) == []
     finally:
-        systemd_lab.run("node-1", "rm -rf /etc/systemd/system/etcd.service.d; systemctl daemon-reload")
+        systemd_lab.run("node-1", f"rm -rf {folder}; systemctl daemon-reload")
 
 
 @pytest.mark.long
-def test_it_respects_a_hold_keeps_others_away_and_ends_at_an_interrupt(systemd_lab: Lab, tmp_path: Path) -> None:
+def test_it_respects_a_hold_keeps_others_away_and_ends_at_an_interrupt(
+    systemd_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     lab = systemd_lab
+    monkeypatch.chdir(tmp_path)
     workspace = deployed(lab, tmp_path)
     nr = workspace.nornir()
     hand_leadership(workspace, "node-3")
@@ -247,6 +253,7 @@ def test_the_shipped_scripts_report_what_their_commands_do(systemd_lab: Lab, tmp
         findings = sorted((one["code"], one["subject"], one["severity"]) for one in cluster["findings"])
         return run.report["runbook"], cluster["outcome"], [step["id"] for step in cluster["plan"]], findings
 
+    script(workspace, "upgrade", "--to", newer, "--rehearse-only")  # only the first one pulls the image
     for name, *words in (
         ("deploy",),
         ("certs",),
@@ -275,3 +282,38 @@ def test_a_runbook_that_only_reads_has_its_results_beside_the_checks_also_withou
     lost = script(workspace, "kernels", code=3)
     assert [step["status"] for step in lost.steps("task")] == ["done", "failed", "done"]
     assert [finding["subject"] for finding in lost.findings("host.unreachable", "critical")] == ["node-2"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("tool", ["kubeadm", "kubespray", "systemd"])
+def test_a_cluster_of_another_tool_is_patched(systemd_lab: Lab, tmp_path: Path, tool: str) -> None:
+    workspace = in_place.adopted(systemd_lab, tool, tmp_path)
+    require_own_pid_namespaces(nornir_etcd.load_workspace(workspace.directory))
+    for node in NODES:
+        systemd_lab.run(node, "rm -f /etc/patched")
+    assert sorted(rebooted(patch(workspace))) == list(NODES)
+
+
+@pytest.mark.long
+def test_the_other_cluster_on_a_machine_is_asked_locked_and_awaited(systemd_lab: Lab, tmp_path: Path) -> None:
+    answers = []
+
+    @runbook
+    def restart(run: Run) -> None:
+        for member in run.one_at_a_time():
+            answers.append(nornir_etcd.move_leader(nr, leader="events-node-2").clusters[0].outcome)
+            member.run(task=shell, command="systemctl restart --no-block etcd etcd-events; sleep 1")
+
+    with two_clusters(systemd_lab, tmp_path) as workspace:
+        nr = nornir_etcd.load_workspace(workspace.directory)
+        wait_for(lambda: bool(nornir_etcd.safe_to_stop(nr, "node-1")), "both clusters are healthy", seconds=60)
+        assert nornir_etcd.move_leader(nr, leader="events-node-1").exit_code == 0
+        report = restart(nr, hosts="node-1")
+        assert report.exit_code == 0, report.model_dump_json()
+        assert "events-node-1/move-leader" in [step.id for step in report.plan]
+        assert all(member.healthy for member in nornir_etcd.verify(nr).members)
+
+        systemd_lab.run("node-2", "systemctl kill -s KILL etcd-events; systemctl stop etcd-events")
+        (refusal,) = restart(nr, hosts="node-1").clusters[0].refusals
+        assert "it also carries events-node-1 of cluster events" in refusal
+    assert answers == [Outcome.REFUSED]

@@ -172,7 +172,7 @@ def _only_uses(member: MemberState, addresses: frozenset[str]) -> bool:
 
 def lost_api(question: Question) -> Objection | None:
     """No API server keeps answering. Only those in static Pods on the members' hosts are known."""
-    if serving_apiservers(question):
+    if serving_apiservers(question) or (question.accept_downtime and len(question.state.voters) == 1):
         return None
     parts = (question, *question.neighbours)
     members = [member for part in parts for member in part.state.members]

@@ -146,6 +146,8 @@ def lost_quorum(question: Question) -> Objection | None:
         return None if question.accept_downtime else Objection(why, confirm)
     if question.disturbance == "restart" and voters == 1:
         return None if question.accept_downtime else Objection("the only member, stopping it stops etcd", confirm)
+    if voters == 1 and question.disturbance == "machine" and question.accept_downtime:
+        return None
     if voters == 1:
         return Objection("it has the only member", "add two more members first")
     return _missing_voters(question, remaining)
