@@ -8,7 +8,6 @@ import time
 
 import pytest
 
-from nornir_etcd import load_workspace
 from nornir_etcd.lab.clusters import kubeadm
 from nornir_etcd.lab.kubernetes import control_plane
 from tests.kubernetes.plane import HOSTS, NO_OUTAGE, Plane, eventually
@@ -129,11 +128,12 @@ def test_a_host_is_drained_and_rebooted_as_the_page_shows_it(plane: Plane) -> No
     assert plane.kubectl(f"get node {host} --output jsonpath={{.spec.unschedulable}}") == ""
 
 
-def test_the_hosts_are_patched_and_rebooted_and_the_api_stays(plane: Plane) -> None:
+def test_the_hosts_are_patched_and_rebooted_and_the_api_stays(plane: Plane, monkeypatch: pytest.MonkeyPatch) -> None:
     plane.build(plane.next_release)
     plane.adopt()
     workspace = plane.workspace
-    require_own_pid_namespaces(load_workspace(workspace.directory))
+    monkeypatch.chdir(workspace.directory)
+    require_own_pid_namespaces(workspace.nornir())
     harmless = ("--refresh", "true", "--pending", "exit 100", "--install", "true", "--output", "report.json")
     with plane.writing() as writer:
         with plane.step("patch"):

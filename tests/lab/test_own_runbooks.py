@@ -32,7 +32,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-NODES = ("node-1", "node-2", "node-3")
 HARMLESS = ("--refresh", "true", "--pending", "test -e /etc/patched || exit 100")
 INSTALL = "test ! -e /etc/broken && touch /etc/patched && echo installed"
 
@@ -286,16 +285,21 @@ def test_a_runbook_that_only_reads_has_its_results_beside_the_checks_also_withou
 
 @pytest.mark.long
 @pytest.mark.parametrize("tool", ["kubeadm", "kubespray", "systemd"])
-def test_a_cluster_of_another_tool_is_patched(systemd_lab: Lab, tmp_path: Path, tool: str) -> None:
+def test_a_cluster_of_another_tool_is_patched(
+    systemd_lab: Lab, tmp_path: Path, tool: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     workspace = in_place.adopted(systemd_lab, tool, tmp_path)
-    require_own_pid_namespaces(nornir_etcd.load_workspace(workspace.directory))
+    monkeypatch.chdir(workspace.directory)
+    require_own_pid_namespaces(workspace.nornir())
     for node in NODES:
         systemd_lab.run(node, "rm -f /etc/patched")
     assert sorted(rebooted(patch(workspace))) == list(NODES)
 
 
 @pytest.mark.long
-def test_the_other_cluster_on_a_machine_is_asked_locked_and_awaited(systemd_lab: Lab, tmp_path: Path) -> None:
+def test_the_other_cluster_on_a_machine_is_asked_locked_and_awaited(
+    systemd_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     answers = []
 
     @runbook
@@ -305,7 +309,8 @@ def test_the_other_cluster_on_a_machine_is_asked_locked_and_awaited(systemd_lab:
             member.run(task=shell, command="systemctl restart --no-block etcd etcd-events; sleep 1")
 
     with two_clusters(systemd_lab, tmp_path) as workspace:
-        nr = nornir_etcd.load_workspace(workspace.directory)
+        monkeypatch.chdir(workspace.directory)
+        nr = workspace.nornir()
         wait_for(lambda: bool(nornir_etcd.safe_to_stop(nr, "node-1")), "both clusters are healthy", seconds=60)
         assert nornir_etcd.move_leader(nr, leader="events-node-1").exit_code == 0
         report = restart(nr, hosts="node-1")
