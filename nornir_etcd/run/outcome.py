@@ -13,7 +13,6 @@ from nornir_etcd.checks.members import consensus
 from nornir_etcd.checks.onset import with_onset
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
-from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.plan.deployment.releases import running_releases
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.members import connection_notes, controller_certificates, member_reports
@@ -52,7 +51,7 @@ def cluster_report(command: Command, progress: Progress) -> ClusterReport:
         members=member_reports(cluster, observation, changed=progress.applied.changed, now=now),
         plan=progress.applied.steps,
         **refusal_fields(progress.plan.refusals, cluster.name),
-        notes=[_without_reasons(note, observation) for note in _notes(command, progress)],
+        notes=list(_notes(command, progress)),
         findings=[finding for finding in selected if shows(finding)],
         hidden=[finding for finding in selected if not shows(finding)],
         backup=progress.applied.backup or backup_report(situation.backups),
@@ -111,14 +110,6 @@ def _selected_findings(situation: Situation, findings: list[Finding], now: datet
         for finding in findings
         if selection.selects(finding.code) or (finding.code, finding.subject) in causes
     ]
-
-
-def _without_reasons(note: str, observation: ClusterObservation) -> str:
-    """Return a note without the reasons why hosts were unreachable, which a finding shows."""
-    for name, host in observation.hosts.items():
-        if host.error is not None:
-            note = note.replace(host.error.reason, f"{name} was not reached")
-    return note
 
 
 def _notes(command: Command, progress: Progress) -> Iterator[str]:

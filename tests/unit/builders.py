@@ -58,6 +58,7 @@ from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.signers.content import Pair, StoreContent
 from nornir_etcd.unknown import Maybe, Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.commands import DEPLOY, desired_by, plan_of
 from tests.unit.rendered import render
 
@@ -398,11 +399,11 @@ class World:
         desired = desired._replace(accept_downtime=accept_downtime, names_version=self.names_version)
         planned = plan_of(command, desired, self.seen or self.observe(), self.store)
         assert not (planned.refusals and planned.steps)
-        assert all("\n" not in reason for reason in planned.refusals)
+        assert all("\n" not in reason for reason in as_lines(planned.refusals))
         assert all(wave for wave in planned.waves)
         assert len({step.id for step in planned.steps}) == len(planned.steps)
         assert {step.host for step in planned.steps if step.action not in OF_THE_CLUSTER} <= scoped | {""}
-        assert len(set(planned.refusals)) == len(planned.refusals)
+        assert len(set(as_lines(planned.refusals))) == len(planned.refusals)
         assert len(set(planned.notes)) == len(planned.notes)
         return planned
 
@@ -410,7 +411,7 @@ class World:
         """Return why a deploy is refused, as lines; there must be a reason, and no step."""
         planned = self.plan(scope, accept_downtime=accept_downtime)
         assert planned.refusals
-        return "\n".join(planned.refusals)
+        return "\n".join(as_lines(planned.refusals))
 
     def carry_out(self, planned: Plan, *, waves: int | None = None) -> None:
         """Change the world as the first waves of a plan would."""

@@ -32,6 +32,7 @@ from nornir_etcd.report.outputs import FORMS
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.texts.pod_edit import edited_manifest
 from tests.effort import EVERY, examples
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import check
 from tests.unit.commands import CERTS, DEPLOY, MEMBERS, UPGRADE, desired_by, plan_of
@@ -91,7 +92,7 @@ def hold(world: World, seen: HostObservation, endpoint: EndpointObservation | No
     refusals: list[str] = []
     for command in (DEPLOY, UPGRADE, CERTS, MEMBERS):
         expected = desired_by(command, world.cluster, world.expected, world.names, NOW)
-        refusals += plan_of(command, expected, observation, world.store).refusals
+        refusals += as_lines(plan_of(command, expected, observation, world.store).refusals)
     report = reported(world, observation, refusals)
     for form in FORMS.values():
         form(report)

@@ -15,6 +15,7 @@ from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.problems import headline
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import explained
 from tests.unit.commands import BACKUP, MEMBERS
@@ -95,7 +96,7 @@ def state(world: World) -> ClusterState:
 def report(world: World, outcome: Outcome = Outcome.CHECKED, planned: Plan | None = None) -> ClusterReport:
     assert world.seen is not None
     rows = member_reports(world.cluster, world.seen, changed=(), now=NOW)
-    refusals = list(planned.refusals) if planned else []
+    refusals = list(as_lines(planned.refusals)) if planned else []
     return ClusterReport(name="example", outcome=outcome, members=rows, findings=explained(world), refusals=refusals)
 
 
@@ -118,7 +119,7 @@ def test_the_first_line_names_both_clusters_and_one_command(size: int, back: tup
 def test_a_refused_run_also_begins_with_both_clusters() -> None:
     world = returned()
     planned = world.plan()
-    assert all("105, which was replaced; run `nornir-etcd members" in one for one in planned.refusals[-2:])
+    assert all("105, which was replaced; run `nornir-etcd members" in one for one in as_lines(planned.refusals)[-2:])
     assert headline(report(world, Outcome.REFUSED, planned))[1].startswith("two clusters run: ")
 
 
@@ -146,7 +147,7 @@ def test_the_others_join_again_after_a_yes_and_all_of_them_stop_before_the_first
 def test_without_the_replaced_data_it_is_unclear_which_one_to_keep_and_nothing_is_done() -> None:
     world = returned(kept=False)
     for command in (MEMBERS, BACKUP):
-        (refused,) = world.plan(command=command).refusals
+        (refused,) = as_lines(world.plan(command=command).refusals)
         assert refused.startswith("example: two clusters run, and it is unclear which one has replaced the other (")
         assert "; if both are in use, set another deploy_name for the hosts of one of them; if one is left" in refused
     assert headline(report(world))[1].startswith("two clusters run, and it is unclear")
@@ -167,7 +168,10 @@ def test_a_recovered_cluster_that_does_not_run_is_started_and_never_the_lost_one
 
 def test_one_host_comes_home_while_another_is_still_without_power() -> None:
     world = returned(back=(2,), off=(3,))
-    assert "master-3: expected an empty data directory, found that it could" in world.plan(command=MEMBERS).refusals[0]
+    assert (
+        "master-3: expected an empty data directory, found that it could"
+        in as_lines(world.plan(command=MEMBERS).refusals)[0]
+    )
     steps = world.plan({"master-2"}, command=MEMBERS).steps
     assert {step.host for step in steps} == {"master-2"}
     assert [step.action.value for step in steps][-1] == "await-member"

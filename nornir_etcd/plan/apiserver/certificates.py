@@ -20,7 +20,7 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.leaf import LeafRequest, apiserver_request
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import asks
-from nornir_etcd.plan.apiserver.reliance import apiserver_on
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, unknown_for_note
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 
@@ -74,7 +74,7 @@ def apiservers(state: ClusterState, content: StoreContent, scope: Collection[str
     for member in state.members:
         apiserver = apiserver_on(member)
         if isinstance(apiserver, Unknown):
-            unready.append(f"{member.name}: kube-apiserver: {apiserver.reason}")
+            unready.append(f"{member.name}: kube-apiserver: {unknown_for_note(member, apiserver)}")
         elif apiserver is not None and asks(member, apiserver, state):
             if reasons := obstacles(apiserver, member.paths, member.host):
                 unready += [f"{member.name}: kube-apiserver: {reason}" for reason in reasons]

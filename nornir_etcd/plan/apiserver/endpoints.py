@@ -34,7 +34,7 @@ from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.owners import Owners, Sorted, by_owner, endpoint_owners, place_of
-from nornir_etcd.plan.apiserver.reliance import apiserver_on
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, unknown_for_note
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Step, Waves
 from nornir_etcd.settings.addresses import is_loopback
@@ -192,7 +192,7 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
         apiserver = apiserver_on(member)
         client = f"client: {member.name}: kube-apiserver"
         if isinstance(apiserver, Unknown):
-            yield f"{client}: {apiserver.reason}"
+            yield f"{client}: {unknown_for_note(member, apiserver)}"
         if not isinstance(apiserver, ApiServer):
             continue
         endpoints = by_owner(member, apiserver.etcd_servers, ownership)

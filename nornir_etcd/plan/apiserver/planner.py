@@ -68,7 +68,7 @@ def _left_alone(desired: Desired, state: ClusterState) -> Iterator[str]:
         subject = f"{member.name}: the API server is left alone"
         present = by_host.get(member.name)
         if isinstance(apiserver := reliance.apiserver_on(member), Unknown):
-            yield f"{subject}: {apiserver.reason}"
+            yield f"{subject}: {reliance.unknown_for_note(member, apiserver)}"
         elif present and not endpoints.gets_all(member, requested=True):
             yield f"{subject}: etcd_apiserver_endpoints is keep"
         elif present and not (present.named or present.gone or present.leaving):

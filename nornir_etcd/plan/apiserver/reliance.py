@@ -21,11 +21,19 @@ LEFT_RUNNING = 70
 `kubeadm upgrade`. docs/restarts.md has the measurements."""
 
 
+_NOT_KNOWN = "whether one runs is not known"
+
+
+def unknown_for_note(member: MemberState, apiserver: Unknown) -> str:
+    """Return why a host's API server is unknown, for a note. A finding shows why a host was not reached."""
+    return f"{_NOT_KNOWN}: {member.name} was not reached" if member.host.error else apiserver.reason
+
+
 def apiserver_on(member: MemberState) -> Maybe[ApiServer | None]:
     """Return the content of the manifest of the API server on a member's host; None if the host runs none."""
     apiserver = member.host.error or member.host.apiserver
     if isinstance(apiserver, Unknown):
-        return Unknown(f"whether one runs is not known: {apiserver.reason}")
+        return Unknown(f"{_NOT_KNOWN}: {apiserver.reason}")
     if apiserver is None:
         return None
     return apiserver.manifest or Unknown(f"it runs, and its manifest is not at {member.paths.apiserver_manifest}")

@@ -46,13 +46,14 @@ def plan_existing(
 ) -> CertificatePlan:
     """Plan certificates that are due. `plan_certificates` explains the arguments."""
     if all(map(is_new, state.members)):
+        preset = state.members[0].settings.etcd_preset
         remedy = "correct the paths, or set etcd_preset to cfssl to build a new cluster"
         return CertificatePlan(
             refusals=(
                 Refusal(
                     "cluster.absent",
                     state.name,
-                    expected=f"the cluster that the inventory describes (etcd_preset {state.members[0].settings.etcd_preset})",
+                    expected=f"the cluster that the inventory describes (etcd_preset {preset})",
                     found="no etcd on its hosts",
                     remedy=remedy,
                 ),

@@ -286,12 +286,8 @@ def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[Re
     if free < needed:
         mib = 1024 * 1024
         remedy = room_remedy(member, "make room", needed - free)
-        yield Refusal(
-            "restore.space",
-            member.name,
-            f"{member.settings.etcd_data_dir}: {free // mib} MiB free, {needed // mib + 1} MiB are needed beside the present data",
-            remedy=remedy,
-        )
+        shortage = f"{free // mib} MiB free, {needed // mib + 1} MiB are needed beside the present data"
+        yield Refusal("restore.space", member.name, f"{member.settings.etcd_data_dir}: {shortage}", remedy=remedy)
 
 
 def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> Iterator[str]:

@@ -241,7 +241,7 @@ def _leaves(host: MemberState, entry: LiveMember | None, cluster_id: int, differ
         clears = not isinstance(data, Unknown)
         differences.changes.append(_remove(entry, "remove", host.name)._replace(clears=clears))
     if isinstance(data, Unknown):
-        differences.notes.append(f"{host.name}: its host could not be read, and is not cleared: {data.reason}")
+        differences.notes.append(f"{host.name}: its host could not be read, and is not cleared: {_unread(host, data)}")
         return
     is_foreign = data.state == "member" and data.cluster_id != cluster_id and not host.replaced_cluster
     if data.state == "other" or is_foreign:
@@ -333,6 +333,11 @@ def _remove(entry: LiveMember, purpose: Purpose, name: str) -> Change:
     )
 
 
+def _unread(host: MemberState, data: Unknown) -> str:
+    """Return why a host's data is unknown, for a note. A finding shows why a host was not reached."""
+    return f"{host.name} was not reached" if host.host.error else data.reason
+
+
 def _unfit(host: MemberState) -> Refusal | None:
     """Return why a member must not start on a host; None if its data directory is missing or empty."""
     data = host.data
@@ -357,7 +362,7 @@ def _without_data(host: MemberState, entry: LiveMember, differences: Differences
     elif isinstance(data, Unknown) and not entry.is_learner:
         replace = "set `etcd_member: absent` on this host, and add another one to the inventory"
         remedy = f"make its host readable; only if it is lost for good, {replace}"
-        fault = f"is not known to be healthy, and its host could not be read: {data.reason}"
+        fault = f"is not known to be healthy, and its host could not be read: {_unread(host, data)}"
         differences.notes.append(f"{host.name}: {member} {fault}; {LOST}; {remedy}")
     elif not entry.healthy and has_started and not isinstance(data, Unknown) and lacks_log(data):
         differences.changes += _repair(host, entry)

@@ -18,6 +18,7 @@ from nornir_etcd.plan.data.line import start_of
 from nornir_etcd.plan.data.restoration import BUMP, Restoration
 from nornir_etcd.run import changes, reading
 from nornir_etcd.run.line import own_backups
+from tests.refusal_lines import as_lines
 from tests.unit.backups.samples import database, manifest, sources
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.cli.test_backup import CONFIG, HOSTS, LAST, backup
@@ -166,7 +167,7 @@ def test_with_backups_the_advice_is_restore_and_deploy_asks(empty: Nornir, tmp_p
     assert "`nornir-etcd restore`" in remedies(empty)
     assert "nornir-etcd deploy" not in remedies(empty)
     for refused in (deploy(empty), deploy(empty, ask=lambda _: False)):
-        (refusal,) = refused.clusters[0].refusals
+        (refusal,) = as_lines(refused.clusters[0].refusals)
         assert f"the newest is {FIRST}" in refusal
         assert "empty" in refusal.rpartition("pass ")[2]
     assert any("this starts an empty cluster" in note for note in deploy(empty, dry_run=True).clusters[0].notes)
@@ -185,17 +186,17 @@ def test_for_a_cluster_of_another_tool_the_message_names_what_a_restore_needs(em
 def test_a_store_that_cannot_be_read_may_have_backups(empty: Nornir, tmp_path: Path) -> None:
     (tmp_path / "backups").symlink_to("backups")
     assert "repair the store of its backups" in remedies(empty)
-    assert "it is unknown whether it has backups" in deploy(empty).clusters[0].refusals[0]
+    assert "it is unknown whether it has backups" in as_lines(deploy(empty).clusters[0].refusals)[0]
 
 
 def test_restore_shows_both_lines_and_chooses_neither(empty: Nornir, tmp_path: Path) -> None:
     store_with(tmp_path / "backups", earlier(1, 50, cluster="example"), earlier(2, 1, cluster="example", keys=0))
     (cluster,) = restore(empty, dry_run=True).clusters
     assert (cluster.outcome, cluster.plan) == ("refused", [])
-    assert [(SECOND in line, THIRD in line, "0 keys" in line) for line in cluster.refusals[1:]] == [
+    assert [(SECOND in line, THIRD in line, "0 keys" in line) for line in as_lines(cluster.refusals)[1:]] == [
         (True, False, False),
         (False, True, True),
     ]
     (cluster,) = restore(empty, dry_run=True, backup=SECOND).clusters
-    assert not any("none is chosen" in refusal for refusal in cluster.refusals)
+    assert not any("none is chosen" in refusal for refusal in as_lines(cluster.refusals))
     assert any(note.startswith(f"backup {SECOND}: made") for note in cluster.notes)

@@ -26,6 +26,7 @@ from nornir_etcd.plan.members.planner import withdrawal
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.settings.addresses import initial_cluster_entries
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit import builders
 from tests.unit.builders import ABSENT, GUARD, NOW, SILENT, TEMPLATE, Node, bring_up, full_store
 from tests.unit.commands import DEPLOY, MEMBERS, desired_by, plan_of
@@ -480,7 +481,7 @@ def run(world: World, kill: Kill | None = None, command: Command = MEMBERS) -> E
     for _ in range(ROUNDS):
         planned = world.planned(command)
         if planned.refusals:
-            return End("failed" if walk.begun else "refused", "; ".join(planned.refusals))
+            return End("failed" if walk.begun else "refused", "; ".join(as_lines(planned.refusals)))
         for step in (step for wave in planned.waves[: planned.horizon] for step in wave):
             if end := walk.take(step, command):
                 return end

@@ -16,6 +16,7 @@ from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.planner import judge_upgrade, unfinished
 from nornir_etcd.plan.upgrade.rollback import undo_manifest
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, STARTING
 from tests.unit.commands import UPGRADE, desired_by
 
@@ -58,7 +59,7 @@ def planned(
     begun = unfinished(desired, state)
     verdict = judge_upgrade(desired, state, begun)
     findings = list(upgrade.upgrade_findings(ClusterFacts(state, {}, NOW), begun, started=verdict.started))
-    refused = (*found.refusals, *upgrade.upgrade_refusals(findings))
+    refused = (*as_lines(found.refusals), *upgrade.upgrade_refusals(findings))
     return Plan(refusals=refused, notes=found.notes) if refused else found
 
 
@@ -72,7 +73,7 @@ def run(
     """Run the command to its end, or until the controller is killed. `meanwhile` happens after every step."""
     plan = planned(world, accept_downtime=accept_downtime)
     if plan.refusals:
-        return End("refused", "; ".join(plan.refusals))
+        return End("refused", "; ".join(as_lines(plan.refusals)))
     steps = [step for wave in plan.waves for step in wave]
     together = {"pull-image", "enable-downgrade", "rehearse-upgrade"}
     assert all(len(wave) == 1 or wave[0].action in together for wave in plan.waves)

@@ -15,6 +15,7 @@ from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import World, authority, deployed, digest, full_store, make_cluster, pair
 from tests.unit.commands import CERTS, UPGRADE
 
@@ -164,7 +165,7 @@ def test_what_would_cut_a_member_off_is_refused(flag: str, said: str) -> None:
     world = RolesWorld()
     flagged(world[1], flag)
     assert said in world.refusals()
-    assert said in "".join(world.plan(command=CERTS).refusals)
+    assert said in "".join(as_lines(world.plan(command=CERTS).refusals))
 
 
 def test_data_at_another_path_than_the_inventorys_is_refused() -> None:
@@ -189,7 +190,7 @@ def test_an_upgrade_is_refused_until_the_members_are_brought_over() -> None:
     world = RolesWorld()
     assert not world.plan(command=UPGRADE).refusals, "every member runs the version already"
     world.want(etcd_version="3.5.33-0")
-    said = "\n".join(world.plan(command=UPGRADE).refusals)
+    said = "\n".join(as_lines(world.plan(command=UPGRADE).refusals))
     assert "master-1, master-2, master-3: deployed by the Ansible role; run `nornir-etcd deploy` first" in said
 
 

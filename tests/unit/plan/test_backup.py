@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.refusal_lines import as_lines
 from tests.unit.builders import World, deployed
 from tests.unit.commands import BACKUP
 
@@ -29,7 +30,7 @@ def test_a_cluster_with_findings_is_saved_from_a_healthy_member() -> None:
     world[1].up = False
     assert senders(world) == ["master-3/save-backup"]
     refused = world.plan(command=BACKUP, scope=["master-1"])
-    assert refused.refusals == ("example: expected a healthy voter among the selected hosts, found none",)
+    assert as_lines(refused.refusals) == ("example: expected a healthy voter among the selected hosts, found none",)
 
 
 def test_a_cluster_of_another_tool_is_saved_as_well() -> None:
@@ -43,5 +44,5 @@ def test_without_a_quorum_there_is_no_backup(size: int) -> None:
     world = deployed(size)
     for number in range(1, size + 1):
         world[number].up = False
-    (refusal,) = world.plan(command=BACKUP).refusals
+    (refusal,) = as_lines(world.plan(command=BACKUP).refusals)
     assert refusal.startswith("example: expected a cluster that answers with a quorum, found none; make a majority")

@@ -8,6 +8,7 @@ import pytest
 
 from nornir_etcd.model.manifest import command_flags
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import EMPTY, GUARD, World, deployed
 
 
@@ -45,7 +46,7 @@ def test_second_deploy_changes_nothing(size: int) -> None:
 
 def test_nothing_is_planned_if_nothing_differs() -> None:
     planned = deployed().plan()
-    assert (planned.waves, planned.refusals, planned.notes) == ((), (), ())
+    assert (planned.waves, as_lines(planned.refusals), planned.notes) == ((), (), ())
 
 
 def test_the_image_is_pulled_only_if_it_is_missing() -> None:
@@ -210,10 +211,10 @@ def test_a_host_whose_user_is_not_root_is_refused() -> None:
 
 
 def test_no_new_cluster_begins_with_a_release_that_may_not_start() -> None:
-    (refused,) = World(etcd_version="3.6.2-0").plan().refusals
+    (refused,) = as_lines(World(etcd_version="3.6.2-0").plan().refusals)
     assert refused.startswith("example: etcd_version: ")
     assert refused.endswith("; choose 3.6.4 or later")
 
 
 def test_a_cluster_that_runs_such_a_release_is_deployed_as_any_other() -> None:
-    assert deployed(etcd_version="3.6.2-0").plan().refusals == ()
+    assert as_lines(deployed(etcd_version="3.6.2-0").plan().refusals) == ()

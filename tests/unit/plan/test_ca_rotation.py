@@ -16,6 +16,7 @@ from nornir_etcd.plan.certificates.ca_rotation import Rotation
 from nornir_etcd.plan.certificates.issue import ca_to_make
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
+from tests.refusal_lines import as_lines
 from tests.unit.builders import World, authority, deployed, differ, empty_store, more_authorities
 from tests.unit.commands import command_of
 
@@ -196,7 +197,7 @@ def test_no_phase_begins_while_a_container_is_older_than_its_manifest() -> None:
     complete(world, Rotation())
     world[2].manifest_age = 100.0
     world[2].late = -50.0
-    (refused,) = next_plan(world).refusals
+    (refused,) = as_lines(next_plan(world).refusals)
     assert refused.startswith("master-2: the container is older than its manifest")
 
 
@@ -223,37 +224,37 @@ def test_no_phase_begins_while_a_member_is_down_or_its_containers_unknown() -> N
     complete(world, Rotation())
     world[3].up = False
     world[3].manifest_age = 1000.0
-    assert "master-3: does not answer" in next_plan(world).refusals[0]
+    assert "master-3: does not answer" in as_lines(next_plan(world).refusals)[0]
     world[3].up = True
     world[3].images = Unknown("crictl: no such file")
-    assert "master-3: the runtime does not answer" in next_plan(world).refusals[0]
+    assert "master-3: the runtime does not answer" in as_lines(next_plan(world).refusals)[0]
 
 
 def test_other_differences_are_not_changed_as_a_side_effect() -> None:
     world = rotating()
     differ(world[2])
-    (refused,) = next_plan(world).refusals
+    (refused,) = as_lines(next_plan(world).refusals)
     assert refused == (
         "master-2: /etc/kubernetes/manifests/etcd.yaml: differs in more than the CA; run `nornir-etcd deploy` first"
     )
 
 
 def test_the_clusters_ca_is_not_replaced() -> None:
-    (refused,) = next_plan(deployed()).refusals
+    (refused,) = as_lines(next_plan(deployed()).refusals)
     assert refused.startswith("example: etcd_ca: expected dedicated, found cluster")
 
 
 def test_a_selection_that_leaves_out_a_member_is_refused() -> None:
     world = rotating()
     planned = world.plan(["master-1"], command=command_of("certs_rotate_ca", **ALL._asdict()))
-    assert planned.refusals == (
+    assert as_lines(planned.refusals) == (
         "example: a CA is rotated on all members, the selection leaves out master-2, master-3; select all",
     )
 
 
 def test_a_cluster_that_is_not_there_has_no_ca_to_rotate() -> None:
     world = World(3, etcd_ca="dedicated")
-    assert "expected a cluster that answers with a quorum, found none" in next_plan(world).refusals[0]
+    assert "expected a cluster that answers with a quorum, found none" in as_lines(next_plan(world).refusals)[0]
 
 
 def test_a_new_cluster_gets_a_ca_of_its_own_at_once() -> None:

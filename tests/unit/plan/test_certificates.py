@@ -17,6 +17,7 @@ from nornir_etcd.plan.certificates.issue import controller_request, leaf_request
 from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, authority, deployed, differ, empty_store, full_store, pair
 from tests.unit.commands import CERTS, DEPLOY, command_of
 
@@ -32,9 +33,9 @@ def ids(world: World, *scope: str) -> list[str]:
 
 def refusals(world: World) -> str:
     """Return why certs is refused; deploy must be refused for the same reasons."""
-    found = world.plan(command=CERTS).refusals
+    found = as_lines(world.plan(command=CERTS).refusals)
     assert found
-    assert set(found) <= set(world.plan().refusals)
+    assert set(found) <= set(as_lines(world.plan().refusals))
     return "\n".join(found)
 
 
@@ -300,16 +301,16 @@ def test_a_certificate_without_the_address_at_which_peers_see_a_member_is_refuse
     host = address.strip("[]")
     world = deployed()
     world.entries["master-1"] = replace(world.entry(world[1]), peer_urls=(f"https://{address}:2380",))
-    (refused,) = world.plan(command=CERTS).refusals
+    (refused,) = as_lines(world.plan(command=CERTS).refusals)
     assert refused == (
         f"master-1: its certificate would be for 192.0.2.11 and not for {host}, its address in the live member "
         "list: peers would refuse it; run `nornir-etcd members apply`, which also moves the member to its new address"
     )
     assert "run `nornir-etcd members apply`" in world.refusals()
-    assert world.plan(["master-2"], command=CERTS).refusals == ()
+    assert as_lines(world.plan(["master-2"], command=CERTS).refusals) == ()
     named = deployed(etcd_extra_sans=(host,))
     named.entries["master-1"] = replace(named.entry(named[1]), peer_urls=(f"https://{address}:2380",))
-    assert named.plan(command=CERTS).refusals == ()
+    assert as_lines(named.plan(command=CERTS).refusals) == ()
 
 
 @pytest.mark.parametrize("command", [CERTS, DEPLOY])
@@ -318,7 +319,7 @@ def test_a_host_that_is_down_does_not_keep_the_others_from_new_certificates(comm
     world.store = world.store._replace(leaves=world.store.leaves | dict.fromkeys(world.names, Pair()))
     world[3].error = Unknown("master-3: no route to host")
     world[3].up = False
-    down, others = world.plan(command=command).refusals
+    down, others = as_lines(world.plan(command=command).refusals)
     name = "certs renew" if command == CERTS else "deploy"
     assert "no route" in down
     assert f"run `nornir-etcd {name} --hosts master-1,master-2`" in others
@@ -331,7 +332,7 @@ def test_the_command_for_the_others_has_the_options_of_the_refused_one() -> None
     world[3].error = Unknown("master-3: no route to host")
     world[3].up = False
     renewal = Renewal(within=60, force=True)
-    *_, others = world.plan(command=command_of("certs_renew", **renewal._asdict())).refusals
+    *_, others = as_lines(world.plan(command=command_of("certs_renew", **renewal._asdict())).refusals)
     assert "`nornir-etcd certs renew --hosts master-1,master-2 --within 60 --force`" in others
 
 
@@ -339,6 +340,6 @@ def test_a_command_for_the_others_is_only_named_if_it_works_and_changes_somethin
     world = deployed()
     world[3].error = Unknown("master-3: no route to host")
     world[3].up = False
-    assert world.plan(command=CERTS).refusals == ("master-3: no route to host",)
+    assert as_lines(world.plan(command=CERTS).refusals) == ("master-3: no route to host",)
     differ(world[1])  # its restart would cost the quorum
-    assert world.plan().refusals == ("master-3: no route to host",)
+    assert as_lines(world.plan().refusals) == ("master-3: no route to host",)

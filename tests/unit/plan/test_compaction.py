@@ -16,6 +16,7 @@ from nornir_etcd.etcd.metrics import parse_metrics, read_metrics
 from nornir_etcd.plan.data.maintenance import Maintenance
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import endpoint, evidence, findings, found, metrics
 from tests.unit.plan.test_maintenance import QUOTA, cluster, ids, planned
@@ -126,4 +127,4 @@ def test_it_acts_or_explains_whatever_verify_sends_it_and_never_advises_itself(
     if any(MAINTAIN in finding.remedy for finding in findings(world).values()):
         assert result.steps or result.notes or result.refusals
     remedies = [finding.remedy for finding in database.check(replace(evidence(world), is_maintained=True))]
-    assert not any(MAINTAIN in text for text in (*remedies, *result.notes, *result.refusals))
+    assert not any(MAINTAIN in text for text in (*remedies, *result.notes, *as_lines(result.refusals)))

@@ -11,6 +11,7 @@ from nornir_etcd.pki.certificate import describe
 from nornir_etcd.plan.certificates import copies
 from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.signers.content import Pair
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.plan.others import HOSTS, PKI, SSL, Others, certificate, kubeadms, kubesprays
 
@@ -108,19 +109,19 @@ def test_kubesprays_copies_stay_the_same_on_all_hosts() -> None:
 def test_a_copy_that_the_selection_leaves_out_is_refused() -> None:
     planned = kubesprays().plan(ALL, scope=["node1"])
     assert planned.refusals
-    assert all("is also on node2, node3, which the selection leaves out" in one for one in planned.refusals)
+    assert all("is also on node2, node3, which the selection leaves out" in one for one in as_lines(planned.refusals))
     assert not kubeadms().plan(ALL, scope=["node1"]).refusals
 
 
 def test_without_the_cas_key_one_line_names_its_expected_path() -> None:
     found = kubeadms(age=350)
     found.store = found.store._replace(ca=Pair(found.ca.pem))
-    (refusal,) = found.plan().refusals
+    (refusal,) = as_lines(found.plan().refusals)
     assert "expected the key of the CA 'etcd-ca' at certs/example/ca-key.pem, found none" in refusal
     assert "`kubeadm certs renew all`" in refusal
     other = kubeadms()
     found.store = other.store
-    (refusal,) = found.plan().refusals
+    (refusal,) = as_lines(found.plan().refusals)
     assert "expected the CA 'etcd-ca', which signed them" in refusal
 
 
@@ -203,7 +204,7 @@ def test_no_cluster_is_built_in_the_name_of_another_tool() -> None:
     found.files = {host: {} for host in HOSTS}
     planned = found.plan()
     assert not (*planned.issue, *planned.place)
-    (refusal,) = planned.refusals
+    (refusal,) = as_lines(planned.refusals)
     assert "(etcd_preset kubeadm), found no etcd on its hosts" in refusal
 
 

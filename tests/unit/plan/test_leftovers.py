@@ -12,6 +12,7 @@ from nornir_etcd.model.observation import SpareFile
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.data.leftovers import leftovers, room_remedy
 from nornir_etcd.plan.data.restore import restore_token
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import found, host, status
 from tests.unit.commands import RESTORE, desired_by, plan_of
@@ -55,7 +56,7 @@ def test_preflight_and_restore_name_them() -> None:
     assert remedies["preflight.space", "master-1"].startswith(DELETE)
     restoration = BACKUP._replace(token=restore_token(state, BACKUP, "1"))
     desired = desired_by(RESTORE, world.cluster, world.expected, frozenset(), NOW).with_inputs(restoration)
-    assert DELETE in plan_of(RESTORE, desired, world.seen, world.store).refusals[0]
+    assert DELETE in as_lines(plan_of(RESTORE, desired, world.seen, world.store).refusals)[0]
 
 
 @pytest.mark.parametrize(

@@ -22,6 +22,7 @@ from nornir_etcd.plan.members.leaders import Leaders, spread
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import endpoint, found, host, status
 from tests.unit.commands import MAINTAIN, MOVE_LEADER, desired_by, plan_of
@@ -101,7 +102,7 @@ def test_only_releases_that_keep_their_data_defragment_while_they_run(version: s
     is_known = version not in {"3.3.27", "unknown"}
     assert ("master-1/defragment" in ids(full)) == may
     assert ("master-1/defragment-offline" in ids(full)) == (is_known and not may)
-    assert any("bytes to 3224371200 " in line for line in planned(full).refusals) != is_known
+    assert any("bytes to 3224371200 " in line for line in as_lines(planned(full).refusals)) != is_known
 
 
 @pytest.mark.parametrize("size", [1, 2])
@@ -110,7 +111,7 @@ def test_a_member_that_the_quorum_needs_only_pauses_if_that_is_allowed(size: int
     full = cluster(QUOTA, 300, size=size, alarm=True)
     assert (ids(world), ids(full)) == ([], [])
     assert "accept" in planned(world).notes[0]
-    assert "accept" in planned(full).refusals[0]
+    assert "accept" in as_lines(planned(full).refusals)[0]
     assert sum(step.endswith("defragment") for step in ids(world, accept_downtime=True)) == size
 
 
@@ -178,7 +179,7 @@ def unwell(name: str) -> World:
 )
 def test_a_cluster_that_is_not_well_is_not_changed_even_with_a_quorum_to_spare(problem: str) -> None:
     world = unwell(problem)
-    (refusal,) = planned(world).refusals
+    (refusal,) = as_lines(planned(world).refusals)
     assert refusal.startswith(f"example: not maintained: {problem}; ")
     for action in (Action.COMPACT, Action.DEFRAGMENT, Action.DISARM_NOSPACE):
         assert problem in step_refusal(
@@ -190,7 +191,9 @@ def test_a_member_that_only_the_controller_cannot_ask_is_not_called_unhealthy() 
     world = cluster(1000, 300)
     blind = Unknown("certificate refused")
     endpoint(world, "master-3", status=blind, read_seconds=blind, blind=blind)
-    assert planned(world).refusals[0].startswith("example: not maintained: master-3 cannot be asked from here; ")
+    assert as_lines(planned(world).refusals)[0].startswith(
+        "example: not maintained: master-3 cannot be asked from here; "
+    )
 
 
 @pytest.mark.parametrize(
@@ -211,7 +214,7 @@ def test_a_full_database_is_saved_compacted_and_defragmented_before_the_alarm_en
     world = cluster(QUOTA, QUOTA, alarm=True)
     assert ids(world, OwnBackups((NOW,))) == [*COMPACTION, *IN_TURN, "master-2/disarm-nospace"]
     assert {step.revision for step in planned(world).steps if step.action in {"compact", "defragment"}} == {5000}
-    assert "select all" in planned(world, scope=frozenset({"master-1"})).refusals[0]
+    assert "select all" in as_lines(planned(world, scope=frozenset({"master-1"})).refusals)[0]
     stays = step_refusal(planned(world).steps[-1], cluster_state(world.cluster, world.seen), desired(world))
     assert stays.startswith("master-1: the alarm stays: expected a database below 1843 MiB, found 2048 MiB")
 
@@ -244,10 +247,16 @@ def test_the_leader_moves_to_a_healthy_voter_also_while_a_member_is_down() -> No
     world[3].up = False
     assert ids(world, Leaders({"master-1": "why"}), command=MOVE_LEADER) == ["master-1/make-leader"]
     assert ids(world, Leaders({"master-2": "why"}), command=MOVE_LEADER) == []
-    assert "expected a healthy voter" in planned(world, Leaders({"master-3": "why"}), command=MOVE_LEADER).refusals[0]
+    assert (
+        "expected a healthy voter"
+        in as_lines(planned(world, Leaders({"master-3": "why"}), command=MOVE_LEADER).refusals)[0]
+    )
     world[3].up = True
     world.entries["master-3"] = replace(world.entry(world[3]), is_learner=True)
-    assert "expected a healthy voter" in planned(world, Leaders({"master-3": "why"}), command=MOVE_LEADER).refusals[0]
+    assert (
+        "expected a healthy voter"
+        in as_lines(planned(world, Leaders({"master-3": "why"}), command=MOVE_LEADER).refusals)[0]
+    )
 
 
 @examples(300)

@@ -13,6 +13,7 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.step import Step
 from nornir_etcd.texts import unit
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.commands import UPGRADE
 
@@ -127,7 +128,7 @@ def way_back(world: World, host: str) -> Step | str:
     ],
 )
 def test_a_service_that_a_static_pod_cannot_replace_is_left_alone(flags: dict[str, str], reason: str) -> None:
-    assert reason in "\n".join(served_by_services(**flags).plan().refusals)
+    assert reason in "\n".join(as_lines(served_by_services(**flags).plan().refusals))
 
 
 def test_the_service_of_another_tool_is_left_alone_without_its_settings() -> None:
@@ -136,14 +137,14 @@ def test_the_service_of_another_tool_is_left_alone_without_its_settings() -> Non
     for name, host in world.seen.hosts.items():
         text = host.texts[UNIT].replace("TrustedCA=x\n", "")
         world.seen.hosts[name] = replace(host, texts=host.texts | {UNIT: text})
-    assert f"{UNIT} was written by another tool" in "\n".join(world.plan().refusals)
+    assert f"{UNIT} was written by another tool" in "\n".join(as_lines(world.plan().refusals))
 
 
 def test_a_cluster_is_moved_before_an_upgrade() -> None:
     world = served_by_services(1)
     planned = world.plan(command=UPGRADE)
     expected = f"etcd_deploy_mode: expected systemd, since {UNIT} starts etcd, found manifest"
-    assert planned.refusals == (f"master-1: {expected}; correct it, or run `nornir-etcd deploy` first",)
+    assert as_lines(planned.refusals) == (f"master-1: {expected}; correct it, or run `nornir-etcd deploy` first",)
 
 
 def test_a_unit_that_another_tool_has_written_again_starts_a_second_etcd() -> None:

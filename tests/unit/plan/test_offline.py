@@ -17,6 +17,7 @@ from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, step_r
 from nornir_etcd.plan.data.offline import stop_obstacle
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed, more_authorities
 from tests.unit.checks.seen import found, host
 from tests.unit.plan.test_maintenance import COMPACTION, IN_TURN, QUOTA, cluster, desired, ids, planned
@@ -55,13 +56,13 @@ def test_only_hosts_whose_members_would_stop_are_read() -> None:
 @pytest.mark.parametrize("size", [1, 2])
 def test_one_or_two_members_need_accepted_downtime(size: int) -> None:
     world = old(full=True, size=size)
-    assert "downtime" in planned(world).refusals[0]
+    assert "downtime" in as_lines(planned(world).refusals)[0]
     assert sum(step.endswith("offline") for step in ids(world, accept_downtime=True)) == size
 
 
 def test_one_member_that_may_not_start_again_refuses_a_whole_repair_but_not_the_others_free_space() -> None:
     starts = {"master-3": Unknown("no route")}
-    (refusal,) = planned(old(full=True), Maintenance(starts=starts)).refusals
+    (refusal,) = as_lines(planned(old(full=True), Maintenance(starts=starts)).refusals)
     assert refusal.endswith("it is not known whether it would start again: no route")
     assert ids(old(), Maintenance(accept_restart=True, starts=starts)) == ["master-1/save-backup", STOPS[0], *STOPS[2:]]
 
@@ -168,7 +169,7 @@ def test_a_service_gets_a_missing_tool_only_from_the_programs_that_the_inventory
     starts = {"master-3": StartReading.parse(SERVICE)}
     assert (
         "set etcd_programs"
-        in planned(old(full=True, etcd_deploy_mode="systemd"), Maintenance(starts=starts)).refusals[0]
+        in as_lines(planned(old(full=True, etcd_deploy_mode="systemd"), Maintenance(starts=starts)).refusals)[0]
     )
     world = old(full=True, etcd_deploy_mode="systemd", etcd_programs="/srv/etcd")
     assert ids(world, Maintenance(starts=starts))[:3] == ["master-3/pull-image", *COMPACTION]

@@ -15,6 +15,7 @@ from nornir_etcd.plan.deployment import origin
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import Node, World, deployed, differ
 from tests.unit.commands import CERTS, DEPLOY, MEMBERS, RECOVER, RESTORE, ROTATE, UPGRADE
 from tests.unit.simulation.truth import KUBEADM
@@ -53,7 +54,7 @@ def test_an_etcd_without_a_kubelet_is_refused_with_who_runs_it(cgroup: str, who:
     world = deployed()
     for node in world.nodes.values():
         bare(node)
-    refused = seen(world, containers=(), listeners=listener(cgroup)).plan().refusals
+    refused = as_lines(seen(world, containers=(), listeners=listener(cgroup)).plan().refusals)
     assert len(refused) == 3
     assert refused[0].startswith("master-1: etcd runs here outside the kubelet: pid 4711")
     assert all(who in line for line in refused)
@@ -64,7 +65,7 @@ def test_a_member_whose_cgroup_does_not_name_its_container_is_ours() -> None:
 
 
 def test_a_runtime_that_is_not_the_kubelets_is_named_once_a_host() -> None:
-    refused = seen(deployed(), containers=(), listeners=listener(DOCKER)).plan().refusals
+    refused = as_lines(seen(deployed(), containers=(), listeners=listener(DOCKER)).plan().refusals)
     assert len(refused) == 3
     assert all("set container_runtime to the runtime of the kubelet" in line for line in refused)
 
@@ -72,7 +73,7 @@ def test_a_runtime_that_is_not_the_kubelets_is_named_once_a_host() -> None:
 def test_a_manifest_of_kubeadm_is_refused_with_the_command_that_adopts_it() -> None:
     world = deployed()
     world[2].manifest = KUBEADM
-    (refused,) = world.plan().refusals
+    (refused,) = as_lines(world.plan().refusals)
     assert refused.startswith("master-2: /etc/kubernetes/manifests/etcd.yaml is kubeadm's")
     assert "run `nornir-etcd adopt root@192.0.2." in refused
 
@@ -83,7 +84,7 @@ def test_data_of_another_volume_is_not_looked_for_at_its_former_path(command: Co
     assert world[2].manifest is not None
     world[2].manifest = re.sub(r"(\n +path: .?)/var/lib/etcd", r"\1/data/etcd", world[2].manifest)
     expected = "etcd_data_dir: expected /data/etcd, the data directory of its etcd, found /var/lib/etcd; correct it"
-    assert world.plan(command=command).refusals == (f"master-2: {expected}",)
+    assert as_lines(world.plan(command=command).refusals) == (f"master-2: {expected}",)
     assert list(data_directory.data_refusals(world.state.member("master-2"), world.state)) == [f"master-2: {expected}"]
     assert not world.plan(command=CERTS).refusals  # they must not expire meanwhile
 
@@ -92,7 +93,7 @@ def test_data_that_is_lost_with_the_container_is_refused_with_a_remedy() -> None
     world = deployed()
     assert world[2].manifest is not None
     world[2].manifest = world[2].manifest.replace("hostPath:", "emptyDir:")
-    (refused,) = world.plan().refusals
+    (refused,) = as_lines(world.plan().refusals)
     assert "expected a folder of the host as data directory" in refused
     assert "run `nornir-etcd backup create` now" in refused
 
@@ -108,7 +109,7 @@ def test_data_without_any_file_of_ours_are_started_only_with_a_marker_on_the_hos
     world = deployed()
     bare(world[2])
     for command in (DEPLOY, CERTS):
-        (refusal,) = world.plan(command=command).refusals
+        (refusal,) = as_lines(world.plan(command=command).refusals)
         assert "run `touch /etc/kubernetes/etcd.yaml.former` on the host" in refusal
     world[2].files[layout(world[2].member.settings).former] = FileState("file", 0o600, "0:0")
     assert [step.action for step in world.plan().steps if step.host == "master-2"][-1] == "start-member"
@@ -118,7 +119,7 @@ def test_data_without_any_file_of_ours_are_started_only_with_a_marker_on_the_hos
 def test_an_address_that_the_host_does_not_have_is_refused(command: Command) -> None:
     """Of another machine, maybe: no peer finds anything wrong with it, and etcd could not listen there."""
     planned = seen(deployed(), has_address=False, listeners=()).plan(command=command)
-    assert planned.refusals == tuple(
+    assert as_lines(planned.refusals) == tuple(
         f"master-{number}: etcd_address: expected an address of this host, found 192.0.2.1{number}; correct it"
         for number in (1, 2, 3)
     )
@@ -133,7 +134,7 @@ def test_a_port_that_is_forwarded_to_another_etcd_is_refused() -> None:
     world.seen = world.observe()
     other = world.seen.hosts["master-2"]
     world.seen.hosts["master-2"] = replace(other, listeners=(), containers=(), data=other.data._replace(node_id=5))
-    (refused,) = world.plan().refusals
+    (refused,) = as_lines(world.plan().refusals)
     assert refused.startswith("master-2: an etcd answers at 192.0.2.12 port 2379, and nothing on this host listens")
 
 
@@ -151,7 +152,7 @@ def test_members_that_report_different_lists_stop_everything() -> None:
     assert not isinstance(told, Unknown)
     alone = told._replace(members=told.members[2:])
     world.seen.endpoints["master-3"] = world.seen.endpoints["master-3"]._replace(members=alone)
-    (refused,) = world.plan().refusals
+    (refused,) = as_lines(world.plan().refusals)
     assert "healthy members have different member lists (master-1, master-2: " in refused
     assert " and master-3: " in refused
 

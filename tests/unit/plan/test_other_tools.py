@@ -11,6 +11,7 @@ from nornir_etcd.plan.apiserver.planner import KubeadmConfig
 from nornir_etcd.plan.deployment.other_tools import with_kubeadm_config
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.settings import HostVariables
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.commands import command_of, desired_by
 
@@ -35,7 +36,7 @@ def planned(kubernetes: str, version: str) -> Plan:
 
 
 def test_a_version_that_kubeadm_cannot_start_is_refused_before_anything_changes() -> None:
-    (refused,) = planned("v1.36.2", "3.5.36-0").refusals
+    (refused,) = as_lines(planned("v1.36.2", "3.5.36-0").refusals)
     assert refused == (
         "example: update_kubeadm_config: kubeadm v1.36.2 passes --watch-progress-notify-interval, which etcd 3.5.36-0 "
         "does not know; leave it out"

@@ -15,6 +15,7 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.data.recovery import Recovery, disk_lines
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import ABSENT, NOW, Node, World, deployed
 from tests.unit.commands import RECOVER, desired_by, plan_of
 
@@ -78,7 +79,7 @@ def test_a_cluster_is_not_rebuilt_with_an_older_release() -> None:
     assert world[1].manifest is not None
     world[1].manifest = world[1].manifest.replace("3.5.16-0", "3.6.17-0")
     remedy = "set etcd_version to 3.6.17-0 in the inventory"
-    assert planned(world, {1: disk(world, 4, 31)}).refusals[0].endswith(remedy)
+    assert as_lines(planned(world, {1: disk(world, 4, 31)}).refusals)[0].endswith(remedy)
 
 
 @pytest.mark.parametrize(
@@ -121,7 +122,7 @@ def test_members_that_could_be_started_are_started_instead() -> None:
     world = lost(3, 1, 2)
     found = planned(world, {1: disk(world, 4, 31), 2: disk(world, 4, 30)})
     fault = "example: a quorum still has its data (master-1, master-2)"
-    assert found.refusals == (f"{fault}: start it with `nornir-etcd deploy`, and nothing is lost",)
+    assert as_lines(found.refusals) == (f"{fault}: start it with `nornir-etcd deploy`, and nothing is lost",)
 
 
 def test_members_that_an_interrupted_run_has_stopped_are_started_again_if_they_are_a_quorum() -> None:
@@ -133,7 +134,7 @@ def test_members_that_an_interrupted_run_has_stopped_are_started_again_if_they_a
     found = planned(world, {1: disk(world, 4, 31), 2: disk(world, 4, 30)})
     assert not found.refusals
     assert actions(found) == [("put-back", 3), ("await-member", 2)]
-    assert any("or recover" in line for line in world.plan().refusals)
+    assert any("or recover" in line for line in as_lines(world.plan().refusals))
 
 
 def test_a_restore_that_has_replaced_data_is_not_followed_by_a_recovery() -> None:
@@ -141,7 +142,7 @@ def test_a_restore_that_has_replaced_data_is_not_followed_by_a_recovery() -> Non
     data = world[1].data
     assert isinstance(data, DataDirectory)
     world[1].data = data._replace(replaced=("20260102T030405Z-ab-1",))
-    (refusal,) = planned(world, {1: disk(world, 4, 31), 2: disk(world, 4, 30)}).refusals
+    (refusal,) = as_lines(planned(world, {1: disk(world, 4, 31), 2: disk(world, 4, 30)}).refusals)
     assert refusal.endswith("was interrupted (master-1); run `nornir-etcd restore` again")
 
 
@@ -149,16 +150,16 @@ def test_a_host_that_cannot_be_read_is_only_lost_if_the_operator_confirms_it() -
     world = lost(3, 1)
     world[2].error = GONE
     disks: dict[int, Disk | Unknown] = {1: disk(world, 4, 31)}
-    (refusal,) = planned(world, disks).refusals
+    (refusal,) = as_lines(planned(world, disks).refusals)
     assert refusal.startswith("master-2: no route to host; start the host, or pass lost master-2")
     assert not planned(world, disks, gone={"master-2"}).refusals
-    assert planned(world, disks, gone={"master-2", "typo"}).refusals == ("lost: typo: no member of example",)
+    assert as_lines(planned(world, disks, gone={"master-2", "typo"}).refusals) == ("lost: typo: no member of example",)
 
 
 def test_a_log_of_an_unknown_owner_leaves_the_option_to_restore_its_database() -> None:
     world = lost(1, 1)
     world[1].data = Unknown("not a WAL file")
-    (refusal,) = planned(world, {}).refusals
+    (refusal,) = as_lines(planned(world, {}).refusals)
     assert "copy /var/lib/etcd/member/snap/db to this machine, and run `nornir-etcd restore --file db`" in refusal
 
 
@@ -166,16 +167,19 @@ def test_members_beyond_the_inventory_may_still_be_a_quorum() -> None:
     world = lost(3, 1)
     other = MemberInfo(99, "elsewhere", ("https://192.0.2.99:2380",), (), is_learner=False)
     one = disk(world, 4, 31)._replace(members=(*world.live_list(), other))
-    (refusal,) = planned(world, {1: one}).refusals
+    (refusal,) = as_lines(planned(world, {1: one}).refusals)
     assert "member elsewhere (https://192.0.2.99:2380) is not in the inventory" in refusal
     assert not planned(world, {1: one}, gone={"elsewhere"}).refusals
 
 
 def test_without_a_usable_disk_the_remedy_is_a_restore() -> None:
     everything_lost = planned(lost(3), {})
-    assert any("restore a backup" in line for line in everything_lost.refusals)
+    assert any("restore a backup" in line for line in as_lines(everything_lost.refusals))
     only = lost(1, 1)
-    assert any("start it with `nornir-etcd deploy`" in line for line in planned(only, {1: disk(only, 4, 31)}).refusals)
+    assert any(
+        "start it with `nornir-etcd deploy`" in line
+        for line in as_lines(planned(only, {1: disk(only, 4, 31)}).refusals)
+    )
 
 
 @pytest.mark.parametrize("size", [1, 3])
@@ -211,7 +215,7 @@ def test_an_interrupted_recovery_starts_the_data_that_is_in_place() -> None:
     found = planned(world, {1: disk(world, 4, 31)})
     assert not found.refusals
     assert actions(found) == [("start-restored-member", 1)]
-    assert any("interrupted" in line for line in world.plan().refusals)
+    assert any("interrupted" in line for line in as_lines(world.plan().refusals))
 
 
 @pytest.mark.parametrize("again", [False, True])

@@ -24,6 +24,7 @@ from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed, differ, pair
 from tests.unit.commands import APISERVERS
 from tests.unit.model.test_apiserver import KUBEADM
@@ -167,7 +168,7 @@ def test_the_command_needs_healthy_members_and_leaves_a_load_balancer_alone() ->
         f"master-2: the API server is left alone: it uses another etcd or a load balancer ({BALANCER})",
     )
     world[3].up = False
-    assert "found master-3 not" in with_apiservers(world, M1).plan(command=APISERVERS).refusals[0]
+    assert "found master-3 not" in as_lines(with_apiservers(world, M1).plan(command=APISERVERS).refusals)[0]
 
 
 CONFIG = "apiVersion: kubeadm.k8s.io/{version}\netcd:\n  local: {{}}  # stays\n"

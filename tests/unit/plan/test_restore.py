@@ -16,6 +16,7 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.progress import interrupted_hosts, source_in_progress
 from nornir_etcd.plan.data.restoration import BUMP, Restoration
 from nornir_etcd.plan.data.restore import EXCHANGE, restore_token, undo_restore
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, Node, World, deployed, empty_store
 from tests.unit.commands import RESTORE, desired_by, plan_of
 
@@ -117,9 +118,9 @@ def test_a_restore_does_not_go_back_to_an_older_release_by_itself() -> None:
     world = running()
     for node in world.nodes.values():
         node.version = "3.5.30"
-    refusal = planned(world, BACKUP._replace(manifest=MANIFEST.model_copy(update={"etcd_version": "3.5.30"})))[
-        1
-    ].refusals[0]
+    refusal = as_lines(
+        planned(world, BACKUP._replace(manifest=MANIFEST.model_copy(update={"etcd_version": "3.5.30"})))[1].refusals
+    )[0]
     assert refusal.endswith("found 3.5.16-0; set etcd_version to 3.5.30-0 in the inventory")
     assert planned(world)[1].steps, "the backup was made before the upgrade"
 
@@ -188,13 +189,13 @@ def test_a_restore_that_is_killed_after_any_step_is_completed_with_the_same_toke
     assert bool(source_in_progress(world.state)) == bool(interrupted_hosts(world.state))
     if interrupted_hosts(world.state):
         assert source_in_progress(world.state) == MANIFEST.backup.id
-        assert any("a restore or recovery was interrupted" in line for line in world.plan().refusals)
+        assert any("a restore or recovery was interrupted" in line for line in as_lines(world.plan().refusals))
     for step in rest.steps:
         carry_out(world, step, again.token)
     assert not interrupted_hosts(world.state)
     assert all(node.apiserver == API for node in world.nodes.values())
     deployed_again = world.plan()
-    assert (deployed_again.refusals, deployed_again.steps) == ((), ())
+    assert (as_lines(deployed_again.refusals), deployed_again.steps) == ((), ())
 
 
 def test_data_that_may_have_voted_is_not_used_again_when_that_of_another_member_is_gone() -> None:
@@ -251,7 +252,7 @@ def test_the_plan_names_what_speaks_against_the_data() -> None:
 def test_a_database_that_leaves_no_room_for_a_write_is_refused() -> None:
     """etcd would raise the alarm NOSPACE again at the first write."""
     _, found = planned(running(), BACKUP._replace(size=2**31 - 2**20))
-    assert "etcd would refuse all writes; raise it" in found.refusals[0]
+    assert "etcd would refuse all writes; raise it" in as_lines(found.refusals)[0]
 
 
 def test_what_does_not_fit_is_refused_before_anything_is_stopped() -> None:
@@ -260,7 +261,7 @@ def test_what_does_not_fit_is_refused_before_anything_is_stopped() -> None:
     newer = MANIFEST.model_copy(update={"etcd_version": "3.6.4"})
     _, found = planned(world, BACKUP._replace(manifest=newer, size=3 * 2**30))
     assert len(found.refusals) == 3
-    refused = "\n".join(found.refusals)
+    refused = "\n".join(as_lines(found.refusals))
     assert "expected etcd_version 3.6, which wrote the data" in refused
     assert "fill etcd_quota_backend_bytes" in refused
     assert "master-2: expected the manifest of the API server that runs" in refused

@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd.model.cluster import quorum
 from tests.effort import examples
+from tests.refusal_lines import as_lines
 from tests.unit.builders import World, deployed, differ
 
 MOVING = ("start-member", "replace-manifest")
@@ -72,7 +73,7 @@ def test_no_plan_stops_so_many_that_a_quorum_is_lost(members: list[Shape], leade
             return
     again = world.plan(scope_of(members), accept_downtime=downtime)
     assert planned.refusals or not again.steps
-    assert again.refusals == planned.refusals
+    assert as_lines(again.refusals) == as_lines(planned.refusals)
 
 
 @examples(150)

@@ -10,6 +10,7 @@ import pytest
 from nornir_etcd.plan.deployment.extra_flags import flag_refusals
 from nornir_etcd.plan.upgrade.tags import with_running_tags
 from nornir_etcd.run.preflight import preflighted
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, deployed
 from tests.unit.commands import DEPLOY, desired_by
 
@@ -61,7 +62,7 @@ def test_no_member_is_restarted_with_a_flag_that_its_release_rejects(flags: dict
     desired = desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW)
     plan, _ = preflighted(DEPLOY.preflight, desired, world.observe(), world.plan())
     assert not plan.steps
-    (refusal,) = plan.refusals
+    (refusal,) = as_lines(plan.refusals)
     assert refusal.startswith(f"master-1, master-2, master-3: {fault}")
 
 

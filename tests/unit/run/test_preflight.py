@@ -9,6 +9,7 @@ import pytest
 from nornir_etcd.model.observation import Kubelet
 from nornir_etcd.run.preflight import preflighted
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, deployed
 from tests.unit.commands import DEPLOY, desired_by, plan_of
 
@@ -31,6 +32,6 @@ def test_a_runtime_that_is_not_the_kubelets_is_reported_once_per_host(named: boo
     )
     desired = desired_by(DEPLOY, replace(world.cluster, members=members), world.expected, world.names, NOW)
     refused, _ = preflighted(DEPLOY.preflight, desired, seen, plan_of(DEPLOY, desired, seen, world.store))
-    assert [line.partition(":")[0] for line in refused.refusals] == ["master-1", "master-2", "master-3"]
-    assert all("(preflight.runtime)" in line for line in refused.refusals)
-    assert all(("set container_runtime" in line) is named for line in refused.refusals)
+    assert [line.partition(":")[0] for line in as_lines(refused.refusals)] == ["master-1", "master-2", "master-3"]
+    assert all("(preflight.runtime)" in line for line in as_lines(refused.refusals))
+    assert all(("set container_runtime" in line) is named for line in as_lines(refused.refusals))

@@ -14,6 +14,7 @@ from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.run import changes, reading
 from nornir_etcd.signers.store import store_of
+from tests.refusal_lines import as_lines
 from tests.unit.backups import samples
 from tests.unit.backups.test_snapshot import SNAPSHOT, WHOLE
 from tests.unit.builders import deployed
@@ -82,7 +83,7 @@ def test_hosts_of_the_other_byte_order_are_refused(tmp_path: Path, monkeypatch: 
     (tmp_path / "packed").write_bytes(WHOLE["gzip"])
     report = planned(file="packed")
     assert not report.plan
-    assert "found one of a big-endian host (s390x)" in report.refusals[0]
+    assert "found one of a big-endian host (s390x)" in as_lines(report.refusals)[0]
 
 
 def test_the_plan_of_an_upgrade_shows_the_tag_in_the_form_of_the_running_one() -> None:

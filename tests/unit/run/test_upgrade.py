@@ -36,6 +36,7 @@ from nornir_etcd.run.options import Options
 from nornir_etcd.run.outcome import cluster_report
 from nornir_etcd.run.situation import Progress, Situation
 from nornir_etcd.workspace import templates
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed, differ
 from tests.unit.commands import UPGRADE, desired_by
 from tests.unit.plan.rollout import planned
@@ -361,7 +362,7 @@ def test_the_step_that_kubeadm_takes_to_3_7_is_refused_with_the_right_releases(m
     found = look(monkeypatch, deployed(etcd_version="3.6.8-0"), {"etcd_version": "3.7.0-0"})
     planned, _ = changes.Change(UPGRADE, UPGRADE.plans).planned_for(found)
     assert planned.steps == ()
-    told = " ".join(planned.refusals)
+    told = " ".join(as_lines(planned.refusals))
     assert "upgrade to 3.6.11 or later first" in told
     assert "choose 3.7.4 or later" in told
 
@@ -399,7 +400,7 @@ def test_a_stage_that_the_inventory_does_not_allow_is_refused_with_its_reason(mo
     found = look(monkeypatch, deployed(etcd_version="3.4.35-0"), **image)
     planned, _ = changes.Change(UPGRADE, UPGRADE.plans).planned_for(found)
     assert planned.steps == ()
-    said = [line for line in planned.refusals if line.startswith("example: upgrade stage 3.5.36-0: ")]
+    said = [line for line in as_lines(planned.refusals) if line.startswith("example: upgrade stage 3.5.36-0: ")]
     assert len(said) == 1
     assert "etcd_image: expected the tag 3.5.36-0" in said[0]
 
@@ -474,7 +475,7 @@ def test_a_run_observes_and_plans_again_with_the_locks_then_applies_and_verifies
 ) -> None:
     events: list[Event] = []
     report = run_whole(events=events.append)
-    assert (report.outcome, report.refusals, report.notes[0]) == ("changed", [], "a note")
+    assert (report.outcome, as_lines(report.refusals), report.notes[0]) == ("changed", [], "a note")
     assert [step.id for step in report.plan if step.action == "upgrade-member"] == [
         f"master-{number}/upgrade-member" for number in (1, 3, 2)
     ]
@@ -503,4 +504,4 @@ def test_nothing_is_changed_without_the_locks(
     monkeypatch.setattr(changes, "cluster_locks", refuse)
     report = run_whole()
     assert (report.outcome, report.plan) == ("refused", [])
-    assert report.refusals == ["example: another run has the locks"]
+    assert as_lines(report.refusals) == ["example: another run has the locks"]

@@ -20,6 +20,7 @@ from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepStatus
 from nornir_etcd.run.context import never
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.commands import DEPLOY, desired_by
 from tests.unit.plan.gate.situations import FOLLOWER, LEADER, OTHER, SITUATIONS, cluster, observed, with_probe
@@ -110,7 +111,7 @@ def test_a_plan_is_refused_as_a_whole_for_the_same_dangers(name: str) -> None:
         step = step_of(action)
         planned = gated(Plan(((step,),)), cluster_state(world.cluster, seen), accept_downtime=False)
         line = "" if name == "their link cannot be seen" else refusal(step, world, seen)  # read again at its turn
-        assert (planned.refusals, planned.steps) == (((line,), ()) if line else ((), (step,)))
+        assert (as_lines(planned.refusals), planned.steps) == (((line,), ()) if line else ((), (step,)))
 
 
 @pytest.mark.parametrize("name", SITUATIONS)

@@ -8,6 +8,7 @@ import pytest
 
 from nornir_etcd.etcd.answers import HashKv, MemberInfo
 from nornir_etcd.plan.members.order import ACTIONS
+from tests.refusal_lines import as_lines
 from tests.unit.builders import ABSENT, EMPTY, World, deployed, differ
 from tests.unit.checks.seen import found as finding
 from tests.unit.commands import CERTS, MEMBERS, command_of
@@ -181,7 +182,7 @@ def test_a_member_of_another_version_is_joined_by_nobody() -> None:
     said = world.refusals()
     assert "master-1: etcd_version: expected 3.5.30-0, found 3.5.16; run `nornir-etcd upgrade --to 3.5.30-0`" in said
     assert "master-4" not in said
-    assert world.plan(command=MEMBERS).refusals == tuple(said.splitlines())
+    assert as_lines(world.plan(command=MEMBERS).refusals) == tuple(said.splitlines())
 
 
 def test_certificates_are_still_renewed_if_membership_differs() -> None:
@@ -236,7 +237,7 @@ def test_no_member_starts_with_an_older_release_than_the_others_run(found: str) 
     assert finding(world, "member.version").remedy == f"{remedy}, and run `nornir-etcd upgrade`"
     world[3].data = ABSENT
     world[3].up = False
-    assert said in world.plan(command=MEMBERS).refusals[0]
+    assert said in as_lines(world.plan(command=MEMBERS).refusals)[0]
 
 
 def test_an_upgrade_that_a_power_failure_has_interrupted_is_continued_by_the_start() -> None:

@@ -13,6 +13,7 @@ from nornir_etcd.model.observation import ClusterObservation, DataDirectory, End
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.members.planner import member_lines, plan_members
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import EMPTY, NOW, World, deployed
 from tests.unit.commands import MEMBERS, command_of, desired_by, plan_of
 
@@ -108,7 +109,7 @@ def test_nobody_joins_beside_an_unlisted_member_that_is_not_known_to_be_healthy(
 ) -> None:
     world = grown(3)
     world.more = (OLD,)
-    (said,) = plan(world, **({"old": answer} if answer else {})).refusals
+    (said,) = as_lines(plan(world, **({"old": answer} if answer else {})).refusals)
     assert said.startswith("member old (https://192.0.2.99:2380) is live and not in the inventory, and is not known to")
 
 
@@ -148,7 +149,7 @@ def test_a_host_of_the_inventory_that_cannot_be_read_blocks_no_other() -> None:
 def test_a_new_host_that_cannot_be_read_is_refused() -> None:
     world = grown(4, 5, size=5)
     world[4].error = Unknown("no route to host")
-    (said,) = plan(world).refusals
+    (said,) = as_lines(plan(world).refusals)
     assert said.startswith("master-4: expected an empty data directory, found that it could not be read")
 
 
@@ -168,7 +169,7 @@ def test_members_that_exchange_addresses_are_refused() -> None:
         "master-1": replace(one, peer_urls=two.peer_urls),
         "master-2": replace(two, peer_urls=one.peer_urls),
     }
-    assert "each takes the peer URL of another" in plan(world).refusals[0]
+    assert "each takes the peer URL of another" in as_lines(plan(world).refusals)[0]
 
 
 @pytest.mark.parametrize("kind", ["CORRUPT", "NOSPACE"])
@@ -244,7 +245,9 @@ def test_a_member_that_answers_without_a_manifest_is_not_known_to_be_healthy() -
 def test_a_name_that_an_unlisted_member_has_is_not_taken() -> None:
     world = grown(3)
     world.more = (replace(OLD, name="master-3"),)
-    assert "found that member 77 has master-3" in str(plan(world, **{"master-3": answering(world, 0x77)}).refusals)
+    assert "found that member 77 has master-3" in str(
+        as_lines(plan(world, **{"master-3": answering(world, 0x77)}).refusals)
+    )
 
 
 def test_a_host_of_another_user_is_refused_if_it_is_to_be_changed() -> None:
@@ -252,14 +255,16 @@ def test_a_host_of_another_user_is_refused_if_it_is_to_be_changed() -> None:
     observation = seen(world)
     observation.hosts["master-4"] = replace(observation.hosts["master-4"], uid=1000)
     observation.hosts["master-1"] = replace(observation.hosts["master-1"], uid=1000)
-    refused = plan_members(expected(world), cluster_state(world.cluster, observation), world.store).refusals
+    refused = as_lines(plan_members(expected(world), cluster_state(world.cluster, observation), world.store).refusals)
     assert refused == ("master-4: expected root on the host, found uid 1000; log in as root, or as a user with sudo",)
 
 
 def test_without_a_quorum_nothing_is_planned() -> None:
     world = deployed()
     world[1].up = world[2].up = False
-    assert plan(world).refusals[0].startswith("example: expected a cluster that answers with a quorum, found none")
+    assert as_lines(plan(world).refusals)[0].startswith(
+        "example: expected a cluster that answers with a quorum, found none"
+    )
 
 
 def test_live_members_expected_members_and_differences_are_listed() -> None:
@@ -377,14 +382,14 @@ def test_without_a_quorum_members_start_at_the_new_addresses_of_their_hosts(size
 
 def test_members_that_have_all_moved_do_not_find_each_other() -> None:
     world = deployed()
-    (said,) = planned_for(world, readdressed(world, 1, 2, 3)).refusals
+    (said,) = as_lines(planned_for(world, readdressed(world, 1, 2, 3)).refusals)
     assert "give master-1 its former address back (`ip address add 198.51.100.1 dev INTERFACE`" in said
 
 
 def test_a_member_that_runs_is_restarted_at_its_new_address_only_with_consent() -> None:
     world = deployed(1)
     seen = readdressed(world, 1, up=True)
-    assert "accept_downtime" in planned_for(world, seen).refusals[0]
+    assert "accept_downtime" in as_lines(planned_for(world, seen).refusals)[0]
     assert told(planned_for(world, seen, accept_downtime=True)) == [("master-1", "readdress-member")]
 
 
@@ -400,7 +405,7 @@ def test_a_single_member_is_listed_at_its_new_address_without_further_consent() 
 def test_a_member_that_failed_to_join_is_removed_with_the_command_that_deploy_names(learner: bool) -> None:
     world = deployed()
     world.more = (MemberInfo(0x77, "", OLD.peer_urls, (), is_learner=learner),)
-    (refusal,) = world.plan().refusals
+    (refusal,) = as_lines(world.plan().refusals)
     given_up = refusal.partition("`nornir-etcd members apply --remove-joining ")[2].partition("`")[0]
     observation = seen(world)
     state = cluster_state(world.cluster, observation)

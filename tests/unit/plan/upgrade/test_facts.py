@@ -18,6 +18,7 @@ from nornir_etcd.plan.upgrade.facts import facts
 from nornir_etcd.plan.upgrade.policy import judge_change
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.unknown import NOT_READ, Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import World, deployed
 from tests.unit.forms.test_joining import SERVICE
 
@@ -184,14 +185,17 @@ def test_the_gate_lets_a_healthy_cluster_through_that_was_seen_in_depth() -> Non
     observation = seen(world, auth=(False, False, False), cluster_version=("3.5.0", "3.5.0", "3.5.0"))
     found = facts(cluster_state(world.cluster, observation), world.expected)
     versions = running_releases(cluster_state(world.cluster, observation))
-    assert judge_change(versions, parse_version("3.5.34"), found).refusals == ()
+    assert as_lines(judge_change(versions, parse_version("3.5.34"), found).refusals) == ()
     assert (
-        judge_change({**versions, "master-2": parse_version("3.4.35")}, parse_version("3.5.33"), found).refusals == ()
+        as_lines(
+            judge_change({**versions, "master-2": parse_version("3.4.35")}, parse_version("3.5.33"), found).refusals
+        )
+        == ()
     )
     unread = facts(cluster_state(world.cluster, seen(world, auth=3 * (NOT_READ,))), world.expected)
-    (refused,) = judge_change(
-        {**versions, "master-2": parse_version("3.4.35")}, parse_version("3.5.33"), unread
-    ).refusals
+    (refused,) = as_lines(
+        judge_change({**versions, "master-2": parse_version("3.4.35")}, parse_version("3.5.33"), unread).refusals
+    )
     assert "found none that could be read: not read; ask with etcdctl --user=nobody:x get x" in refused
 
 

@@ -18,6 +18,7 @@ from nornir_etcd.plan.upgrade.planner import FRESH, judge_upgrade
 from nornir_etcd.plan.upgrade.rollback import by_hand, undo_manifest
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import NOT_READ, Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed, empty_store
 from tests.unit.commands import MEMBERS, ROTATE, UPGRADE, desired_by
 from tests.unit.plan.rollout import End, planned, run
@@ -68,7 +69,7 @@ def refused(world: World, scope: Collection[str] | None = None, *, accept_downti
     """Return the planner's own refusals, without those of preflight."""
     found = world.plan(scope, command=UPGRADE, accept_downtime=accept_downtime)
     assert found.refusals
-    return "\n".join(found.refusals)
+    return "\n".join(as_lines(found.refusals))
 
 
 def step(plan: Plan, name: str) -> Step:
@@ -151,7 +152,7 @@ def test_a_member_that_was_down_before_is_named() -> None:
         "make the member answer first"
     )
     assert [line.partition(":")[0] for line in said[1:]] == ["master-1", "master-2"], "nor could those be stopped"
-    assert "master-3: does not answer a linearizable read" in "\n".join(planned(world).refusals)
+    assert "master-3: does not answer a linearizable read" in "\n".join(as_lines(planned(world).refusals))
 
 
 def test_a_member_that_answers_no_read_is_no_voter_that_stays() -> None:
@@ -161,7 +162,7 @@ def test_a_member_that_answers_no_read_is_no_voter_that_stays() -> None:
     seen.endpoints["master-3"] = seen.endpoints["master-3"]._replace(read_seconds=Unknown("deadline exceeded"))
     world.seen = seen
     assert refused(world).count("quorum would be lost (1 of 3 voters stay, quorum 2: below quorum)") == 2
-    assert any("master-3: does not answer a linearizable read" in text for text in planned(world).refusals)
+    assert any("master-3: does not answer a linearizable read" in text for text in as_lines(planned(world).refusals))
 
 
 @pytest.mark.parametrize(
@@ -319,8 +320,8 @@ def test_a_member_that_crashes_and_is_left_out_stops_the_others_from_being_chang
     world.write(world[1])
     world.crash(world[1])
     found = planned(world, {"master-3"})
-    assert "master-1: version: expected one that can be read" in "\n".join(found.refusals)
-    assert "quorum would be lost (1 of 3 voters stay" in "\n".join(found.refusals)
+    assert "master-1: version: expected one that can be read" in "\n".join(as_lines(found.refusals))
+    assert "quorum would be lost (1 of 3 voters stay" in "\n".join(as_lines(found.refusals))
 
 
 def test_a_container_of_the_former_image_that_the_kubelet_leaves_is_seen_through() -> None:
@@ -445,8 +446,8 @@ def test_every_refusal_and_every_warning_is_reported_once() -> None:
     world.auth = True
     found = world.plan(command=UPGRADE)
     assert len(found.refusals) == 1
-    assert "3.5.32 or later beside 3.6" in found.refusals[0]
-    assert "master-1, master-2, master-3" in found.refusals[0]
+    assert "3.5.32 or later beside 3.6" in as_lines(found.refusals)[0]
+    assert "master-1, master-2, master-3" in as_lines(found.refusals)[0]
     assert sum("the newest patch" in note for note in found.notes) == 2
     assert found.notes[0] == "upgrade path: 3.5.16 -> 3.5.36 -> 3.6.11"
 
@@ -746,6 +747,6 @@ def test_a_cluster_that_only_the_controller_cannot_ask_is_not_called_unhealthy(c
     for name, endpoint in seen.endpoints.items():
         seen.endpoints[name] = endpoint._replace(**nothing)  # type: ignore[arg-type]  # by name
     world.seen = seen
-    assert world.plan(command=command).refusals == (
+    assert as_lines(world.plan(command=command).refusals) == (
         f"example: expected members that answer, found that the controller cannot ask them: {why.reason}",
     )

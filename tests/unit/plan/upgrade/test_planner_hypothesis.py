@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from nornir_etcd.model.manifest import image_of
 from nornir_etcd.plan.step import Plan
 from tests.effort import examples
+from tests.refusal_lines import as_lines
 from tests.unit.builders import World, deployed
 from tests.unit.commands import UPGRADE
 from tests.unit.plan.rollout import End, Kill, lines, planned, run
@@ -146,7 +147,7 @@ def test_a_member_on_which_the_target_never_comes_up_is_put_back_and_the_others_
     world.want(etcd_version=way[0])
     if world.downgrade:
         told = planned(world)
-        assert "cancel it: etcdctl downgrade cancel" in " ".join([*told.refusals, *told.notes])
+        assert "cancel it: etcdctl downgrade cancel" in " ".join([*as_lines(told.refusals), *told.notes])
         assert told.refusals or not told.steps
         world.downgrade = None
     assert through(world, []) == End("done"), "and so does the way back for all"

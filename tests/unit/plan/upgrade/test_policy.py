@@ -17,6 +17,7 @@ from nornir_etcd.etcd.versions import Version, parse_version
 from nornir_etcd.plan.upgrade.facts import Facts, path_text, upgrade_path
 from nornir_etcd.plan.upgrade.policy import judge_change, may_go_back
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -84,7 +85,7 @@ def rules(old: Version, new: Version) -> tuple[str, bool]:
 def test_every_pair_of_releases_is_judged_by_the_rules(old: Version) -> None:
     for new in RELEASES:
         verdict = judge(str(old), str(new))
-        assert (verdict.kind, not verdict.refusals) == rules(old, new), f"{old} to {new}: {verdict.refusals}"
+        assert (verdict.kind, not verdict.refusals) == rules(old, new), f"{old} to {new}: {as_lines(verdict.refusals)}"
 
 
 def test_the_table_sees_every_kind_allowed_and_refused() -> None:
@@ -105,7 +106,7 @@ def test_all_faults_and_warnings_are_one_line_with_a_remedy() -> None:
     )
     for old, new in product(RELEASES, repeat=2):
         verdict = judge_change(dict.fromkeys(NAMES, old), new, dark)
-        for text in (*verdict.refusals, *verdict.warnings):
+        for text in (*as_lines(verdict.refusals), *verdict.warnings):
             assert LINE.fullmatch(text), text
 
 
@@ -142,23 +143,26 @@ def test_members_that_nobody_has_moved_have_not_begun() -> None:
 def test_members_too_far_apart_for_one_cluster_are_refused() -> None:
     verdict = judge("3.4.23 3.5.36 3.6.17", "3.6.17")
     assert (verdict.kind, verdict.stages) == ("unclear", ())
-    assert "neighbouring minors, found 3.4.23 on node-1; 3.5.36 on node-2; 3.6.17 on node-3" in verdict.refusals[0]
+    assert (
+        "neighbouring minors, found 3.4.23 on node-1; 3.5.36 on node-2; 3.6.17 on node-3"
+        in as_lines(verdict.refusals)[0]
+    )
 
 
 def test_a_mix_may_not_continue_to_the_minor_after_next() -> None:
     verdict = judge("3.6.17 3.5.36 3.5.36", "3.7.4")
-    assert "one minor at a time" in verdict.refusals[0]
+    assert "one minor at a time" in as_lines(verdict.refusals)[0]
     assert verdict.path == "3.5.36 -> 3.6.17 -> 3.7.4"
 
 
 def test_the_member_below_the_floor_is_named_and_the_others_are_not() -> None:
-    refused = judge("3.5.36 3.5.31 3.5.31", "3.6.17").refusals
+    refused = as_lines(judge("3.5.36 3.5.31 3.5.31", "3.6.17").refusals)
     assert len(refused) == 1
     assert refused[0].startswith("node-2, node-3: expected 3.5.32 or later beside 3.6, found 3.5.31: ")
 
 
 def test_a_floor_lists_every_reason_that_counts() -> None:
-    (refused,) = judge("3.5.25", "3.6.17").refusals
+    (refused,) = as_lines(judge("3.5.25", "3.6.17").refusals)
     assert "etcd#20967" in refused
     assert "etcd#19557" not in refused
 
@@ -173,7 +177,7 @@ def test_a_mix_below_the_floor_may_be_taken_back() -> None:
 )
 def test_a_release_that_loses_data_or_may_not_start_is_refused_with_the_one_to_use(expected: str, use: str) -> None:
     version = parse_version(expected)
-    (refused,) = judge(str(version._replace(patch=20)), expected).refusals
+    (refused,) = as_lines(judge(str(version._replace(patch=20)), expected).refusals)
     assert refused.endswith(f"; choose {use} or later")
     assert not judge(expected, expected).refusals
 
@@ -193,7 +197,7 @@ def test_a_member_whose_version_is_not_known_stops_everything() -> None:
     new = parse_version("3.6.17")
     for expected in (old, new):
         verdict = judge_change({"node-1": old, "node-2": old, "node-3": DARK}, expected, calm(expected))
-        assert [text for text in verdict.refusals if text.startswith("node-3: version: ")]
+        assert [text for text in as_lines(verdict.refusals) if text.startswith("node-3: version: ")]
 
 
 @pytest.mark.parametrize("running", [{}, dict.fromkeys(NAMES, DARK)])
@@ -207,13 +211,20 @@ def test_a_cluster_of_which_nothing_is_known_is_refused(running: Mapping[str, Un
 def test_a_release_whose_rules_are_not_known_is_refused(version: str) -> None:
     for running, expected in product((version, "3.4.23", "3.7.4"), repeat=2):
         if version in (running, expected):
-            assert any(f"found {version}" in text for text in judge(running, expected).refusals), (running, expected)
+            assert any(f"found {version}" in text for text in as_lines(judge(running, expected).refusals)), (
+                running,
+                expected,
+            )
 
 
 @pytest.mark.parametrize(("auth", "refused"), [(False, False), (True, True), (DARK, True)])
 def test_no_step_between_3_4_and_3_5_with_authentication(auth: bool | Unknown, refused: bool) -> None:
     for running in ("3.4.23", "3.5.36 3.4.23 3.4.23"):
-        found = [text for text in judge(running, "3.5.36", auth=auth).refusals if text.startswith("authentication: ")]
+        found = [
+            text
+            for text in as_lines(judge(running, "3.5.36", auth=auth).refusals)
+            if text.startswith("authentication: ")
+        ]
         assert bool(found) == refused
     assert not judge("3.5.36", "3.6.17", auth=auth).refusals
     assert not judge("3.4.22", "3.4.23", auth=auth).refusals
@@ -244,7 +255,7 @@ def test_no_step_to_3_6_on_data_of_the_v2_api(clean: Any, flags: Any, *, refused
     verdict = judge(
         "3.6.17 3.5.36 3.5.36", "3.6.17", v2_clean={"node-2": clean, "node-3": True}, present_flags={"node-2": flags}
     )
-    assert [text.split(":")[0] for text in verdict.refusals] == ["node-2"] * refused
+    assert [text.split(":")[0] for text in as_lines(verdict.refusals)] == ["node-2"] * refused
     assert [text.split(":")[0] for text in verdict.warnings if "v2 store" in text] == ["node-2"] * warned
 
 
@@ -272,7 +283,7 @@ def test_a_downgrade_that_is_enabled_is_finished_or_cancelled_first(
     verdict = judge(running, expected, downgrade=parse_version(told) if told else None)
     assert verdict.kind == kind
     assert bool(verdict.refusals) == refused, verdict.refusals
-    assert all(text.startswith("downgrade: ") for text in verdict.refusals)
+    assert all(text.startswith("downgrade: ") for text in as_lines(verdict.refusals))
 
 
 def test_whether_a_downgrade_is_enabled_must_be_known_for_an_upgrade_and_is_warned_of_elsewhere() -> None:
@@ -293,7 +304,7 @@ def test_a_step_is_not_taken_back_on_storage_or_protocol_that_was_turned() -> No
     turned_back = judge(
         mix, "3.5.36", storage={"node-1": parse_version("3.5.0")}, cluster_version=parse_version("3.5.0")
     )
-    assert (turned_back.refusals, turned_back.warnings) == ((), ())
+    assert (as_lines(turned_back.refusals), turned_back.warnings) == ((), ())
     assert any("storage version" in text for text in judge(mix, "3.5.36").warnings)
 
 
@@ -344,7 +355,7 @@ def test_an_upgrade_away_from_a_release_that_loses_data_advises_comparing_the_me
 def test_flags_that_the_target_release_does_not_know_are_refused_once_for_all_members() -> None:
     flags = {"experimental-corrupt-check-time": "1h"}
     assert not judge("3.5.36", "3.6.17", expected_flags=dict.fromkeys(NAMES, flags)).refusals
-    (refused,) = judge("3.6.17", "3.7.4", expected_flags=dict.fromkeys(NAMES, flags)).refusals
+    (refused,) = as_lines(judge("3.6.17", "3.7.4", expected_flags=dict.fromkeys(NAMES, flags)).refusals)
     assert refused == (
         "node-1, node-2, node-3: --experimental-corrupt-check-time: expected flags that etcd 3.7.4 knows, "
         "found one that was removed in 3.7.0; write corrupt-check-time in its place"
@@ -363,7 +374,7 @@ def test_flags_of_which_nothing_is_known_are_a_warning() -> None:
 def test_the_gate_shows_the_stages_of_what_it_refuses() -> None:
     verdict = judge("3.4.23", "3.6.17", known="3.5.34")
     assert verdict.path == "3.4.23 -> 3.5.34 -> 3.6.17"
-    assert any(verdict.path in text for text in verdict.refusals)
+    assert any(verdict.path in text for text in as_lines(verdict.refusals))
 
 
 # Going back.
@@ -436,7 +447,7 @@ def test_knowing_less_never_lets_more_through(running: list[Version], to: Versio
     members = dict(zip(NAMES, running, strict=False))
     known = judge_change(members, to, calm(to))
     dark = judge_change(members, to, Facts(expected_flags=calm(to).expected_flags))
-    assert set(known.refusals) <= set(dark.refusals)
+    assert set(as_lines(known.refusals)) <= set(as_lines(dark.refusals))
     assert set(known.warnings) <= set(dark.warnings)
     blind = judge_change({**members, NAMES[0]: DARK}, to, calm(to))
     assert blind.refusals
@@ -448,7 +459,7 @@ def test_each_stage_is_a_change_that_is_let_through(from_: Version, to: Version,
     # The last release is the operator's own choice: whether it may be run is not for the way to say.
     for old, new in pairwise(path[:-1] if from_ > to or versions.known_bad(to) else path):
         verdict = judge_change(dict.fromkeys(NAMES, old), new, calm(new), known)
-        assert verdict.refusals == (), path_text(path)
+        assert as_lines(verdict.refusals) == (), path_text(path)
     assert not path or (path[0], path[-1]) == (from_, to)
     assert list(path) in (sorted(path), sorted(path, reverse=True))
 
@@ -456,7 +467,7 @@ def test_each_stage_is_a_change_that_is_let_through(from_: Version, to: Version,
 @given(any_release, any_release)
 def test_a_finished_change_changes_nothing_more(old: Version, new: Version) -> None:
     verdict = judge_change(dict.fromkeys(NAMES, new), new, calm(new))
-    assert (verdict.kind, verdict.started, verdict.refusals) == ("none", False, ())
+    assert (verdict.kind, verdict.started, as_lines(verdict.refusals)) == ("none", False, ())
     assert verdict.stages == (new,)
     begun = judge_change({NAMES[0]: new, NAMES[1]: old}, new, calm(new))
     whole = judge_change({NAMES[0]: old, NAMES[1]: old}, new, calm(new))
