@@ -16,6 +16,7 @@ from nornir_etcd.observe.member import NO_CERTIFICATE
 from nornir_etcd.plan.access import tls_refusal
 from nornir_etcd.report.model import Finding
 from nornir_etcd.run.preflight import Preflight
+from tests.refusal_lines import as_line
 from tests.unit.builders import deployed, make_cluster
 from tests.unit.checks.seen import ADVICE, CRITICAL, OK, WARNING, evidence
 from tests.unit.commands import (
@@ -120,7 +121,7 @@ def test_advice_says_if_its_command_is_refused() -> None:
 def refusal_of(command: Command, cluster: Cluster) -> str:
     """Return why a command does not work on a cluster with its kind of TLS."""
     remedy = (command.preflight or Preflight()).without_tls
-    return "" if remedy is None else tls_refusal(cluster, "it", remedy)
+    return "" if remedy is None else as_line(tls_refusal(cluster, "it", remedy))
 
 
 @pytest.mark.parametrize("command", [CERTS, DEPLOY, MEMBERS, RESTORE, RECOVER, UPGRADE, APISERVERS, ROTATE])

@@ -21,6 +21,7 @@ from nornir_etcd.model.observation import HostObservation, Process
 from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.plan.deployment import origin
 from nornir_etcd.settings import HostVariables
+from tests.refusal_lines import as_line
 from tests.unit.program import ROOT
 from tests.unit.texts.test_unit import KUBESPRAY
 
@@ -224,14 +225,14 @@ def test_a_member_whose_host_has_another_address_gets_it_everywhere() -> None:
     """Also in the annotation by which kubeadm finds its members."""
     text = (ROOT / "tests/data/kubeadm/etcd.yaml").read_text()
     found = member(text, etcd_address="10.90.0.99")
-    assert "etcd_address: expected 10.90.0.11" in origin.mismatch(found), "the inventory may be wrong"
+    assert "etcd_address: expected 10.90.0.11" in as_line(origin.mismatch(found)), "the inventory may be wrong"
     for held, result in (
         ({"10.90.0.99"}, text.replace("10.90.0.11", "10.90.0.99")),
         ({"10.90.0.99", "10.90.0.11"}, text),
     ):
         seen = replace(found, host=replace(found.host, addresses=frozenset(held)))
         assert kept(seen) == result
-        assert ("etcd_address" in origin.mismatch(seen)) == (result == text)
+        assert ("etcd_address" in as_line(origin.mismatch(seen))) == (result == text)
 
 
 @pytest.mark.parametrize("flag", ["advertise-client-urls", "listen-client-urls", "listen-peer-urls"])

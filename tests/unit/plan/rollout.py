@@ -16,7 +16,7 @@ from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.planner import judge_upgrade, unfinished
 from nornir_etcd.plan.upgrade.rollback import undo_manifest
-from tests.refusal_lines import as_lines
+from tests.refusal_lines import as_line, as_lines
 from tests.unit.builders import NOW, STARTING
 from tests.unit.commands import UPGRADE, desired_by
 
@@ -59,7 +59,7 @@ def planned(
     begun = unfinished(desired, state)
     verdict = judge_upgrade(desired, state, begun)
     findings = list(upgrade.upgrade_findings(ClusterFacts(state, {}, NOW), begun, started=verdict.started))
-    refused = (*as_lines(found.refusals), *upgrade.upgrade_refusals(findings))
+    refused = (*found.refusals, *upgrade.upgrade_refusals(findings))
     return Plan(refusals=refused, notes=found.notes) if refused else found
 
 
@@ -95,7 +95,7 @@ def _refused(world: World, step: Step, *, accept_downtime: bool) -> str:
     if not step.disruptive:
         return ""
     state = world.state
-    if reason := stop_refusal(state.member(step.host), state, accept_downtime=accept_downtime):
+    if reason := as_line(stop_refusal(state.member(step.host), state, accept_downtime=accept_downtime)):
         return reason
     if state.life != "live":
         return f"{step.host}: no quorum"

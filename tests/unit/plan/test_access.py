@@ -15,6 +15,7 @@ from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.run.preflight import Preflight
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_line
 from tests.unit.builders import ABSENT, deployed
 from tests.unit.checks.seen import CRITICAL, endpoint, findings
 from tests.unit.commands import (
@@ -71,9 +72,9 @@ def state_of(world: World) -> ClusterState:
 def test_every_change_but_of_certificates_is_refused_with_the_cause(refusal: Denial, stopped: int) -> None:
     state = state_of(refusing(refusal, stopped))
     for command in (DEPLOY, ROTATE, UPGRADE, MEMBERS, RESTORE, BACKUP, RECOVER, APISERVERS, MAINTAIN, MOVE_LEADER):
-        assert access_refusal(state, command, Plan()) == f"example: {refusal.fault}"
+        assert as_line(access_refusal(state, command, Plan())) == f"example: {refusal.fault}"
     for command in (CERTS, command_of("certs")):
-        assert access_refusal(state, command, Plan()) == ""
+        assert as_line(access_refusal(state, command, Plan())) == ""
     judgement = judge_stop(Question("machine", state, "master-1"), accept_unknown=True)
     assert not judgement.safe
     assert str(refusal.fault) in judgement.reason
@@ -89,8 +90,8 @@ def test_members_that_refuse_have_not_lost_their_quorum(refusal: Denial, stopped
 
 def test_refused_handshakes_keep_the_data_and_let_deploy_renew_the_certificates() -> None:
     state = state_of(refusing(TLS))
-    assert "it has expired" in access_refusal(state, RESTORE, Plan())
-    assert "it has expired" in access_refusal(state, RECOVER, Plan())
+    assert "it has expired" in as_line(access_refusal(state, RESTORE, Plan()))
+    assert "it has expired" in as_line(access_refusal(state, RECOVER, Plan()))
     assert not access_refusal(state, DEPLOY, Plan())
 
 
@@ -110,7 +111,7 @@ def test_no_repair_begins_that_only_root_could_finish() -> None:
     endpoint(world, "master-1", refusal=NO_USER)
     repair = world.plan(command=MEMBERS)
     assert repair.steps
-    assert access_refusal(state_of(world), MEMBERS, repair) == f"example: {NO_USER.fault}"
+    assert as_line(access_refusal(state_of(world), MEMBERS, repair)) == f"example: {NO_USER.fault}"
     assert not access_refusal(state_of(world), MEMBERS, Plan())
 
 

@@ -20,6 +20,7 @@ from nornir_etcd.plan.deployment.edits import READING, join_refusals
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.texts.process import ON_THE_HOST
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.commands import CERTS, DEPLOY, MAINTAIN, MEMBERS, MOVE_LEADER, RESTORE, UPGRADE, desired_by
 from tests.unit.rendered import expected_text
@@ -73,7 +74,7 @@ def desired(state: ClusterState, command: Command) -> Desired:
 def refusals(state: ClusterState, command: Command) -> list[str]:
     """Return why a command is refused before it is planned."""
     with patch.object(guards, "origin_refusals", return_value=[]):  # these hosts only show how etcd is started
-        return [line for guard in command.plans.refuses for line in guard(desired(state, command), state)]
+        return [line for guard in command.plans.refuses for line in as_lines(guard(desired(state, command), state))]
 
 
 def test_a_script_only_stops_a_command_that_changes_its_flags() -> None:
@@ -168,7 +169,7 @@ def test_a_broken_configuration_file_is_a_refusal_and_no_error() -> None:
 def before_joining(state: ClusterState, host: str) -> list[str]:
     """Return why a plan is refused in which a host joins."""
     planned = Plan(waves=((Step(host, Action.ADD_LEARNER, "joins"),),))
-    return list(join_refusals(planned, desired(state, MEMBERS), state))
+    return list(as_lines(join_refusals(planned, desired(state, MEMBERS), state)))
 
 
 def test_no_member_is_touched_whose_text_cannot_join_again() -> None:

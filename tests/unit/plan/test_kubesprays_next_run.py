@@ -14,6 +14,7 @@ from nornir_etcd.model.in_place import kept
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.plan.deployment.other_tools import former_files, notes_on_keys, program_refusals, tool_notes
 from nornir_etcd.unknown import Unknown
+from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.commands import UPGRADE, desired_by
 from tests.unit.forms.test_in_place import member
@@ -58,14 +59,14 @@ def test_an_etcd_that_shares_the_program_is_named_and_never_more_than_a_minor_re
 ) -> None:
     one, expected = change(etcd_version="3.6.17")
     one.host.beside["etcd-events.service"] = runs
-    refusal = "\n".join(program_refusals([one], expected))
+    refusal = "\n".join(as_lines(program_refusals([one], expected)))
     assert ("etcd-events.service starts the same program and runs etcd" in refusal) == refused
     assert "run `systemctl restart etcd-events.service` on one host after another" in "\n".join(
         tool_notes([one], expected)
     )
     one, expected = change(etcd_snapshot_count=5000)
     one.host.beside["etcd-events.service"] = "3.4.23"
-    assert not list(program_refusals([one], expected))
+    assert not list(as_lines(program_refusals([one], expected)))
 
 
 def names(found: Others, host: str = "node3", **changes: object) -> set[str]:

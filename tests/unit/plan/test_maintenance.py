@@ -22,7 +22,7 @@ from nornir_etcd.plan.members.leaders import Leaders, spread
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
-from tests.refusal_lines import as_lines
+from tests.refusal_lines import as_line, as_lines
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import endpoint, found, host, status
 from tests.unit.commands import MAINTAIN, MOVE_LEADER, desired_by, plan_of
@@ -182,8 +182,8 @@ def test_a_cluster_that_is_not_well_is_not_changed_even_with_a_quorum_to_spare(p
     (refusal,) = as_lines(planned(world).refusals)
     assert refusal.startswith(f"example: not maintained: {problem}; ")
     for action in (Action.COMPACT, Action.DEFRAGMENT, Action.DISARM_NOSPACE):
-        assert problem in step_refusal(
-            Step("master-1", action, ""), cluster_state(world.cluster, world.seen), desired(world)
+        assert problem in as_line(
+            step_refusal(Step("master-1", action, ""), cluster_state(world.cluster, world.seen), desired(world))
         )
 
 
@@ -215,7 +215,7 @@ def test_a_full_database_is_saved_compacted_and_defragmented_before_the_alarm_en
     assert ids(world, OwnBackups((NOW,))) == [*COMPACTION, *IN_TURN, "master-2/disarm-nospace"]
     assert {step.revision for step in planned(world).steps if step.action in {"compact", "defragment"}} == {5000}
     assert "select all" in as_lines(planned(world, scope=frozenset({"master-1"})).refusals)[0]
-    stays = step_refusal(planned(world).steps[-1], cluster_state(world.cluster, world.seen), desired(world))
+    stays = as_line(step_refusal(planned(world).steps[-1], cluster_state(world.cluster, world.seen), desired(world)))
     assert stays.startswith("master-1: the alarm stays: expected a database below 1843 MiB, found 2048 MiB")
 
 

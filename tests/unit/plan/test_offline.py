@@ -17,7 +17,7 @@ from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, step_r
 from nornir_etcd.plan.data.offline import stop_obstacle
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
-from tests.refusal_lines import as_lines
+from tests.refusal_lines import as_line, as_lines
 from tests.unit.builders import NOW, World, deployed, more_authorities
 from tests.unit.checks.seen import found, host
 from tests.unit.plan.test_maintenance import COMPACTION, IN_TURN, QUOTA, cluster, desired, ids, planned
@@ -34,7 +34,7 @@ def old(*, full: bool = False, size: int = 3, **data: object) -> World:
 
 def obstacle(world: World, text: str | None) -> str:
     member = cluster_state(world.cluster, world.seen).member("master-1")
-    return stop_obstacle(member, None if text is None else StartReading.parse(text))
+    return as_line(stop_obstacle(member, None if text is None else StartReading.parse(text)))
 
 
 def test_free_space_is_only_worth_a_restart_if_that_is_asked_and_a_backup_comes_first() -> None:
@@ -70,7 +70,7 @@ def test_one_member_that_may_not_start_again_refuses_a_whole_repair_but_not_the_
 def test_a_member_that_went_back_to_an_old_release_since_the_plan_is_not_defragmented_while_it_runs() -> None:
     world = old(full=True)
     step = Step("master-1", Action.DEFRAGMENT, "")
-    assert "another release" in step_refusal(step, cluster_state(world.cluster, world.seen), desired(world))
+    assert "another release" in as_line(step_refusal(step, cluster_state(world.cluster, world.seen), desired(world)))
 
 
 @pytest.mark.parametrize(

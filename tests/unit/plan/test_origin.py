@@ -85,7 +85,9 @@ def test_data_of_another_volume_is_not_looked_for_at_its_former_path(command: Co
     world[2].manifest = re.sub(r"(\n +path: .?)/var/lib/etcd", r"\1/data/etcd", world[2].manifest)
     expected = "etcd_data_dir: expected /data/etcd, the data directory of its etcd, found /var/lib/etcd; correct it"
     assert as_lines(world.plan(command=command).refusals) == (f"master-2: {expected}",)
-    assert list(data_directory.data_refusals(world.state.member("master-2"), world.state)) == [f"master-2: {expected}"]
+    assert list(as_lines(data_directory.data_refusals(world.state.member("master-2"), world.state))) == [
+        f"master-2: {expected}"
+    ]
     assert not world.plan(command=CERTS).refusals  # they must not expire meanwhile
 
 
@@ -178,9 +180,9 @@ def test_data_of_another_user_are_no_fault_unless_the_template_forbids_them() ->
     hosts: dict[str, HostObservation] = observation.hosts
     hosts["master-1"] = replace(hosts["master-1"], data_owners=frozenset({0, 999}))
     expected = {"master-1": world.expected["master-1"]}
-    assert not list(data_directory.ownership_refusals(cluster_state(world.cluster, observation), expected))
+    assert not list(as_lines(data_directory.ownership_refusals(cluster_state(world.cluster, observation), expected)))
     stricter = {"master-1": expected["master-1"].replace("        add:\n        - DAC_OVERRIDE\n", "")}
-    (refused,) = data_directory.ownership_refusals(cluster_state(world.cluster, observation), stricter)
+    (refused,) = as_lines(data_directory.ownership_refusals(cluster_state(world.cluster, observation), stricter))
     assert "user ID 999 owns files that etcd could not read as user ID 0; add DAC_OVERRIDE" in refused
 
 

@@ -122,7 +122,7 @@ def test_members_that_could_be_started_are_started_instead() -> None:
     world = lost(3, 1, 2)
     found = planned(world, {1: disk(world, 4, 31), 2: disk(world, 4, 30)})
     fault = "example: a quorum still has its data (master-1, master-2)"
-    assert as_lines(found.refusals) == (f"{fault}: start it with `nornir-etcd deploy`, and nothing is lost",)
+    assert as_lines(found.refusals) == (f"{fault}; start it with `nornir-etcd deploy`, and nothing is lost",)
 
 
 def test_members_that_an_interrupted_run_has_stopped_are_started_again_if_they_are_a_quorum() -> None:

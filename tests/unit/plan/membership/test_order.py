@@ -470,7 +470,7 @@ def test_a_dead_member_that_the_inventory_has_counts_as_lost_and_stays(holds: Da
 
 
 def refused(hosts: Sequence[Host], entries: Sequence[LiveMember], leaving: Sequence[Host] = ()) -> str:
-    return next(step.refusal for step in sequence(hosts, entries, leaving)[1] if step.refusal)
+    return next(str(step.refusal) for step in sequence(hosts, entries, leaving)[1] if step.refusal)
 
 
 def test_a_member_of_which_nothing_is_known_goes_before_one_that_is_healthy() -> None:

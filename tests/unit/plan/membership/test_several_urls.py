@@ -27,7 +27,6 @@ from nornir_etcd.plan.live import LiveMember
 from nornir_etcd.plan.members.differences import member_differences
 from nornir_etcd.plan.ports import is_blocked
 from nornir_etcd.settings import HostVariables
-from tests.refusal_lines import as_lines
 from tests.unit.builders import deployed
 from tests.unit.rendered import expected_text
 
@@ -122,7 +121,7 @@ def test_a_healthy_member_needs_no_change_by_whichever_address_it_is_known(shape
     for address in map(host_in, urls(shape, 11)):
         member = host(shape, 11, address=address)
         found = differences(member, entry(shape, 11))
-        assert (found.changes, as_lines(found.refusals), found.notes) == ([], [], [])
+        assert (found.changes, found.refusals, found.notes) == ([], [], [])
         assert text_of(member) == member.manifest
         assert advertised_address(member.manifest or "", address) == address
 
@@ -179,7 +178,7 @@ def test_an_ipv6_address_is_not_found_in_a_longer_one() -> None:
 
 def test_a_repair_is_refused_if_the_host_lacks_the_second_address() -> None:
     member = host(DUAL, 12, has="manifest", addresses=frozenset({"192.0.2.12"}))
-    (refusal,) = as_lines(differences(member, entry(DUAL, 12, healthy=False)).refusals)
+    (refusal,) = differences(member, entry(DUAL, 12, healthy=False)).refusals
     assert "is to listen at 2001:db8::12, which its host does not have" in refusal.reason
 
 

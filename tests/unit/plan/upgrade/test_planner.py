@@ -18,7 +18,7 @@ from nornir_etcd.plan.upgrade.planner import FRESH, judge_upgrade
 from nornir_etcd.plan.upgrade.rollback import by_hand, undo_manifest
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import NOT_READ, Unknown
-from tests.refusal_lines import as_lines
+from tests.refusal_lines import as_line, as_lines
 from tests.unit.builders import NOW, World, deployed, empty_store
 from tests.unit.commands import MEMBERS, ROTATE, UPGRADE, desired_by
 from tests.unit.plan.rollout import End, planned, run
@@ -273,7 +273,9 @@ def test_a_downgrade_that_was_interrupted_is_finished_without_naming_the_release
     world.carry_out(planned(world), waves=2)
     world.names_version = False
     assert world.downgrade == Version(3, 6, 0)
-    assert downgrade_refusal(world.state).endswith("; run `nornir-etcd upgrade --to 3.6.17-0` to finish the downgrade")
+    assert as_line(downgrade_refusal(world.state)).endswith(
+        "; run `nornir-etcd upgrade --to 3.6.17-0` to finish the downgrade"
+    )
     assert run(world) == End("done")
     assert {node.version for node in world.nodes.values()} == {"3.6.17"}
 

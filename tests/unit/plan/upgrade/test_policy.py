@@ -397,7 +397,7 @@ def test_old_binaries_start_again_only_beside_a_member_of_the_old_minor(
 ) -> None:
     refused = may_go_back(parse_version(from_), parse_version(to), still_on_old=still_on_old)
     assert (refused is None) == may
-    assert refused is None or LINE.fullmatch(refused)
+    assert refused is None or LINE.fullmatch(str(refused))
 
 
 def test_the_rollback_that_etcd_offers_is_named_if_there_is_one() -> None:
