@@ -164,8 +164,8 @@ def test_a_pod_with_a_configuration_file_is_only_refused_if_a_setting_differs() 
 )
 def test_an_inventory_that_does_not_match_is_refused_with_the_variable(data: dict[str, Any], told: str) -> None:
     found = member(KUBEADM, **data)
-    reason = str(origin.mismatch(found) or origin.data_elsewhere(found) or "")
-    assert reason.startswith(told)
+    fault = origin.mismatch(found) or origin.data_elsewhere(found)
+    assert (fault.reason if fault else "").startswith(told)
     assert bool(reason) == bool(told)
 
 

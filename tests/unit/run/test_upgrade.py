@@ -504,4 +504,4 @@ def test_nothing_is_changed_without_the_locks(
     monkeypatch.setattr(changes, "cluster_locks", refuse)
     report = run_whole()
     assert (report.outcome, report.plan) == ("refused", [])
-    assert as_lines(report.refusals) == ["example: another run has the locks"]
+    assert report.refusals == ["example: another run has the locks"]
