@@ -305,7 +305,7 @@ def test_the_other_cluster_on_a_machine_is_asked_locked_and_awaited(
     @runbook
     def restart(run: Run) -> None:
         for member in run.one_at_a_time():
-            answers.append(nornir_etcd.move_leader(nr, leader="events-node-2").clusters[0].outcome)
+            answers.append(nornir_etcd.move_leader(nr, leader="events-node-1").clusters[0].outcome)
             member.run(task=shell, command="systemctl restart --no-block etcd etcd-events; sleep 1")
 
     with two_clusters(systemd_lab, tmp_path) as workspace:
