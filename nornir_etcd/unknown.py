@@ -1,7 +1,10 @@
 """A value that was not or could not be read. It never counts as absent or as good."""
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TypeVar, Union
+
+from nornir_etcd.exceptions import NornirEtcdError
 
 T = TypeVar("T")
 
@@ -18,3 +21,11 @@ Maybe = Union[T, Unknown]  # noqa: UP007 - a generic alias with a TypeVar needs 
 NOT_READ = Unknown("not read")
 NOT_ASKED = "not asked"
 """The start of `MemberReport.ssh` if a host was deliberately not read. Stored reports have it, so it cannot change."""
+
+
+def maybe(read: Callable[[], Maybe[T]]) -> Maybe[T]:
+    """Return the value that `read` returns; if it fails, an unknown value with the reason."""
+    try:
+        return read()
+    except NornirEtcdError as error:
+        return Unknown(str(error))

@@ -1,6 +1,6 @@
 """Connects to a member with gRPC, with given certificate files and to a given target.
 
-Nornir's connection `etcd` is `nornir_etcd.observe.connect.EtcdOfHost`, which finds both.
+Nornir's connection `etcd` is `nornir_etcd.connect.plugin.EtcdOfHost`, which finds both.
 """
 
 from __future__ import annotations

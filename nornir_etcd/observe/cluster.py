@@ -19,8 +19,9 @@ from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state, without_replaced
 from nornir_etcd.observe.connect import reroute
+from nornir_etcd.observe.examination import observe_deeper, unexamined
 from nornir_etcd.observe.host import observe_host
-from nornir_etcd.observe.member import observe_deeper, observe_endpoint, silent, unexamined, wants_tunnel
+from nornir_etcd.observe.member import observe_endpoint, silent, wants_tunnel
 from nornir_etcd.observe.metrics import observe_metrics
 from nornir_etcd.unknown import NOT_ASKED, Unknown
 

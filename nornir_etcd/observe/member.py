@@ -1,30 +1,21 @@
 """Queries a member: its ports, its certificates, its status and its knowledge of the cluster.
 
-`examine` runs additional queries that take longer or are rarely needed.
+`observe.examination` has the queries that take longer or are rarely needed.
 """
 
-import json
 import logging
-from collections.abc import Mapping
-from contextlib import suppress
 from functools import partial
-from http import HTTPStatus
 
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
-from nornir_etcd.etcd.answers import HashKv, Probes, Scrape
+from nornir_etcd.connect.route import DIRECT_SHARE, Route, disconnect, reroute
 from nornir_etcd.etcd.transport import Port
-from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
 from nornir_etcd.etcd_client import scheme, tls
 from nornir_etcd.etcd_client.access import refusal_in, root_refusal
-from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
-from nornir_etcd.etcd_client.https import HttpAnswer
 from nornir_etcd.exceptions import (
     EtcdError,
-    EtcdRefused,
-    EtcdTimeout,
     EtcdTlsError,
     EtcdUnreachable,
     NornirEtcdError,
@@ -33,21 +24,12 @@ from nornir_etcd.exceptions import (
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.observation import EndpointObservation
-from nornir_etcd.observe.connect import LOOK_SHARE, Route, connection_extras, disconnect, maybe, reroute
-from nornir_etcd.observe.metrics import METRICS_PATH, measured, scrape
+from nornir_etcd.observe.examination import examine
 from nornir_etcd.ssh.tunnel import opened_tunnel
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 NO_PEER_PORT = Unknown("not checked: only client endpoints are known")
 NO_CERTIFICATE = Unknown("the port has no certificate that anybody verifies")
-VERSION_PATH = "/version"
-"""Every release answers this path, even without a quorum (server/etcdserver/api/etcdhttp/version.go)."""
-
-HASHED_BYTES = 50 * 2**20
-"""For each of these many bytes of database, a member gets one more second to compute its hash."""
-NO_ANSWER = 0
-"""Replaces an HTTP status if the path was requested and no response came in time."""
-REFUSED = Unknown("not asked: the client port refuses connections")
 READS = 3
 """Maximum reads to measure their latency. A single slow one may be chance."""
 
@@ -82,32 +64,6 @@ def observe_endpoint(task: Task, cluster: Cluster, *, tunnel: bool = True, deep:
     return Result(task.host, result=endpoint, severity_level=logging.DEBUG)
 
 
-def observe_deeper(
-    task: Task,
-    cluster: Cluster,
-    *,
-    endpoints: Mapping[str, EndpointObservation],
-    revision: int | None,
-    earlier: Mapping[str, Scrape] | None,
-) -> EndpointObservation:
-    """Run the queries of `examine` on an observed member, through the same connection.
-
-    Args:
-        task: the Nornir task.
-        cluster: the host's cluster.
-        endpoints: the previous observations, by host name.
-        revision: hash the keys up to this revision, which all members have; None if there is none.
-        earlier: earlier scrapes of the metrics, by host name; None if the disk is not measured.
-
-    Returns:
-        The previous observation with the additional values.
-    """
-    host = task.host
-    member = cluster.member(host.name)
-    route = Route(host, task.nornir.config, member, opened_tunnel(host))
-    return examine(endpoints[host.name], route, revision, (earlier or {}).get(host.name), measure=earlier is not None)
-
-
 def wants_tunnel(member: Member, endpoint: EndpointObservation) -> bool:
     """Whether the member may answer through its host's SSH session."""
     is_silent = isinstance(endpoint.client_port, Unknown) or isinstance(endpoint.peer_port, Unknown)
@@ -119,7 +75,7 @@ def query_member(route: Route) -> EndpointObservation:
     disconnect(route.host)
     member = route.member
     is_quick = route.tunnel is None and member.settings.etcd_via == "auto"
-    seconds = route.timeout * LOOK_SHARE if is_quick else route.timeout
+    seconds = route.timeout * DIRECT_SHARE if is_quick else route.timeout
     client_port, served_client = _check_port(route, "client", seconds)
     if is_quick and isinstance(client_port, Unknown) and member.peer_port is not None:
         reason = Unknown(f"not looked at, since port {member.client_port} does not answer")
@@ -218,7 +174,7 @@ def _query(route: Route) -> EndpointObservation:
         if is_cut_off and (refusal := _scheme_refusal(route)):
             return _refused(silent(Unknown(refusal.error)), refusal)
         endpoint = EndpointObservation(status=Unknown(str(error)), is_other_server=error.is_other_server)
-        refusal = refusal_in(error, _certificate(route))
+        refusal = refusal_in(error, route.certificate)
         if refusal is not None and refusal.cause != "tls":  # the read shows whether that lasts
             endpoint = _refused(endpoint, refusal)
     member_list = partial(rpc.member_list, client, timeout=timeout)
@@ -234,7 +190,7 @@ def _query(route: Route) -> EndpointObservation:
         members = status if isinstance(status, Unknown) else maybe(lambda: member_list(linearizable=False))
         return endpoint._replace(members=members)
     if is_denied and endpoint.refusal is None:
-        endpoint = endpoint._replace(refusal=root_refusal(client, _certificate(route), timeout=timeout))
+        endpoint = endpoint._replace(refusal=root_refusal(client, route.certificate, timeout=timeout))
     return endpoint._replace(
         read_seconds=seconds,
         members=maybe(lambda: member_list(linearizable=True)),
@@ -245,7 +201,7 @@ def _query(route: Route) -> EndpointObservation:
 def _without_read(endpoint: EndpointObservation, route: Route, error: NornirEtcdError) -> EndpointObservation:
     """Return the observation of a member whose read has failed."""
     reason = Unknown(str(error))
-    refusal = refusal_in(error, _certificate(route))
+    refusal = refusal_in(error, route.certificate)
     endpoint = endpoint._replace(read_seconds=reason, alarms=reason)
     if isinstance(error, (EtcdTlsError, RemoteError)):
         return endpoint._replace(blind=reason, refusal=refusal)
@@ -257,129 +213,9 @@ def _refused(endpoint: EndpointObservation, refusal: Denial) -> EndpointObservat
     return endpoint._replace(refusal=refusal, blind=Unknown(str(refusal.fault)))
 
 
-def _certificate(route: Route) -> str | None:
-    """Return the path of the client certificate with which a member is asked; None if there is none."""
-    path = connection_extras(route.host, route.member).get("cert")
-    return str(path) if path else None
-
-
 def silent(cause: object) -> EndpointObservation:
     """Return the observation of a member that was not queried, with the cause if it is an unknown value."""
     reason = cause if isinstance(cause, Unknown) else Unknown("not asked")
     return EndpointObservation(
         served_client=reason, served_peer=reason, read_seconds=reason, status=reason, members=reason, alarms=reason
     )
-
-
-def examine(
-    endpoint: EndpointObservation,
-    route: Route,
-    revision: int | None,
-    first: Scrape | None = None,
-    *,
-    measure: bool = False,
-) -> EndpointObservation:
-    """Return the observation of a member with hash, /metrics, probes and more, if it can be reached.
-
-    Args:
-        endpoint: the previous observation.
-        route: the route to the member.
-        revision: hash the keys up to this revision; None if no revision is common to all members.
-        first: an earlier scrape of its metrics.
-        measure: whether to measure the disk between two scrapes.
-    """
-    if endpoint.blind is not None or endpoint.client_port is not True or endpoint.replaced_cluster:
-        causes = (endpoint.blind, endpoint.replaced_cluster and endpoint.status, endpoint.client_port, REFUSED)
-        return unexamined(endpoint, next(cause for cause in causes if isinstance(cause, Unknown)))
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
-    status = endpoint.status
-    read_seconds = endpoint.read_seconds
-    version, size = ("", 0) if isinstance(status, Unknown) else (status.version, status.db_size)
-    paths = probe_paths(version)
-    answers = maybe(lambda: _get(route, [VERSION_PATH, *paths]))
-    last = maybe(lambda: scrape(route, None if isinstance(answers, Unknown) else answers.get(METRICS_PATH)))
-    if isinstance(answers, Unknown):
-        endpoint = endpoint._replace(probes=answers, cluster_version=answers)
-    else:
-        probes = Probes({path: answers[path].status if path in answers else NO_ANSWER for path in paths})
-        endpoint = endpoint._replace(probes=probes, cluster_version=_cluster_version(answers.get(VERSION_PATH)))
-    hash_kv: Maybe[HashKv] = Unknown("hashes are compared at one revision, and no member reports one")
-    if revision is not None:
-        timeout = route.timeout + size / HASHED_BYTES
-        is_full = not isinstance(endpoint.alarms, Unknown) and any(alarm.kind == "NOSPACE" for alarm in endpoint.alarms)
-        hash_kv = maybe(lambda: _hash(route, revision, timeout, is_full=is_full))
-        if isinstance(hash_kv, Unknown) and endpoint.refusal is None and not isinstance(read_seconds, Unknown):
-            # Its user may be allowed to read all keys, and still not be root.
-            refusal = root_refusal(route.client(), _certificate(route), timeout=route.timeout)
-            endpoint = endpoint._replace(refusal=refusal)
-    # If no quorum answered the read, do not wait for it again.
-    if isinstance(read_seconds, Unknown):
-        endpoint = endpoint._replace(auth=read_seconds)
-    else:
-        endpoint = endpoint._replace(auth=maybe(lambda: rpc.auth_enabled(route.client(), timeout=route.timeout)))
-    metrics = maybe(lambda: measured(route, last, first, measure=measure))  # last: it may have to wait
-    return endpoint._replace(hash=hash_kv, metrics=metrics)
-
-
-def _hash(route: Route, revision: int, timeout: float, *, is_full: bool) -> HashKv:
-    """Return the hash at a revision, or at the member's newest one if the cluster was just compacted up to it.
-
-    For that revision, older releases refuse, and 3.5.30 repeats the hash and the compact revision from before the
-    compaction. A full database stays at it during its repair, which has to see the data as it is now.
-    """
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
-    if is_full and (newest := rpc.hash_kv(route.client(), revision=0, timeout=timeout)).revision == revision:
-        return newest
-    try:
-        return rpc.hash_kv(route.client(), revision=revision, timeout=timeout)
-    except EtcdRefused as error:
-        if not is_refusal(error, COMPACTED):
-            raise
-    return rpc.hash_kv(route.client(), revision=0, timeout=timeout)
-
-
-def unexamined(endpoint: EndpointObservation, reason: Unknown) -> EndpointObservation:
-    """Return the observation of a member that is not queried further."""
-    auth: Maybe[bool] = True if endpoint.refusal is not None and endpoint.refusal.is_about_user else reason
-    return endpoint._replace(hash=reason, metrics=reason, probes=reason, cluster_version=reason, auth=auth)
-
-
-def probe_paths(version: str) -> list[str]:
-    """Return the health paths of a release. The path that does not depend on other members comes first.
-
-    For releases without /livez, the liveness probe uses /metrics. It is omitted here, because it is read anyway.
-
-    Args:
-        version: version that the member reports; empty if unknown.
-    """
-    paths = ["/health"]
-    with suppress(ValueError):
-        release = parse_version(version)
-        paths = [live_path(release), ready_path(release), *paths]
-    return [path for path in dict.fromkeys(paths) if path != "/metrics"]
-
-
-def _get(route: Route, paths: list[str]) -> dict[str, HttpAnswer]:
-    """Request several paths and then the metrics, on one connection and within the time limit of one request."""
-    answers: dict[str, HttpAnswer] = {}
-    with route.session() as session, suppress(EtcdTimeout):
-        for path in paths:
-            answers[path] = session.get(path)
-        with suppress(EtcdError):  # then they get a connection of their own
-            answers[METRICS_PATH] = session.get(METRICS_PATH)
-    return answers
-
-
-def _cluster_version(answer: HttpAnswer | None) -> Maybe[str]:
-    """Return the cluster's version from /version: `not_decided` if etcd does not know it yet."""
-    if answer is None:
-        return Unknown(f"{VERSION_PATH}: no answer in time")
-    if answer.status != HTTPStatus.OK:
-        return Unknown(f"{VERSION_PATH}: expected HTTP status 200, found {answer.status}")
-    with suppress(ValueError, RecursionError, TypeError, KeyError):
-        version = json.loads(answer.body)["etcdcluster"]
-        if isinstance(version, str):
-            return version
-    return Unknown(f"{VERSION_PATH}: expected JSON with etcdcluster, found {answer.body[:40]!a}")

@@ -18,7 +18,7 @@ from nornir_etcd.etcd_client import https
 from nornir_etcd.etcd_client.rpc import member_status
 from nornir_etcd.etcd_client.tls import dial
 from nornir_etcd.exceptions import EtcdRefused, EtcdTimeout, EtcdTlsError, EtcdUnreachable, PkiError
-from nornir_etcd.observe.member import probe_paths
+from nornir_etcd.observe.examination import probe_paths
 from nornir_etcd.unknown import Unknown
 from tests.contract.etcd_cluster import EtcdCluster, Node, TestCa, loopback_addresses
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from nornir_etcd.etcd_client.https import HttpAnswer
-from nornir_etcd.observe.member import _cluster_version
+from nornir_etcd.observe.examination import _cluster_version
 from nornir_etcd.unknown import Unknown
 
 
