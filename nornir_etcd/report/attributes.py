@@ -131,7 +131,7 @@ def certificate_cell(member: MemberReport) -> Cell:
     return Cell(figures.until(served.not_after, days) if served else figures.days(days), days_tone(days))
 
 
-def _number(number: float | None, form: Callable[[float], str] = str, detail: str = "") -> Cell:
+def _number(number: float | None, form: Callable[[float], str] = "{}".format, detail: str = "") -> Cell:
     """Return the cell for a number; empty if it is unknown."""
     return Cell("") if number is None else Cell(form(number), detail=detail)
 
