@@ -26,9 +26,11 @@ PART = 8 * 1024 * 1024
 PARTS = 10_000
 """Maximum number of parts: https://docs.aws.amazon.com/AmazonS3/latest/userguide/qfacts.html"""
 CONNECT = 10
+"""Seconds to wait for a connection."""
 READ = 30
+"""Seconds to wait for an answer."""
 TRIES = 4
-"""Seconds to wait for a connection and for an answer, and how often a request is sent."""
+"""How often a request is sent."""
 
 _CREDENTIALS = "pass valid credentials as boto3 reads them, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
 _REMEDIES = {

@@ -10,8 +10,9 @@ from typing import Any, NamedTuple
 from nornir_etcd.etcd.log import begins_dump, zap_fields
 
 LOST = "peer became inactive"
+"""Logged once when a member loses a peer (server/etcdserver/api/rafthttp/peer_status.go)."""
 REACHED = "peer became active"
-"""Logged once when a member loses a peer, and when it reaches it (server/etcdserver/api/rafthttp/peer_status.go)."""
+"""Logged once when it reaches the peer."""
 PROBED = "prober detected unhealthy status"
 """Logged within 30 s after a peer has failed, and then every 5 s (probing_status.go there). If a host loses its power,
 this is the first sign: with 3.5.16, the leader lost the peer after 63 s, and a follower after 165 s."""

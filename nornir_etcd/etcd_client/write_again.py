@@ -14,9 +14,10 @@ if TYPE_CHECKING:
 
     from nornir_etcd.etcd.raft_log import KeyRange, Write
 
+# Compare.CompareResult and CompareTarget in etcd's api/etcdserverpb/rpc.proto
 _EQUAL = 0
 _LESS = 2
-_MOD = 2  # Compare.CompareResult and CompareTarget in etcd's api/etcdserverpb/rpc.proto
+_MOD = 2
 
 
 class WriteOutcome(NamedTuple):

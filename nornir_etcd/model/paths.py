@@ -28,9 +28,9 @@ MANIFEST_MODE = 0o600
 UNIT_MODE = 0o644
 
 REMOVED = ".removed-"
+"""The text between the directory's name and a time (20260102T030405Z), for the kept data of a member that has left."""
 PURGED = ".purged-"
-"""The text between the directory's name and a time (20260102T030405Z), for the data of a member that has left: kept, or
-about to be deleted."""
+"""The same for data that is about to be deleted."""
 
 RESTORED = ".restored-"
 """The text between the name of the folder `member` and the new cluster's token, for restored data not in use."""

@@ -141,7 +141,7 @@ def _certificate_info(certificate: x509.Certificate) -> CertificateInfo:
         )
     except (
         ValueError,
-        TypeError,  # TypeError: a name with damaged bytes
+        TypeError,  # a name with damaged bytes
         x509.DuplicateExtension,
         x509.UnsupportedGeneralNameType,
         UnsupportedAlgorithm,

@@ -37,8 +37,17 @@ def issued_at(info: CertificateInfo, ca: CertificateInfo, *, by_kubeadm: bool) -
     return info.not_before
 
 
+def _unchanged(name: str) -> str:
+    return name
+
+
 def reissue(
-    authority: Authority, pem: bytes, request: LeafRequest, *, now: datetime, exchange: Callable[[str], str] = str
+    authority: Authority,
+    pem: bytes,
+    request: LeafRequest,
+    *,
+    now: datetime,
+    exchange: Callable[[str], str] = _unchanged,
 ) -> Leaf:
     """Return a new key and a certificate like an existing one, signed by the CA.
 

@@ -41,11 +41,11 @@ SLOWEST = 2 * 1024 * 1024
 """Bytes a second that a copy takes at least."""
 ATTEMPTS = 2
 """A copy may miss a file that etcd has just created or removed. A release that fails on the data fails on each copy."""
+# Exit codes of upgrade.sh.
 EXITED = 3
 STUCK = 4
 BAD_COPY = 5
 NO_SPACE = 6
-"""Exit codes of upgrade.sh."""
 PROMPT = "the log is copied"
 """With this line, upgrade.sh asks for the snapshot."""
 UNCLEAR = "the release that it runs could not be tried as well, so the cause may be the new release or the data"

@@ -16,11 +16,14 @@ SILENCE = 20
 """Seconds without any acknowledgement after which a host counts as dead: it has lost its power or its network. A host
 that is only busy still acknowledges, because its kernel does this."""
 LOGINS = 8
+"""How many logins to a jump host may run at once. While ten or more connections have not logged in yet, sshd drops new
+ones at random (MaxStartups in sshd_config(5))."""
 LOGIN_SECONDS = 5.0
-"""How many logins to a jump host may run at once, and how many seconds one counts. While ten or more connections have
-not logged in yet, sshd drops new ones at random (MaxStartups in sshd_config(5))."""
+"""Seconds for which a login counts as running, at most."""
 PROBE_AFTER = 5
-PROBE_EVERY = 5  # seconds; checks a silent host
+"""Seconds of silence after which TCP probes a host."""
+PROBE_EVERY = 5
+"""Seconds between two probes."""
 
 _LOGINS: dict[str, threading.BoundedSemaphore] = {}
 _DROPPED = r"(?:kex_exchange_identification: .*\s+Connection (?:closed|reset) by .*\s*)+"

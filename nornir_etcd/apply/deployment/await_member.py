@@ -39,10 +39,10 @@ if TYPE_CHECKING:
 
 LOG_LINES = 400
 """Log lines to read. Must exceed etcd's usage text, which it prints after the name of a flag that it rejects."""
+# Lines to show of that log: from its start, of its errors, and from its end.
 FIRST_LINES = 3
 ERROR_LINES = 3
 LAST_LINES = 17
-"""Lines to show of it."""
 _IS_ERROR = r'"level":"(?:error|dpanic|panic|fatal)"'
 """etcd's log is zap's JSON (--log-format=json is the default)."""
 LOG_DEADLINE = 15.0
