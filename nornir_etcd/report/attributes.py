@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from typing import Literal, NamedTuple
 
 from nornir_etcd.report import figures
-from nornir_etcd.report.model import MemberReport
+from nornir_etcd.report.data.member import MemberReport
 from nornir_etcd.report.summary import unreached
 
 Tone = Literal["", "ok", "warning", "critical", "unknown", "info", "dim"]

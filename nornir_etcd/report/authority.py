@@ -10,7 +10,7 @@ from nornir_etcd.model.manifest import fingerprint, trusted_ca
 from nornir_etcd.model.paths import layout
 from nornir_etcd.pki.certificate import describe, fingerprints
 from nornir_etcd.pki.trust import CLUSTER
-from nornir_etcd.report.model import AuthorityReport
+from nornir_etcd.report.data.cluster import AuthorityReport
 
 if TYPE_CHECKING:
     from nornir_etcd.model.cluster import Cluster

@@ -17,12 +17,15 @@ from rich.text import Text
 from nornir_etcd.report import figures
 from nornir_etcd.report.attributes import member_table
 from nornir_etcd.report.authority import authority_line
+from nornir_etcd.report.cells import cell_text
+from nornir_etcd.report.data.cluster import ClusterData
+from nornir_etcd.report.data.finding import Severity
+from nornir_etcd.report.data.rows import Rows
+from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.data.step import TASK, StepReport
 from nornir_etcd.report.fleet import FLEET, detailed, worst_first
-from nornir_etcd.report.model import TASK, ClusterReport, Report, Severity, StepReport
 from nornir_etcd.report.problems import Problem, diff_hosts, headline, member_names, problems
 from nornir_etcd.report.summary import run_name, summary, wrong
-from nornir_etcd.report.table import Table as Rows
-from nornir_etcd.report.tables import cell_text
 from nornir_etcd.report.task_output import outputs, plain_lines, shortened
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.text import (
@@ -64,7 +67,7 @@ LOG_WIDTH = 2000
 """Width if the output is not a terminal. Lines are not wrapped, so that grep finds them complete."""
 
 
-def print_report(report: Report, *, verbose: bool = False) -> None:
+def print_report(report: ReportData, *, verbose: bool = False) -> None:
     """Print the report as `print_view` does.
 
     Args:
@@ -93,7 +96,7 @@ def print_view(view: RenderableType) -> None:
     sys.stdout.flush()
 
 
-def report_view(report: Report, *, verbose: bool = False) -> RenderableType:
+def report_view(report: ReportData, *, verbose: bool = False) -> RenderableType:
     """Return the report for a rich console.
 
     Args:
@@ -102,7 +105,7 @@ def report_view(report: Report, *, verbose: bool = False) -> RenderableType:
             dry run always shows reasons and diffs.
     """
     shown = report.clusters if verbose else detailed(report)
-    part = Report.model_validate(_harmless(report.model_copy(update={"clusters": shown}).model_dump()))
+    part = report.model_validate(_harmless(report.model_copy(update={"clusters": shown}).model_dump()))
     warnings = [Text(f"warning: {warning}", style="yellow") for warning in part.warnings]
     clusters = [_cluster(part, cluster, verbose=verbose) for cluster in part.clusters]
     others = list(_others(report, shown))
@@ -110,7 +113,7 @@ def report_view(report: Report, *, verbose: bool = False) -> RenderableType:
     return Group(*warnings, *([Text()] if warnings else []), *clusters, *others, *([Text()] if others else []), total)
 
 
-def _others(report: Report, shown: Sequence[ClusterReport]) -> Iterator[Text]:
+def _others(report: ReportData, shown: Sequence[ClusterData]) -> Iterator[Text]:
     """Yield a line for each state of the clusters that are not shown."""
     names = {cluster.name for cluster in shown}
     others = worst_first(cluster for cluster in report.clusters if cluster.name not in names)
@@ -136,7 +139,7 @@ def _harmless(value: object, field: str = "") -> object:
     return harmless(value if field == "diff" else value.replace("\n", " "))
 
 
-def _cluster(report: Report, cluster: ClusterReport, *, verbose: bool) -> RenderableType:
+def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> RenderableType:
     with_certificates = verbose or report.runbook == "certs status"
     (word, cause) = headline(cluster)
     now = report.finished_at
@@ -263,7 +266,7 @@ def table_text(table: Rows) -> str:
     return "\n".join(line.rstrip() for line in text.getvalue().splitlines())
 
 
-def _plan(cluster: ClusterReport, *, full: bool) -> RenderableType:
+def _plan(cluster: ClusterData, *, full: bool) -> RenderableType:
     """Show the plan. Equal steps that run on several hosts in parallel share a row."""
     rows: list[list[str | Text]] = []
     for _, group in groupby(enumerate(cluster.plan), lambda numbered: _row_key(*numbered)):
@@ -285,7 +288,7 @@ def _row_key(number: int, step: StepReport) -> object:
     return number if step.action == TASK else (step.status, step.action, step.reason, step.disruptive and step.id)
 
 
-def _outputs(cluster: ClusterReport, *, verbose: bool) -> Iterator[list[RenderableType]]:
+def _outputs(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
     """Yield the output of users' tasks. The bar shows where it ends, so that no line of it passes for the report's."""
     for output in outputs(cluster):
         text = output.text if verbose else shortened(output.text)
@@ -305,21 +308,21 @@ def _failures(plan: Sequence[StepReport], cause: str) -> Iterator[list[Renderabl
             yield [heading, _indented(Text("\n".join(step.log), overflow="fold"))]
 
 
-def _diffs(cluster: ClusterReport) -> Iterator[list[RenderableType]]:
+def _diffs(cluster: ClusterData) -> Iterator[list[RenderableType]]:
     """Yield each diff, once if it is the same on several hosts."""
     for (action, diff), hosts in diff_hosts(cluster).items():
         lines = [Text(line, style=DIFF_STYLE.get(line[:1], ""), overflow="fold") for line in diff.splitlines()]
         yield [Text(f"{hosts}: {action}", style="bold"), _indented(Group(*lines))]
 
 
-def mesh_table(cluster: ClusterReport) -> tuple[list[str], list[list[str]]]:
+def mesh_table(cluster: ClusterData) -> tuple[list[str], list[list[str]]]:
     """Return the headings and rows of a matrix with the connections between members. Each row is a source."""
     matrix = cluster.ways.items()
     rows = [[source, *(link.state if link else "-" for link in links.values())] for source, links in matrix]
     return ["peer port of", *(member.name for member in cluster.members)], rows
 
 
-def certificate_table(cluster: ClusterReport, now: datetime) -> tuple[list[str], list[list[str]]]:
+def certificate_table(cluster: ClusterData, now: datetime) -> tuple[list[str], list[list[str]]]:
     """Return the headings and rows of the table of certificates."""
     rows = [
         [
@@ -340,7 +343,7 @@ def certificate_table(cluster: ClusterReport, now: datetime) -> tuple[list[str],
     return headings, rows
 
 
-def _summary(report: Report) -> Text:
+def _summary(report: ReportData) -> Text:
     (first, _), *parts = summary(report)
     text = Text(first)
     text.stylize("bold", 0, len(run_name(report)))

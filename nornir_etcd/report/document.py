@@ -1,4 +1,4 @@
-"""The report as JSON, and its JSON Schema."""
+"""The report as a JSON document: reads it, and has its JSON Schema. `json_text` writes it."""
 
 import json
 import re
@@ -11,11 +11,11 @@ from typing import Any, TypeVar
 from pydantic import ValidationError
 
 from nornir_etcd.report.figures import plural
+from nornir_etcd.report.json_text import DERIVED, to_json, to_json_lines
 from nornir_etcd.report.model import SCHEMA_VERSION, ClusterReport, Report
-from nornir_etcd.report.summary import summary_line
 
-DERIVED = ("changed", "exit_code", "summary")
-"""Fields for readers, computed from the others."""
+__all__ = ["from_json", "report_schema", "to_json", "to_json_lines"]
+
 MAX_DEPTH = 100
 """Levels of lists and objects. A report has fewer than ten."""
 
@@ -23,22 +23,6 @@ _START = r"""(?:\{\s*(?:["}]|\Z)|\[\s*[\[\]{])"""
 """How an object or a list of them begins, and no line of a log such as `[INFO] ...`."""
 _TOO_DEEP = f"no JSON within the limit of {MAX_DEPTH} levels of nesting"
 _Model = TypeVar("_Model", Report, ClusterReport)
-
-
-def to_json(report: Report) -> str:
-    """Return the report as indented JSON, with its exit code, and the summary at the end."""
-    return json.dumps(_document(report), indent=2, ensure_ascii=False) + "\n"
-
-
-def to_json_lines(report: Report) -> str:
-    """Return a line for each cluster: the JSON of a report with only this cluster."""
-    parts = (report.model_copy(update={"clusters": [cluster]}) for cluster in report.clusters)
-    return "".join(f"{json.dumps(_document(part))}\n" for part in parts)
-
-
-def _document(report: Report) -> dict[str, Any]:
-    derived = {"changed": report.changed, "exit_code": report.exit_code, "summary": summary_line(report)}
-    return report.model_dump(mode="json") | derived
 
 
 def from_json(text: str, warn: Callable[[str], None] = warnings.warn) -> Report:

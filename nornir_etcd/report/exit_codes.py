@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Literal
 
 if TYPE_CHECKING:
-    from nornir_etcd.report.model import Report
+    from nornir_etcd.report.data.run import ReportData
 
 
 USAGE = 2
@@ -22,13 +22,14 @@ NAGIOS_WORDS = ("OK", "WARNING", "CRITICAL", "UNKNOWN")
 NAGIOS_UNKNOWN = 3
 
 
-def exit_code(report: Report, style: ExitStyle = "default") -> int:
+def exit_code(report: ReportData, style: ExitStyle = "default") -> int:
     """Return the exit code for this report.
 
     default: `Report.exit_code`. nagios: 2 if a step failed or a finding is critical; 3 if a step was refused or a check
         could not run; 1 for warnings; otherwise 0. In both styles, unknown takes precedence over a warning.
     """
-    from nornir_etcd.report.model import Severity, StepStatus  # noqa: PLC0415 - `--help` does not need it
+    from nornir_etcd.report.data.finding import Severity  # noqa: PLC0415 - `--help` does not need it
+    from nornir_etcd.report.data.step import StepStatus  # noqa: PLC0415 - `--help` does not need it
 
     if style == "default":
         return report.exit_code

@@ -1,9 +1,12 @@
 """Reports of many clusters: what is kept of each, and in which order they are shown. Pure: no I/O."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from typing import TypeVar
 
-from nornir_etcd.report.model import ClusterReport, Report, Severity
+from nornir_etcd.report.data.cluster import ClusterData
+from nornir_etcd.report.data.finding import Severity
+from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.problems import URGENCY, headline
 from nornir_etcd.report.task_output import shortened
 from nornir_etcd.texts.harmless import harmless
@@ -12,9 +15,10 @@ FLEET = 20
 """A report with more clusters than this prints details only of those that need a look."""
 WORST = 5
 """Clusters with problems that are shown while a run lasts."""
+_Cluster = TypeVar("_Cluster", bound=ClusterData)
 
 
-def brief(cluster: ClusterReport) -> ClusterReport:
+def brief(cluster: _Cluster) -> _Cluster:
     """Return a report with what is wrong and what was done. It takes a tenth of the memory."""
     findings = [finding for finding in cluster.findings if finding.severity is not Severity.OK]
     members = [member.model_copy(update={"certificates": [], "disk_counters": None}) for member in cluster.members]
@@ -25,12 +29,12 @@ def brief(cluster: ClusterReport) -> ClusterReport:
     return cluster.model_copy(update=kept | {name: [] for name in ("hidden", "certificates", "mesh")})
 
 
-def worst_first(clusters: Iterable[ClusterReport]) -> list[ClusterReport]:
+def worst_first(clusters: Iterable[ClusterData]) -> list[ClusterData]:
     """Return clusters in the order in which they need attention."""
     return sorted(clusters, key=lambda cluster: URGENCY.index(headline(cluster)[0]))
 
 
-def detailed(report: Report) -> list[ClusterReport]:
+def detailed(report: ReportData) -> Sequence[ClusterData]:
     """Return the clusters whose details are printed. `usage` and the two `status` are asked for just these."""
     if len(report.clusters) <= FLEET or report.runbook.endswith((" status", "usage")):
         return report.clusters

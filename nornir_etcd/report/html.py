@@ -12,10 +12,13 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from nornir_etcd.report import attributes, figures, problems, summary, task_output
 from nornir_etcd.report.authority import authority_line
+from nornir_etcd.report.cells import cell_text
+from nornir_etcd.report.data.cluster import ClusterData, Outcome
+from nornir_etcd.report.data.finding import Finding
+from nornir_etcd.report.data.rows import Rows
+from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.data.step import StepReport
 from nornir_etcd.report.fleet import worst_first
-from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Report, StepReport
-from nornir_etcd.report.table import Table
-from nornir_etcd.report.tables import cell_text
 from nornir_etcd.report.usage import text as usage_text
 from nornir_etcd.report.usage import treemap
 from nornir_etcd.texts.harmless import harmless
@@ -40,6 +43,14 @@ LOOKS = {
     "warn": "warning",
 }
 """Styles for severities, for levels in a log, and for the results of clusters, steps and connections."""
+CELL_KINDS = {
+    ReportData: "Report",
+    ClusterData: "ClusterReport",
+    StepReport: "StepReport",
+    Finding: "Finding",
+    Rows: "Table",
+}
+"""What a cell of a notebook can show, with its name in the template."""
 MANY = 4
 """If there are more clusters than this, those without problems are collapsed."""
 LONG = 15
@@ -48,7 +59,7 @@ LEAST_WIDTH = 0.8
 """Percent. So even the shortest step is visible in the timeline."""
 
 
-def to_html(report: Report) -> str:
+def to_html(report: ReportData) -> str:
     """Return the report as one HTML file that can be saved, mailed and printed.
 
     It loads no other resources. Its content security policy (CSP) allows only its own style and script, by their
@@ -91,7 +102,7 @@ def page_environment() -> Environment:
     return templates
 
 
-def severity_counts(*parts: Report | ClusterReport) -> dict[str, int]:
+def severity_counts(*parts: ReportData | ClusterData) -> dict[str, int]:
     """Return the number of findings of each severity, without waived ones."""
     return {severity.value: sum(part.count(severity) for part in parts) for severity in summary.WORST_FIRST}
 
@@ -103,12 +114,12 @@ def remedy_parts(remedy: str) -> list[tuple[str, list[str]]]:
     return list(zip(parts[::2], [*commands, []], strict=True))
 
 
-def is_calm(cluster: ClusterReport) -> bool:
+def is_calm(cluster: ClusterData) -> bool:
     """Whether the cluster has no problems."""
     return LOOKS[problems.headline(cluster)[0]] in ("ok", "info", "dim")
 
 
-def with_details(clusters: Sequence[ClusterReport]) -> list[ClusterReport]:
+def with_details(clusters: Sequence[ClusterData]) -> list[ClusterData]:
     """Return the clusters that get a section. One without problems needs none, if its details are in another file."""
     started = (cluster for cluster in clusters if cluster.outcome is not Outcome.SKIPPED)
     return [cluster for cluster in started if not (cluster.omitted_ok and is_calm(cluster) and not cluster.usage)]
@@ -144,17 +155,17 @@ def timeline(plan: Sequence[StepReport]) -> tuple[str, list[Bar | None]]:
 
 def draw_in_notebooks() -> None:
     """Let IPython display reports and their parts. The model itself is independent of IPython."""
-    for part in (Report, ClusterReport, StepReport, Finding):
+    for part in (ReportData, ClusterData, StepReport, Finding):
         part._repr_html_ = to_cell  # type: ignore[union-attr]
 
 
-def to_cell(part: Report | ClusterReport | StepReport | Finding | Table) -> str:
+def to_cell(part: ReportData | ClusterData | StepReport | Finding | Rows) -> str:
     """Return a part of a report as HTML with its own style: first what is wrong, and the rest collapsed.
 
     Its script only sorts and filters. Notebooks that are not trusted do not run it, and show the same tables.
     """
     cell = page_environment().get_template("cell.html.j2")
-    kind = "Table" if isinstance(part, Table) else type(part).__name__
+    kind = next(name for model, name in CELL_KINDS.items() if isinstance(part, model))
     style = _page_part("cell.css") + _page_part("usage.css").replace("\n.", "\n.nornir-etcd .")
     return cell.render(kind=kind, part=part, style=style, script=_page_part("tables.js"))
 

@@ -3,7 +3,10 @@
 import re
 from xml.etree import ElementTree as ET
 
-from nornir_etcd.report.model import REBOOT, TASK, ClusterReport, Finding, Report, Severity, StepReport, StepStatus
+from nornir_etcd.report.data.cluster import ClusterData
+from nornir_etcd.report.data.finding import Finding, Severity
+from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
 from nornir_etcd.report.summary import finding_counts, summary_line
 from nornir_etcd.report.task_output import plain_lines
 from nornir_etcd.report.usage.text import usage_sentence
@@ -13,7 +16,7 @@ _ILLEGAL = "[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"
 """Characters that are not allowed in XML 1.0, not even as references (https://www.w3.org/TR/xml/#charsets)."""
 
 
-def to_junit(report: Report) -> str:
+def to_junit(report: ReportData) -> str:
     """Return the report as JUnit XML.
 
     Critical findings and warnings are failures of type `critical` or `warning`, because some viewers only know passed
@@ -33,7 +36,7 @@ def to_junit(report: Report) -> str:
     return f'<?xml version="1.0" encoding="UTF-8"?>\n{ET.tostring(root, encoding="unicode")}\n'
 
 
-def _suite(report: Report, cluster: ClusterReport) -> ET.Element:
+def _suite(report: ReportData, cluster: ClusterData) -> ET.Element:
     cases = [_run_case(report, cluster)]
     cases += [_step_case(cluster, step) for step in cluster.plan if step.action in (TASK, REBOOT)]
     cases += [_finding_case(cluster, finding) for finding in cluster.findings]
@@ -47,11 +50,11 @@ def _suite(report: Report, cluster: ClusterReport) -> ET.Element:
     return suite
 
 
-def _seconds(report: Report) -> str:
+def _seconds(report: ReportData) -> str:
     return f"{(report.finished_at - report.started_at).total_seconds():.3f}"
 
 
-def _run_case(report: Report, cluster: ClusterReport) -> ET.Element:
+def _run_case(report: ReportData, cluster: ClusterData) -> ET.Element:
     """Return the case for the run itself."""
     case = ET.Element("testcase", classname=_valid(cluster.name), name=_valid(report.runbook), time="0")
     if cluster.usage:
@@ -65,7 +68,7 @@ def _run_case(report: Report, cluster: ClusterReport) -> ET.Element:
     return case
 
 
-def _step_case(cluster: ClusterReport, step: StepReport) -> ET.Element:
+def _step_case(cluster: ClusterData, step: StepReport) -> ET.Element:
     subject = _valid(f"{cluster.name}.{step.host or 'controller'}")
     case = ET.Element("testcase", classname=subject, name=_valid(step.title), time=f"{step.seconds:.3f}")
     if step.status is StepStatus.FAILED:
@@ -77,7 +80,7 @@ def _step_case(cluster: ClusterReport, step: StepReport) -> ET.Element:
     return case
 
 
-def _finding_case(cluster: ClusterReport, finding: Finding) -> ET.Element:
+def _finding_case(cluster: ClusterData, finding: Finding) -> ET.Element:
     subject = _valid(f"{cluster.name}.{finding.subject}")
     severity = finding.severity.value
     case = ET.Element("testcase", classname=subject, name=_valid(finding.code), time="0")

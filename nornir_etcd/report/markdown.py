@@ -7,9 +7,12 @@ from datetime import datetime
 from nornir_etcd.report.attributes import member_table
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.console import certificate_table, mesh_table
+from nornir_etcd.report.data.cluster import ClusterData
+from nornir_etcd.report.data.finding import Severity
+from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.data.step import REBOOT, TASK, StepReport
 from nornir_etcd.report.exit_codes import EXIT_CODES
 from nornir_etcd.report.figures import duration, since
-from nornir_etcd.report.model import REBOOT, TASK, ClusterReport, Report, Severity, StepReport
 from nornir_etcd.report.problems import Problem, diff_hosts, headline, problems
 from nornir_etcd.report.summary import run_name, summary_line, wrong
 from nornir_etcd.report.task_output import outputs
@@ -21,7 +24,7 @@ _SPECIAL = r"[\\`*\[\]|~]|(?<![^\W_])_|_(?![^\W_])"
 """Markdown's special characters within a line. An underscore within a word has no effect."""
 
 
-def to_markdown(report: Report) -> str:
+def to_markdown(report: ReportData) -> str:
     """Return the report as Markdown: members, plan and findings. Findings that are ok are listed by code only."""
     blocks = [f"# nornir-etcd {escape(run_name(report))}"]
     blocks += [f"**warning:** {escape(warning)}" for warning in report.warnings]
@@ -50,7 +53,7 @@ def markdown_table(headings: Sequence[str], rows: Iterable[Iterable[str]]) -> st
     return "\n".join(f"| {' | '.join(cells)} |" for cells in (headings, ["---"] * len(headings), *rows))
 
 
-def _cluster(cluster: ClusterReport, now: datetime) -> Iterator[str]:
+def _cluster(cluster: ClusterData, now: datetime) -> Iterator[str]:
     word, cause = headline(cluster)
     yield f"## {escape(cluster.name)} {word.upper()}: {escape(cause)}"
     lines = [f"- **{escape(reason)}**" for reason in wrong(cluster) if reason != cause]
@@ -82,7 +85,7 @@ def _cluster(cluster: ClusterReport, now: datetime) -> Iterator[str]:
         yield escape(authority_line(cluster.authority))
 
 
-def _outputs(cluster: ClusterReport) -> Iterator[str]:
+def _outputs(cluster: ClusterData) -> Iterator[str]:
     for output in outputs(cluster):
         yield f"{escape(output.hosts)}: output of {escape(output.title)}"
         yield _fenced(output.text, "text")

@@ -5,53 +5,56 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
+from typing import Any, TypeVar
 
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
-from nornir_etcd.report.model import Report
+from nornir_etcd.report.data.run import ReportData
 
 logger = logging.getLogger(__name__)
+_Report = TypeVar("_Report", bound=ReportData)
+"""A user's format takes the public class, which imports this module."""
 
 
 # Each format is imported when it is used, so that a run loads only those that it writes.
-def _json(report: Report) -> str:
-    from nornir_etcd.report.document import to_json  # noqa: PLC0415
+def _json(report: ReportData) -> str:
+    from nornir_etcd.report.json_text import to_json  # noqa: PLC0415
 
     return to_json(report)
 
 
-def _json_lines(report: Report) -> str:
-    from nornir_etcd.report.document import to_json_lines  # noqa: PLC0415
+def _json_lines(report: ReportData) -> str:
+    from nornir_etcd.report.json_text import to_json_lines  # noqa: PLC0415
 
     return to_json_lines(report)
 
 
-def _markdown(report: Report) -> str:
+def _markdown(report: ReportData) -> str:
     from nornir_etcd.report.markdown import to_markdown  # noqa: PLC0415
 
     return to_markdown(report)
 
 
-def _html(report: Report) -> str:
+def _html(report: ReportData) -> str:
     from nornir_etcd.report.html import to_html  # noqa: PLC0415
 
     return to_html(report)
 
 
-def _junit(report: Report) -> str:
+def _junit(report: ReportData) -> str:
     from nornir_etcd.report.junit import to_junit  # noqa: PLC0415
 
     return to_junit(report)
 
 
-def _prometheus(report: Report, path: Path | None = None) -> str:
+def _prometheus(report: ReportData, path: Path | None = None) -> str:
     from nornir_etcd.report.metrics_folder import owners_beside  # noqa: PLC0415
     from nornir_etcd.report.prometheus import to_prometheus  # noqa: PLC0415
 
     return to_prometheus(report, owners_beside(path) if path else ())
 
 
-FORMS: dict[str, Callable[[Report], str]] = {
+FORMS: dict[str, Callable[[Any], str]] = {
     ".json": _json,
     ".jsonl": _json_lines,
     ".md": _markdown,
@@ -68,14 +71,14 @@ PROM_MODE = 0o644
 """The node exporter runs as a different user. It must be able to read the file, regardless of the run's umask."""
 
 
-def output(suffix: str) -> Callable[[Callable[[Report], str]], Callable[[Report], str]]:
+def output(suffix: str) -> Callable[[Callable[[_Report], str]], Callable[[_Report], str]]:
     """Declare a function that returns a report as text, for files with this suffix.
 
     Args:
         suffix: such as `.csv`.
     """
 
-    def declare(form: Callable[[Report], str]) -> Callable[[Report], str]:
+    def declare(form: Callable[[_Report], str]) -> Callable[[_Report], str]:
         FORMS[suffix.lower()] = form
         return form
 
@@ -88,7 +91,7 @@ def has_shipped_format(path: Path) -> bool:
     return suffix in _SHIPPED and FORMS[suffix] is _SHIPPED[suffix] and suffix not in _plugins()
 
 
-def save_report(report: Report, path: Path, *, as_json: bool = False) -> None:
+def save_report(report: ReportData, path: Path, *, as_json: bool = False) -> None:
     """Write a report to one file.
 
     Args:
@@ -116,14 +119,14 @@ def check_outputs(paths: Sequence[Path], name: str = "output") -> None:
         raise InventoryError(*(f"{argument(name)}: {problem}" for problem in problems))
 
 
-def write_outputs(paths: Sequence[Path], report: Report) -> Iterator[str]:
+def write_outputs(paths: Sequence[Path], report: ReportData) -> Iterator[str]:
     """Write the report to all paths. Yield a line for each path that could not be written."""
     for path in paths:
         if error := _write(path, report):
             yield f"{argument('output')}: {path}: {error}"
 
 
-def _write(path: Path, report: Report, form: Callable[[Report], str] | None = None) -> str:
+def _write(path: Path, report: ReportData, form: Callable[[ReportData], str] | None = None) -> str:
     """Write one file. Return why it could not be written, or an empty string."""
     try:
         form = form or FORMS.get(path.suffix.lower(), FORMS[".json"])

@@ -10,8 +10,11 @@ from datetime import datetime
 from typing import NamedTuple
 
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.data.cluster import ClusterData, Outcome
+from nornir_etcd.report.data.finding import Cause, Finding, Severity, Waiver
+from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.data.step import StepStatus
 from nornir_etcd.report.figures import epoch, plural, size
-from nornir_etcd.report.model import Cause, ClusterReport, Finding, Outcome, Report, Severity, StepStatus, Waiver
 from nornir_etcd.report.summary import healthy, is_stated, only_rehearsed, urgency, wrong
 from nornir_etcd.report.usage.text import usage_sentence
 
@@ -79,7 +82,7 @@ class Problem(NamedTuple):
         return f"{plural(len(self.follows), 'other finding follows', 'other findings follow')} from this"
 
 
-def problems(cluster: ClusterReport, *, include_ok: bool = False) -> list[Problem]:
+def problems(cluster: ClusterData, *, include_ok: bool = False) -> list[Problem]:
     """Return the problems of a cluster, then its advice, then what is waived.
 
     Args:
@@ -115,7 +118,7 @@ def problems(cluster: ClusterReport, *, include_ok: bool = False) -> list[Proble
     )
 
 
-def _refuses(problem: Problem, cluster: ClusterReport) -> bool:
+def _refuses(problem: Problem, cluster: ClusterData) -> bool:
     """Whether a problem is why a run was refused."""
     return problem.counts and any(is_stated(refusal, problem.findings) for refusal in cluster.refusals)
 
@@ -124,10 +127,10 @@ def single_problem(finding: Finding) -> Problem:
     """Return a finding as a problem without consequences, for the page of a report."""
     another = f"not {finding.subject}"  # the subject is shown, even if it is a cluster
     name = finding.subject if finding.raised_on else another
-    return _problem([finding], [], ClusterReport(name=name, outcome=Outcome.CHECKED, members=[]))
+    return _problem([finding], [], ClusterData(name=name, outcome=Outcome.CHECKED, members=[]))
 
 
-def headline(cluster: ClusterReport) -> tuple[str, str]:
+def headline(cluster: ClusterData) -> tuple[str, str]:
     """Return the state of a cluster as one word, and the cause in one line.
 
     The word is `ok`, the severity of the worst problem, or the result of a run that changed something or failed.
@@ -144,7 +147,7 @@ def headline(cluster: ClusterReport) -> tuple[str, str]:
     return word, _calm([cluster])
 
 
-def verdict(report: Report) -> tuple[str, str]:
+def verdict(report: ReportData) -> tuple[str, str]:
     """Return the headline of the worst cluster, and how many others have problems; without problems, that of all."""
     headlines = [(cluster.name, *headline(cluster)) for cluster in report.clusters]
     name, word, text = min(headlines, key=lambda line: URGENCY.index(line[1]), default=("", "ok", "no cluster"))
@@ -162,7 +165,7 @@ def _cluster_names(names: Sequence[str]) -> str:
     return ", ".join(names) if len(names) <= MOST_NAMES else plural(len(names), "cluster")
 
 
-def is_only_usage(cluster: ClusterReport) -> bool:
+def is_only_usage(cluster: ClusterData) -> bool:
     """Whether a run did nothing but count what fills the database."""
     return (
         cluster.usage is not None
@@ -171,7 +174,7 @@ def is_only_usage(cluster: ClusterReport) -> bool:
     )
 
 
-def _calm(clusters: Sequence[ClusterReport]) -> str:
+def _calm(clusters: Sequence[ClusterData]) -> str:
     """Return what there is to report about clusters without problems."""
     if all(map(is_only_usage, clusters)) and (usages := [cluster.usage for cluster in clusters if cluster.usage]):
         count = sum(usage.total.key_count for usage in usages)
@@ -188,25 +191,25 @@ def _calm(clusters: Sequence[ClusterReport]) -> str:
     return f"{done}{sum(map(healthy, clusters))} of {plural(members, 'member')} healthy"
 
 
-def ordered_problems(clusters: Iterable[ClusterReport]) -> list[tuple[ClusterReport, Problem]]:
+def ordered_problems(clusters: Iterable[ClusterData]) -> list[tuple[ClusterData, Problem]]:
     """Return all problems with their clusters, the most urgent first, and what is ok."""
     pairs = [(cluster, problem) for cluster in clusters for problem in problems(cluster, include_ok=True)]
     return sorted(pairs, key=lambda pair: urgency(pair[1].findings[0]))
 
 
-def causes(report: Report) -> list[Finding]:
+def causes(report: ReportData) -> list[Finding]:
     """Return the findings on which the operator should act, the most urgent first."""
     return [
         finding for _, problem in ordered_problems(report.clusters) if problem.counts for finding in problem.findings
     ]
 
 
-def member_names(names: Sequence[str], cluster: ClusterReport) -> str:
+def member_names(names: Sequence[str], cluster: ClusterData) -> str:
     """Return the names of members as text."""
     return "all members" if len(names) > 1 and len(names) == len(cluster.members) else ", ".join(names)
 
 
-def diff_hosts(cluster: ClusterReport) -> dict[tuple[str, str], str]:
+def diff_hosts(cluster: ClusterData) -> dict[tuple[str, str], str]:
     """Return the hosts for each action and diff in the plan."""
     hosts: defaultdict[tuple[str, str], list[str]] = defaultdict(list)
     for step in cluster.plan:
@@ -224,7 +227,7 @@ def _message(finding: Finding) -> str:
     return finding.message.removeprefix(finding.raised_on or f"{finding.subject}: ")
 
 
-def _problem(findings: Sequence[Finding], follows: Sequence[Finding], cluster: ClusterReport) -> Problem:
+def _problem(findings: Sequence[Finding], follows: Sequence[Finding], cluster: ClusterData) -> Problem:
     margin = [finding for finding in follows if finding.code == MARGIN]
     lost = [finding for finding in margin if finding.severity is Severity.CRITICAL]
     sentences = [*(finding.message for finding in lost), _sentence(findings, cluster)]
@@ -240,7 +243,7 @@ def _problem(findings: Sequence[Finding], follows: Sequence[Finding], cluster: C
     )
 
 
-def _sentence(findings: Sequence[Finding], cluster: ClusterReport) -> str:
+def _sentence(findings: Sequence[Finding], cluster: ClusterData) -> str:
     """Return the message of these findings, with the members that it is about."""
     message = _message(findings[0])
     subjects = list(dict.fromkeys(finding.subject for finding in findings))

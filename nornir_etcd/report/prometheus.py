@@ -16,8 +16,11 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
+from nornir_etcd.report.data.cluster import ClusterData
+from nornir_etcd.report.data.finding import Finding, Severity
+from nornir_etcd.report.data.member import CertificateReport, MemberReport
+from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.figures import epoch
-from nornir_etcd.report.model import CertificateReport, ClusterReport, Finding, MemberReport, Report, Severity
 from nornir_etcd.report.summary import WORST_FIRST, healthy, summary_line
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.unknown import NOT_ASKED
@@ -42,7 +45,7 @@ class Owner(NamedTuple):
     runbook: str
 
 
-def to_prometheus(report: Report, owners: Collection[Owner] = ()) -> str:
+def to_prometheus(report: ReportData, owners: Collection[Owner] = ()) -> str:
     """Return the report in Prometheus' text format.
 
     A waived finding is only in `nornir_etcd_findings_waived` and `nornir_etcd_finding_waived`. A finding that follows
@@ -69,7 +72,7 @@ def to_prometheus(report: Report, owners: Collection[Owner] = ()) -> str:
     return f"{generate_latest(registry).decode()}# {' '.join(summary_line(report).split())}\n"
 
 
-def _is_owner(report: Report, owners: Collection[Owner]) -> bool:
+def _is_owner(report: ReportData, owners: Collection[Owner]) -> bool:
     """Whether a run writes its series without its name.
 
     `verify` and `nightly` both do, so that the series continue if they take turns in one file. If each has a file of
@@ -80,7 +83,7 @@ def _is_owner(report: Report, owners: Collection[Owner]) -> bool:
     return report.runbook in VERIFICATIONS and not is_taken
 
 
-def _samples(report: Report, cluster: ClusterReport, writer: dict[str, str]) -> Iterator[Sample]:
+def _samples(report: ReportData, cluster: ClusterData, writer: dict[str, str]) -> Iterator[Sample]:
     if report.runbook != "usage":
         yield from _labelled(_state(report, cluster), writer)
     if cluster.usage:
@@ -93,7 +96,7 @@ def _labelled(samples: Iterable[Sample], more: dict[str, str]) -> Iterator[Sampl
     return ((name, meaning, value, labels | more) for name, meaning, value, labels in samples)
 
 
-def _state(report: Report, cluster: ClusterReport) -> Iterator[Sample]:
+def _state(report: ReportData, cluster: ClusterData) -> Iterator[Sample]:
     yield from _run_samples(report, cluster)
     for severity in Severity:
         count = cluster.count(severity)
@@ -116,7 +119,7 @@ def _state(report: Report, cluster: ClusterReport) -> Iterator[Sample]:
         yield "nornir_etcd_peer_port_reachable", meaning, reached, {"source": link.source, "target": link.target}
 
 
-def _run_samples(report: Report, cluster: ClusterReport) -> Iterator[Sample]:
+def _run_samples(report: ReportData, cluster: ClusterData) -> Iterator[Sample]:
     """Return the run's metrics for one cluster, as if it were the only one."""
     seconds = (report.finished_at - report.started_at).total_seconds()
     exit_code = report.model_copy(update={"clusters": [cluster]}).exit_code
@@ -141,7 +144,7 @@ def _findings(name: str, kind: str, findings: Iterable[Finding]) -> Iterator[Sam
         yield name, meaning, FINDING_VALUES[severity], {"code": code, "subject": subject}
 
 
-def _backup(cluster: ClusterReport) -> Iterator[Sample]:
+def _backup(cluster: ClusterData) -> Iterator[Sample]:
     if (backup := cluster.backup) is None:
         return
     yield "nornir_etcd_backup_timestamp_seconds", "Time at which the newest backup began.", epoch(backup.newest_at), {}

@@ -3,18 +3,12 @@
 from collections.abc import Iterable, Sequence
 
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.data.cluster import ClusterData, Outcome
+from nornir_etcd.report.data.finding import Finding, Severity
+from nornir_etcd.report.data.member import MemberReport
+from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.data.step import TASK, StepReport, StepStatus
 from nornir_etcd.report.figures import plural
-from nornir_etcd.report.model import (
-    TASK,
-    ClusterReport,
-    Finding,
-    MemberReport,
-    Outcome,
-    Report,
-    Severity,
-    StepReport,
-    StepStatus,
-)
 from nornir_etcd.unknown import NOT_ASKED
 
 WORST_FIRST = (Severity.CRITICAL, Severity.UNKNOWN, Severity.WARNING, Severity.ADVICE, Severity.OK)
@@ -31,12 +25,12 @@ def urgency(finding: Finding) -> tuple[bool, bool, int]:
     return finding.severity is Severity.OK, finding.waiver is not None, WORST_FIRST.index(finding.severity)
 
 
-def healthy(part: Report | ClusterReport) -> int:
+def healthy(part: ReportData | ClusterData) -> int:
     """Return the number of healthy members."""
     return sum(member.healthy is True for member in part.members)
 
 
-def wrong(cluster: ClusterReport) -> list[str]:
+def wrong(cluster: ClusterData) -> list[str]:
     """Return the reasons why the run failed, each once. Those that are already in findings are omitted."""
     findings = [finding for finding in cluster.findings if finding.severity is not Severity.OK]
     refusals = (refusal for refusal in cluster.refusals if not is_stated(refusal, findings))
@@ -50,20 +44,20 @@ def is_stated(refusal: str, findings: Iterable[Finding]) -> bool:
     return any(statement in refusal for statement in statements)
 
 
-def _unexplained(cluster: ClusterReport) -> list[MemberReport]:
+def _unexplained(cluster: ClusterData) -> list[MemberReport]:
     """Return the members whose host was unreachable, and that have no finding about it."""
     explained = {finding.subject for finding in cluster.findings if finding.code == "host.unreachable"}
     return [member for member in cluster.members if unreached(member) and member.name not in explained]
 
 
-def finding_counts(part: Report | ClusterReport) -> list[tuple[str, Severity | None]]:
+def finding_counts(part: ReportData | ClusterData) -> list[tuple[str, Severity | None]]:
     """Return the numbers of findings as text, each with its severity. Zeros and advice are omitted."""
     counts = [(part.count(severity), severity) for severity in WORST_FIRST if severity is not Severity.ADVICE]
     parts: list[tuple[str, Severity | None]]
     parts = [(f"{count} {severity.value}", severity) for count, severity in counts if count]
     if part.waived:
         parts.append((f"{part.waived} waived", None))
-    clusters = part.clusters if isinstance(part, Report) else [part]
+    clusters = part.clusters if isinstance(part, ReportData) else [part]
     if hosts := sum(len(_unexplained(cluster)) for cluster in clusters):
         parts.append((f"{plural(hosts, 'host')} not reached", Severity.UNKNOWN))
     return parts
@@ -76,12 +70,12 @@ def only_rehearsed(steps: Sequence[StepReport]) -> int:
     return sum(step.action == Action.REHEARSE_UPGRADE for step in steps) if are_done and not others else 0
 
 
-def run_name(report: Report) -> str:
+def run_name(report: ReportData) -> str:
     """Return the runbook, and whether it was a dry run."""
     return f"{report.runbook}{' (dry run)' if report.dry_run else ''}"
 
 
-def summary(report: Report) -> list[tuple[str, Severity | None]]:
+def summary(report: ReportData) -> list[tuple[str, Severity | None]]:
     """Return the parts of the summary line, each with its severity. The first one begins with `run_name`."""
     count = sum(len(cluster.changed_hosts) + _removed(cluster) for cluster in report.clusters)
     saved = sum((step.action, step.status) == (Action.SAVE_BACKUP, StepStatus.DONE) for step in report.plan)
@@ -103,7 +97,7 @@ def summary(report: Report) -> list[tuple[str, Severity | None]]:
     ]
 
 
-def _task_counts(report: Report) -> list[tuple[str, Severity | None]]:
+def _task_counts(report: ReportData) -> list[tuple[str, Severity | None]]:
     """Return how many of the users' tasks are done, and how many have failed. Zeros are omitted."""
     statuses = [step.status for step in report.plan if step.action == TASK]
     severities = {StepStatus.DONE: None, StepStatus.FAILED: Severity.CRITICAL}
@@ -111,12 +105,12 @@ def _task_counts(report: Report) -> list[tuple[str, Severity | None]]:
     return [(f"{plural(count, 'task')} {status}", severity) for count, status, severity in counts if count]
 
 
-def summary_line(report: Report) -> str:
+def summary_line(report: ReportData) -> str:
     """Return the summary line."""
     return " · ".join(text for text, _ in summary(report))
 
 
-def _removed(cluster: ClusterReport) -> int:
+def _removed(cluster: ClusterData) -> int:
     """Return the number of removed members, which no longer have a row."""
     removals = (step for step in cluster.plan if step.action == Action.REMOVE_MEMBER)
     hosts = {step.host for step in removals if step.status is StepStatus.DONE}

@@ -1,11 +1,9 @@
-"""Rows of plain values, which also display themselves. Formats are found by name, as in `report.model`."""
+"""Rows of plain values, which also display themselves. Formats are imported when they are used."""
 
-from collections.abc import Iterable, Sequence
-from pkgutil import resolve_name
-from typing import Any
+from nornir_etcd.report.data.rows import Rows
 
 
-class Table(list[dict[str, Any]]):
+class Table(Rows):
     """A list with a dictionary for each row. Values are text, numbers, booleans, times, or None if they are unknown.
 
     `pandas.DataFrame`, `csv.DictWriter` and rich take it as it is. Terminals and notebooks show its main columns.
@@ -16,19 +14,17 @@ class Table(list[dict[str, Any]]):
         shown: the main columns.
     """
 
-    def __init__(
-        self, title: str, columns: Sequence[str], rows: Iterable[Iterable[Any]], shown: Sequence[str] = ()
-    ) -> None:
-        super().__init__(dict(zip(columns, row, strict=True)) for row in rows)
-        self.title = title
-        self.columns = list(columns)
-        self.shown = list(shown or columns)
-
     def __rich__(self) -> object:
-        return resolve_name("nornir_etcd.report.console:table_view")(self)
+        from nornir_etcd.report.console import table_view
+
+        return table_view(self)
 
     def __repr__(self) -> str:
-        return str(resolve_name("nornir_etcd.report.console:table_text")(self))
+        from nornir_etcd.report.console import table_text
+
+        return table_text(self)
 
     def _repr_html_(self) -> str:
-        return str(resolve_name("nornir_etcd.report.html:to_cell")(self))
+        from nornir_etcd.report.html import to_cell
+
+        return to_cell(self)

@@ -1,27 +1,24 @@
 """The parts of a report as tables of plain values. Pure: no I/O."""
 
 from collections.abc import Callable, Iterator, Sequence
-from datetime import datetime
 from enum import Enum
 from typing import Any, NamedTuple
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report import figures
-from nornir_etcd.report.model import TASK, CertificateReport, MemberReport, Report, StepReport
+from nornir_etcd.report.data.member import CertificateReport, MemberReport
+from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.report.data.step import TASK, StepReport
 from nornir_etcd.report.problems import ordered_problems
 from nornir_etcd.report.table import Table
-from nornir_etcd.report.task_output import shortened
 from nornir_etcd.report.usage.model import Share
-from nornir_etcd.texts.harmless import harmless
-
-_BYTES = ("db_size", "db_size_in_use", "db_quota", "size", "former_size")
 
 
-def _members(report: Report) -> Iterator[dict[str, Any]]:
+def _members(report: ReportData) -> Iterator[dict[str, Any]]:
     return ({"cluster": cluster.name, **dict(member)} for cluster in report.clusters for member in cluster.members)
 
 
-def _findings(report: Report) -> Iterator[dict[str, Any]]:
+def _findings(report: ReportData) -> Iterator[dict[str, Any]]:
     """Yield the most urgent first, each cause before what follows from it."""
     for cluster, problem in ordered_problems(report.clusters):
         for finding in (*problem.findings, *problem.margin, *problem.follows):
@@ -30,18 +27,18 @@ def _findings(report: Report) -> Iterator[dict[str, Any]]:
             yield {"cluster": cluster.name, **dict(finding), **texts, "counts": finding.counts}
 
 
-def _certificates(report: Report) -> Iterator[dict[str, Any]]:
+def _certificates(report: ReportData) -> Iterator[dict[str, Any]]:
     for cluster in report.clusters:
         for owner, certificate in cluster.owned:
             days = figures.days_until(certificate.not_after, report.finished_at)
             yield {"cluster": cluster.name, "owner": owner, **dict(certificate), "days_left": days}
 
 
-def _plan(report: Report) -> Iterator[dict[str, Any]]:
+def _plan(report: ReportData) -> Iterator[dict[str, Any]]:
     return ({"cluster": cluster.name, **dict(step)} for cluster in report.clusters for step in cluster.plan)
 
 
-def _usage(report: Report) -> Iterator[dict[str, Any]]:
+def _usage(report: ReportData) -> Iterator[dict[str, Any]]:
     """Yield each namespace of each resource. The rows add up to all keys."""
     for cluster in report.clusters:
         for resource in cluster.usage.resources if cluster.usage else ():
@@ -53,7 +50,7 @@ def _usage(report: Report) -> Iterator[dict[str, Any]]:
 class _Layout(NamedTuple):
     """The rows of a table, its columns after the cluster, and its main columns."""
 
-    rows: Callable[[Report], Iterator[dict[str, Any]]]
+    rows: Callable[[ReportData], Iterator[dict[str, Any]]]
     columns: Sequence[str]
     shown: Sequence[str]
 
@@ -87,7 +84,7 @@ TABLES = {
 }
 
 
-def table_of(report: Report, name: str) -> Table:
+def table_of(report: ReportData, name: str) -> Table:
     """Return a table of a report, see `Report.table`."""
     if name not in TABLES:
         raise InventoryError(f"table: expected one of {', '.join(TABLES)}, found {name!r}")
@@ -104,18 +101,3 @@ def _plain(value: object) -> object:
     if isinstance(value, list):
         return ", ".join(map(str, value))
     return value.value if isinstance(value, Enum) else value
-
-
-def cell_text(column: str, value: object) -> str:
-    """Return a value of a table for readers, in one line."""
-    if isinstance(value, datetime):
-        return figures.moment(value)
-    if isinstance(value, bool):
-        return "yes" if value else "no"
-    if isinstance(value, int) and column in _BYTES:
-        return figures.size(value)
-    if isinstance(value, float):
-        return figures.duration(value)  # all are seconds
-    if isinstance(value, str) and column == "output":
-        value = shortened(value)
-    return "-" if value is None else harmless(" ".join(str(value).split()))

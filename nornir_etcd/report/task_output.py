@@ -4,8 +4,8 @@ import re
 from collections import defaultdict
 from typing import NamedTuple
 
+from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.figures import plural
-from nornir_etcd.report.model import ClusterReport
 from nornir_etcd.report.problems import member_names
 
 LAST_LINES = 10
@@ -22,7 +22,7 @@ class Output(NamedTuple):
     text: str
 
 
-def outputs(cluster: ClusterReport) -> list[Output]:
+def outputs(cluster: ClusterData) -> list[Output]:
     """Return each output in the plan, once if it is the same on several hosts."""
     hosts: defaultdict[tuple[str, str], dict[str, None]] = defaultdict(dict)
     for step in cluster.plan:

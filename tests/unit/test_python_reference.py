@@ -11,6 +11,7 @@ from pydantic import BaseModel
 import nornir_etcd
 from nornir_etcd import Check, MemberLog
 from nornir_etcd.model.state import cluster_state
+from tests.signatures import attributes
 from tests.unit.builders import deployed
 from tests.unit.program import ROOT
 
@@ -25,8 +26,7 @@ MODELS = [name for name in nornir_etcd.__all__ if isinstance(getattr(nornir_etcd
 @pytest.mark.parametrize("name", MODELS)
 def test_it_has_exactly_what_a_part_of_a_report_offers(name: str) -> None:
     model = getattr(nornir_etcd, name)
-    offered = {*model.model_fields, *(word for word in vars(model) if not word.startswith(("_", "model_")))}
-    assert set(NAMES[name]) == offered
+    assert set(NAMES[name]) == set(attributes(model))
 
 
 def test_what_it_promises_to_checks_and_of_logs_exists() -> None:

@@ -1,0 +1,127 @@
+"""A cluster, and the result of a run for it."""
+
+from datetime import datetime
+from enum import Enum
+from typing import Annotated, Literal
+
+from pydantic import ConfigDict, Field
+
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.data.finding import Finding, Severity
+from nornir_etcd.report.data.member import CertificateReport, MemberReport
+from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
+from nornir_etcd.report.part import Part
+from nornir_etcd.report.usage.model import UsageReport
+
+
+class Outcome(str, Enum):
+    """The result of a run for one cluster."""
+
+    UNCHANGED = "unchanged"  # there were no differences
+    CHANGED = "changed"
+    PLANNED = "planned"  # a dry run with differences
+    REFUSED = "refused"  # the request is not safe; nothing was changed
+    FAILED = "failed"  # a step failed, or the cluster could not be processed
+    CHECKED = "checked"  # verify: it changes nothing
+    SKIPPED = "skipped"  # it was not started, because another cluster was not well
+
+    __str__ = str.__str__
+
+
+class AuthorityReport(Part):
+    """etcd's CAs in the controller's folder."""
+
+    kind: Annotated[Literal["cluster", "dedicated"], Field(description="Which CA signs: the cluster's, or etcd's own")]
+    phase: Annotated[
+        Literal["settled", "trust-both", "new-leaves", "drop-old"], Field(description="Phase of a CA rotation")
+    ]
+    signer: Annotated[str, Field(description="Common name of the CA that signs")]
+    trusted: Annotated[list[str], Field(description="Common names of the trusted CAs, the old one first")]
+
+
+class Link(Part):
+    """A connection: can this source reach the peer port of a member?"""
+
+    source: Annotated[str, Field(description='Member, or "controller"')]
+    target: Annotated[str, Field(description="Member")]
+    state: Literal["open", "refused", "silent", "unknown"]
+    reason: Annotated[str, Field(description="Why it is unknown, or why the certificate is refused")] = ""
+
+
+class BackupReport(Part):
+    """The newest backup of a cluster: the one that the run has saved, or the one that verify found in the store."""
+
+    newest_at: Annotated[datetime, Field(description="When it was begun")]
+    id: Annotated[str, Field(description="Its ID, as restore takes it")] = ""
+    path: Annotated[str, Field(description="Path or URL of its archive; empty if its manifest is unreadable")] = ""
+    size: Annotated[int | None, Field(description="Bytes of its archive")] = None
+    proven_at: Annotated[datetime | None, Field(description="When a backup was last restored by a rehearsal")] = None
+    restore_seconds: Annotated[float | None, Field(description="How long that rehearsal took")] = None
+
+
+class ClusterData(Part):
+    """The content of a `ClusterReport`."""
+
+    model_config = ConfigDict(defer_build=True)  # runs only create the subclass
+
+    name: str
+    outcome: Outcome
+    members: list[MemberReport]
+    plan: list[StepReport] = []
+    refusals: Annotated[list[str], Field(description="Why nothing, or not everything, was done")] = []
+    notes: list[str] = []
+    findings: list[Finding] = []
+    hidden: Annotated[list[Finding], Field(description="Findings below min_severity; only metrics use them")] = []
+    certificates: Annotated[list[CertificateReport], Field(description="The controller's own, with their CA")] = []
+    authority: Annotated[AuthorityReport | None, Field(description="Null if no CA is known")] = None
+    mesh: Annotated[list[Link], Field(description="Peer ports, from the controller and from every member")] = []
+    backup: Annotated[BackupReport | None, Field(description="Null if there is none, or it was not looked for")] = None
+    usage: Annotated[UsageReport | None, Field(description="What fills the database; null if not counted")] = None
+    error: Annotated[str, Field(description="Why the run of this cluster ended early; empty if it did not")] = ""
+    omitted_ok: Annotated[int, Field(description="Findings that are ok, and only in the cluster's own report")] = 0
+
+    @property
+    def stopped(self) -> bool:
+        """Whether a step failed or was refused, or the cluster was not processed."""
+        return self.outcome in (Outcome.FAILED, Outcome.REFUSED, Outcome.SKIPPED)
+
+    @property
+    def changed(self) -> bool:
+        """Whether any host was changed, or a member was removed. Backups and files on the controller do not count."""
+        leaving = (step for step in self.plan if step.action in (Action.REMOVE_MEMBER, Action.CLEAR_MEMBER))
+        return bool(self.changed_hosts) or any(step.status is StepStatus.DONE for step in leaving)
+
+    @property
+    def changed_hosts(self) -> set[str]:
+        """The names of the members that were changed, also by a user's task or a reboot."""
+        steps = (step for step in self.plan if step.action in (TASK, REBOOT) and step.changed and step.host)
+        return {member.name for member in self.members if member.changed} | {step.host for step in steps}
+
+    def count(self, severity: Severity) -> int:
+        """Return the number of findings with this severity that count."""
+        omitted = self.omitted_ok if severity is Severity.OK else 0
+        return omitted + sum(finding.severity is severity and finding.counts for finding in self.findings)
+
+    @property
+    def exit_code(self) -> int:
+        """The exit code of a report with only this cluster."""
+        return 3 if self.stopped else 1 if self.count(Severity.CRITICAL) else 4 if self.count(Severity.UNKNOWN) else 0
+
+    @property
+    def owned(self) -> list[tuple[str, CertificateReport]]:
+        """All certificates with their owners: first the controller's, then each member's."""
+        owners = [("controller", self.certificates), *((member.name, member.certificates) for member in self.members)]
+        return [(owner, certificate) for owner, certificates in owners for certificate in certificates]
+
+    @property
+    def ways(self) -> dict[str, dict[str, Link | None]]:
+        """The connections as a matrix: a row for each source, a column for each member. None: not tried."""
+        links = {(link.source, link.target): link for link in self.mesh}
+        sources = dict.fromkeys(link.source for link in self.mesh)
+        names = [member.name for member in self.members]
+        return {source: {name: links.get((source, name)) for name in names} for source in sources}
+
+    @property
+    def waived(self) -> int:
+        """Number of waived findings that are not ok."""
+        return sum(finding.waiver is not None and finding.cause is None for finding in self.findings)

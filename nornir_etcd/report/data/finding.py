@@ -1,0 +1,69 @@
+"""A finding of a check."""
+
+from datetime import date, datetime
+from enum import Enum
+from typing import Annotated
+
+from pydantic import Field
+
+from nornir_etcd.report.part import Part
+from nornir_etcd.texts.harmless import harmless
+
+
+class Severity(str, Enum):
+    """The severity of a finding. `unknown`: the check could not run, which is never ok. `advice` does not count."""
+
+    OK = "ok"
+    ADVICE = "advice"
+    WARNING = "warning"
+    CRITICAL = "critical"
+    UNKNOWN = "unknown"
+
+    __str__ = str.__str__  # an f-string shows the word in every release of Python
+
+
+class Waiver(Part):
+    """An entry in etcd_waivers: the finding is known and accepted."""
+
+    reason: str
+    until: Annotated[date | None, Field(description="Last day on which it applies; null if it has no end")] = None
+
+    @property
+    def words(self) -> str:
+        """The waiver as text, for all output formats."""
+        return f"waived{f' until {self.until}' if self.until else ''}: {self.reason}"
+
+
+class Cause(Part):
+    """The finding that explains another one."""
+
+    code: str
+    subject: str
+
+
+class Finding(Part):
+    """A result of a check. Findings form a tree: those with a cause follow from it, and do not count."""
+
+    code: Annotated[str, Field(description="Stable code, such as member.unstarted")]
+    severity: Severity
+    subject: Annotated[str, Field(description="The member or cluster that it concerns")]
+    message: str
+    plural_verb: Annotated[str, Field(description="If the message begins with a verb: its plural, such as are")] = ""
+    evidence: Annotated[dict[str, str], Field(description="What was read, by name")] = {}
+    remedy: Annotated[str, Field(description="What the operator can do; empty if nothing is needed")] = ""
+    waiver: Annotated[Waiver | None, Field(description="Set if the finding is waived and no longer counts")] = None
+    cause: Annotated[Cause | None, Field(description="Set if the finding follows from another one")] = None
+    since: Annotated[datetime | None, Field(description="When it began, if the members' logs show it")] = None
+
+    @property
+    def counts(self) -> bool:
+        """Whether it is neither waived nor explained by another finding."""
+        return self.waiver is None and self.cause is None
+
+    @property
+    def raised_on(self) -> str:
+        """For an alarm, whose subject is the cluster: the host of the member that has raised it; otherwise empty."""
+        return self.evidence.get("host", "") if self.code == "cluster.alarm" else ""
+
+    def __repr__(self) -> str:
+        return harmless(f"<Finding {self.severity} {self.code} {self.subject}: {self.message}>")

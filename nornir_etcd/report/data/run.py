@@ -1,0 +1,70 @@
+"""A run of one runbook on all its clusters."""
+
+from collections.abc import Sequence
+from datetime import datetime
+from typing import Annotated, Literal
+
+from pydantic import ConfigDict, Field
+
+from nornir_etcd.report.data.cluster import ClusterData
+from nornir_etcd.report.data.finding import Finding, Severity
+from nornir_etcd.report.data.member import MemberReport
+from nornir_etcd.report.data.step import StepReport
+from nornir_etcd.report.part import Part
+
+SCHEMA_VERSION: Literal["1"] = "1"
+
+
+class ReportData(Part):
+    """The content of a `Report`."""
+
+    model_config = ConfigDict(defer_build=True)  # runs only create the subclass
+
+    schema_version: Literal["1"] = SCHEMA_VERSION
+    tool: str
+    runbook: str
+    dry_run: bool
+    started_at: datetime
+    finished_at: datetime
+    warnings: Annotated[list[str], Field(description="About the inventory")] = []
+    clusters: Sequence[ClusterData]
+
+    @property
+    def members(self) -> list[MemberReport]:
+        """The members of all clusters."""
+        return [member for cluster in self.clusters for member in cluster.members]
+
+    @property
+    def plan(self) -> list[StepReport]:
+        """The steps of all clusters."""
+        return [step for cluster in self.clusters for step in cluster.plan]
+
+    @property
+    def findings(self) -> list[Finding]:
+        """The findings of all clusters."""
+        return [finding for cluster in self.clusters for finding in cluster.findings]
+
+    def count(self, severity: Severity) -> int:
+        """Return the number of findings with this severity that count."""
+        return sum(cluster.count(severity) for cluster in self.clusters)
+
+    @property
+    def waived(self) -> int:
+        """Number of waived findings that are not ok."""
+        return sum(cluster.waived for cluster in self.clusters)
+
+    @property
+    def changed(self) -> bool:
+        """Whether any host was changed. A backup changes none, and neither does a refused run: see `exit_code`."""
+        return any(cluster.changed for cluster in self.clusters)
+
+    @property
+    def exit_code(self) -> int:
+        """Return the exit code for this report: the worst of its clusters.
+
+        3: a step failed or was refused. 1: there are critical findings. 4: a check could not run. 0: otherwise. (2 is a
+        usage or inventory error, which has no report.) Failures take precedence over findings, and critical findings
+        over unknown ones, because operators must act in this order.
+        """
+        codes = {cluster.exit_code for cluster in self.clusters}
+        return next((code for code in (3, 1, 4) if code in codes), 0)

@@ -1,0 +1,66 @@
+"""A step of a run."""
+
+from datetime import datetime
+from enum import Enum
+from typing import Annotated
+
+from pydantic import Field
+
+from nornir_etcd.report.part import Part
+
+TASK = "task"
+"""The action of a step that ran a user's task. Its reason is the task's name or command."""
+REBOOT = "reboot"
+"""The action of a step that rebooted a host."""
+TITLE_LENGTH = 60
+
+
+class StepStatus(str, Enum):
+    """The result of a step in the plan."""
+
+    PLANNED = "planned"  # a dry run stops here
+    DONE = "done"
+    FAILED = "failed"
+    SKIPPED = "skipped"  # an earlier step failed or was refused
+
+    __str__ = str.__str__
+
+
+class StepReport(Part):
+    """A step in the plan, and its result."""
+
+    id: str
+    host: Annotated[str, Field(description="Empty for a step on the controller")]
+    action: str
+    reason: str
+    disruptive: bool
+    margin: Annotated[str, Field(description="Voters that keep running during the step; empty if none stops")] = ""
+    precondition: str
+    proof: str
+    undo: str
+    diff: str = ""
+    status: StepStatus = StepStatus.PLANNED
+    started_at: Annotated[datetime | None, Field(description="Null if it was not started")] = None
+    seconds: Annotated[float, Field(ge=0.0)] = 0.0
+    error: str = ""
+    log: Annotated[list[str], Field(description="Last lines of the container's log, if the step failed")] = []
+    pause_seconds: Annotated[float | None, Field(description="How long a defragmented member did not answer")] = None
+    changed: Annotated[bool | None, Field(description="Whether it changed something; null if unknown or not run")] = (
+        None
+    )
+    output: Annotated[str, Field(description="What a user's task returned, as text")] = ""
+
+    @property
+    def title(self) -> str:
+        """Its action; for a user's task, with the beginning of its name or command."""
+        if self.action != TASK:
+            return self.action
+        name = " ".join(self.reason.split())
+        return f"{TASK} {name if len(name) <= TITLE_LENGTH else f'{name[: TITLE_LENGTH - 3]}...'}"
+
+    @property
+    def state(self) -> str:
+        """Its status; `changed` or `unchanged` for a user's task that is done. Other steps only run if they must."""
+        if self.action == TASK and self.status is StepStatus.DONE and self.changed is not None:
+            return "changed" if self.changed else "unchanged"
+        return self.status.value
