@@ -100,6 +100,7 @@ class _Running:
 
     def report(self, **fields: object) -> StepReport:
         """Return the step's outcome."""
+        fields["changed"] = self.step.action.changes if self.status is StepStatus.DONE else None
         return step_report(self.step, status=self.status, started_at=self.started_at, seconds=self.seconds, **fields)
 
 

@@ -55,6 +55,12 @@ class Action(str, Enum):
         return self.touches in {"manifest", "nothing"}
 
     @property
+    def changes(self) -> bool:
+        """Whether it changes a host, etcd or the controller's files. Waiting, backups and rehearsals do not."""
+        only_reads = {Action.SAVE_BACKUP, Action.FETCH_BACKUP, Action.REHEARSE_UPGRADE, Action.REHEARSE_AGAIN}
+        return self.touches != "nothing" and self not in only_reads
+
+    @property
     def disturbance(self) -> Disturbance | None:
         """What the gate is asked before it; None if it does not ask."""
         return None if self.effect == "none" or self.effect == "replace-cluster" else self.effect  # noqa: PLR1714 - for mypy
