@@ -43,7 +43,7 @@ LOOKS = {
     "warn": "warning",
 }
 """Styles for severities, for levels in a log, and for the results of clusters, steps and connections."""
-CELL_KINDS = {
+CELL_KINDS: dict[type, str] = {
     ReportData: "Report",
     ClusterData: "ClusterReport",
     StepReport: "StepReport",

@@ -4,7 +4,7 @@ The formats only know `data/`. Each is imported when it is used, so that a run l
 """
 
 from pathlib import Path
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from pydantic import ConfigDict
 
@@ -14,6 +14,9 @@ from nornir_etcd.report.data.member import CertificateReport, DiskCounters, Hist
 from nornir_etcd.report.data.run import SCHEMA_VERSION, ReportData
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
 from nornir_etcd.report.table import Table
+
+if TYPE_CHECKING:
+    from nornir.core.task import AggregatedResult
 
 __all__ = [
     "REBOOT",
@@ -70,6 +73,13 @@ class Report(ReportData):
 
         word, text = verdict(self)
         return f"{word.upper()} {text}"
+
+    @property
+    def results(self) -> "AggregatedResult":
+        """Steps and findings as Nornir's results, for `print_result`: by host, and the rest under `cluster NAME`."""
+        from nornir_etcd.report.results import to_results
+
+        return to_results(self)
 
     def __repr__(self) -> str:
         return f"<Report {self.runbook}: {self.headline}>"

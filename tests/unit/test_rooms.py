@@ -40,6 +40,8 @@ PURE = (
     "unknown",
 )
 """Rooms that decide and draw, and know nothing of the world."""
+RESULTS = "nornir_etcd.report.results"
+"""The one exception: it builds Nornir's result objects, which reach no host. Only `Report.results` imports it."""
 MOST_AT_THE_ROOT = 8
 
 
@@ -104,7 +106,7 @@ def road(house: Path, module: str, forbidden: frozenset[str]) -> list[str]:
         for name in sorted(imported(house, chain[-1]) - seen):
             if name in forbidden:
                 return [*chain, name]
-            if name in ours:
+            if name in ours and name != RESULTS:
                 seen.add(name)
                 ahead.append([*chain, name])
     return []
@@ -120,9 +122,14 @@ def importers(house: Path, *targets: str) -> set[str]:
     return found
 
 
-@pytest.mark.parametrize("module", [name for name in modules(HOUSE) if room(name) in PURE])
+@pytest.mark.parametrize("module", [name for name in modules(HOUSE) if room(name) in PURE and name != RESULTS])
 def test_a_pure_module_does_not_know_the_world(module: str) -> None:
     assert road(HOUSE, module, WORLD) == []
+
+
+def test_only_the_report_imports_the_results_and_they_know_nothing_of_the_world_but_nornir() -> None:
+    assert [module for module in modules(HOUSE) if RESULTS in imported(HOUSE, module)] == ["nornir_etcd.report.model"]
+    assert road(HOUSE, RESULTS, WORLD - {"nornir"}) == []
 
 
 def test_every_pure_room_is_there() -> None:
@@ -131,7 +138,7 @@ def test_every_pure_room_is_there() -> None:
 
 def test_the_pure_half_loads_nothing_of_the_world_when_it_is_imported(tmp_path: Path) -> None:
     """What others' packages import counts too, but for socket and subprocess, which the standard library imports."""
-    names = [name for name in modules(HOUSE) if room(name) in PURE]
+    names = [name for name in modules(HOUSE) if room(name) in PURE and name != RESULTS]
     loaded = f"[name for name in {sorted(WORLD - {'socket', 'subprocess'})} if name in sys.modules]"
     env = {"PYTHONPATH": str(HOUSE)}  # this house, not another that is installed
     done = run(sys.executable, "-c", f"import sys, {', '.join(names)}; print({loaded})", cwd=tmp_path, env=env)
