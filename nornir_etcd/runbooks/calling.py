@@ -5,6 +5,7 @@ from functools import wraps
 from inspect import cleandoc, signature
 from typing import TYPE_CHECKING, Any, ParamSpec, get_args
 
+from nornir_etcd.context.spelling import current_options
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.runbooks.arguments import option_of
 
@@ -90,7 +91,12 @@ def with_arguments(
     def run(*nornir: Any, **arguments: Any) -> Any:
         if nornir and hasattr(nornir[0], "nornir"):
             return _no_task(nornir[0], function.__name__)
-        return function(*nornir, **as_meant(function, arguments, own))
+        report = function(*nornir, **as_meant(function, arguments, own))
+        if current_options():  # the command line prints the report itself
+            return report
+        from nornir_etcd.runbooks.printable import printable
+
+        return printable(report)
 
     return run
 
