@@ -294,8 +294,18 @@ def _outputs(cluster: ClusterData, *, verbose: bool) -> Iterator[list[Renderable
         text = output.text if verbose else shortened(output.text)
         hint = "" if text == output.text else " (-v shows all)"
         heading = Text.assemble((f"{output.hosts}: {output.title}", "bold"), (hint, "dim"))
-        lines = (Text.assemble(("│ ", "dim"), line, overflow="fold") for line in text.split("\n"))
-        yield [heading, _indented(Text("\n", overflow="fold").join(lines))]
+        yield [heading, _indented(_Quoted(text))]
+
+
+class _Quoted(NamedTuple):
+    """Text with a bar before each row, also if a line is wrapped."""
+
+    text: str
+
+    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
+        bar = Text("│ ", style="dim")
+        rows = Text(self.text).wrap(console, max(1, options.max_width - len(bar)), overflow="fold")
+        yield Text("\n", no_wrap=True).join(Text.assemble(bar, row) for row in rows)
 
 
 def _failures(plan: Sequence[StepReport], cause: str) -> Iterator[list[RenderableType]]:

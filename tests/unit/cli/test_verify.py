@@ -14,6 +14,7 @@ from nornir_etcd.report.document import to_json
 from nornir_etcd.report.model import ClusterReport, Outcome, Severity
 from tests.unit.program import PROGRAM, RUNBOOKS, Done, full_device, run
 from tests.unit.report import samples
+from tests.unit.report.test_tasks import patch
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -317,3 +318,9 @@ def test_a_run_that_finds_the_lock_held_leaves_the_last_report(workspace: Path) 
         fcntl.flock(stream, fcntl.LOCK_EX)
         assert verify(workspace, "--lock", "run.lock", *ONLY_CHANGES).code == 4
     assert not (workspace / "last.json").exists()
+
+
+@pytest.mark.parametrize(("outcome", "code"), [("checked", 0), ("changed", 0), ("planned", 0), ("failed", 3)])
+def test_quiet_prints_tasks_unless_they_have_only_read(workspace: Path, outcome: str, code: int) -> None:
+    done = faked(workspace, patch(outcome), "--quiet")
+    assert (done.code, "2 upgraded" in done.out, done.out == "") == (code, outcome != "checked", outcome == "checked")
