@@ -101,7 +101,7 @@ def calls() -> dict[str, list[str]]:
             functions[path] = thing
             continue
         functions |= {f"{path}.{name}": method for name, method in methods(class_of(thing)).items()}
-        if inspect.isclass(thing) and is_ours(vars(thing).get("__init__")) and not fields(thing):
+        if inspect.isclass(thing) and is_ours(thing.__init__) and not fields(thing):
             functions[path] = thing.__init__
     return {path: arguments(function) for path, function in functions.items()}
 
