@@ -11,6 +11,7 @@ from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import CertificateReport, MemberReport
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
 from nornir_etcd.report.part import Part
+from nornir_etcd.report.refusal import RefusalReport
 from nornir_etcd.report.usage.model import UsageReport
 
 
@@ -69,6 +70,7 @@ class ClusterData(Part):
     members: list[MemberReport]
     plan: list[StepReport] = []
     refusals: Annotated[list[str], Field(description="Why nothing, or not everything, was done")] = []
+    refused: Annotated[list[RefusalReport], Field(description="The refusals as data, in the same order")] = []
     notes: list[str] = []
     findings: list[Finding] = []
     hidden: Annotated[list[Finding], Field(description="Findings below min_severity; only metrics use them")] = []

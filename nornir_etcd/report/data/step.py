@@ -7,6 +7,7 @@ from typing import Annotated
 from pydantic import Field
 
 from nornir_etcd.report.part import Part
+from nornir_etcd.report.refusal import RefusalReport
 
 TASK = "task"
 """The action of a step that ran a user's task. Its reason is the task's name or command."""
@@ -43,6 +44,7 @@ class StepReport(Part):
     started_at: Annotated[datetime | None, Field(description="Null if it was not started")] = None
     seconds: Annotated[float, Field(ge=0.0)] = 0.0
     error: str = ""
+    refusal: Annotated[RefusalReport | None, Field(description="Why it was not started; null unless refused")] = None
     log: Annotated[list[str], Field(description="Last lines of the container's log, if the step failed")] = []
     pause_seconds: Annotated[float | None, Field(description="How long a defragmented member did not answer")] = None
     changed: Annotated[bool | None, Field(description="Whether it changed something; null if unknown or not run")] = (
