@@ -3,16 +3,15 @@
 If a step fails, it is undone if that is safe; otherwise the step's error explains why not.
 """
 
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Generator, Sequence
 from itertools import takewhile
-from typing import NamedTuple, TypeVar
 
 from nornir_etcd.apply.apiserver.turns import await_turn
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, on_controller, on_hosts, step_report
+from nornir_etcd.apply.turns import Turn, between, changes_member, finished, whose_turn
 from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import argument
-from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state, live_list
@@ -45,34 +44,6 @@ RESTARTS = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
 MAINTENANCE = (Action.COMPACT, Action.DEFRAGMENT, Action.DEFRAGMENT_OFFLINE, Action.DISARM_NOSPACE)
 """Before each of these steps, a new observation must show that all members are healthy and have the same data."""
 _AGAIN = "run the same command again"
-_Result = TypeVar("_Result")
-
-
-class Turn(NamedTuple):
-    """A moment between two waves at which the turn of a member begins, or has ended.
-
-    Attributes:
-        host: the member that is disturbed next; empty at the end of a turn.
-        applied: the steps so far. If the caller adds a failed one, or sets `stopped`, no further wave starts.
-    """
-
-    host: str
-    applied: Applied
-
-
-def apply(context: Context, plan: Plan, observation: ClusterObservation) -> Applied:
-    """Carry out a plan without a break. See `apply_in_turns`."""
-    return finished(apply_in_turns(context, plan, observation))
-
-
-def finished(turns: Generator[object, None, _Result]) -> _Result:
-    """Let all turns pass, and return the result."""
-    try:
-        while True:
-            next(turns)
-    except StopIteration as end:
-        result: _Result = end.value
-        return result
 
 
 def apply_in_turns(context: Context, plan: Plan, observation: ClusterObservation) -> Generator[Turn, None, Applied]:
@@ -103,35 +74,6 @@ def apply_in_turns(context: Context, plan: Plan, observation: ClusterObservation
     return applied
 
 
-def list_in_turns(cluster: Cluster, plan: Plan) -> Generator[Turn, None, Applied]:
-    """List the steps of a dry run, with the turns that `apply_in_turns` would have."""
-    applied = Applied()
-    turn = ""
-    for wave in plan.waves:
-        host = _whose_turn(cluster, wave)
-        yield from _between(turn, host, applied)
-        turn = host
-        applied.steps += map(step_report, wave)
-    yield from _between(turn, "", applied)
-    return applied
-
-
-def _whose_turn(cluster: Cluster, wave: Sequence[Step]) -> str:
-    """Return the member that a wave disturbs, if it is one alone. Nothing may come between the waves of a restore."""
-    step = wave[0]
-    is_member = any(member.name == step.host for member in cluster.members)
-    is_turn = len(wave) == 1 and is_member and _changes_member(step) and step.action not in EXCHANGE
-    return step.host if is_turn else ""
-
-
-def _between(last: str, following: str, applied: Applied) -> Iterator[Turn]:
-    """Yield the end of one member's turn and the beginning of the next one's, if there are such."""
-    if last and last != following:
-        yield Turn("", applied)
-    if following and last != following:
-        yield Turn(following, applied)
-
-
 def _before_first_start(plan: Plan) -> range:
     """Return the waves that give new hosts image, certificates and files, if the plan begins with all of these.
 
@@ -152,15 +94,15 @@ def _in_order(
         wave = plan.waves[number]
         if number == plan.horizon and not applied.has_ended:  # later waves are planned again
             break
-        host = _whose_turn(context.cluster, wave)
+        host = whose_turn(context.cluster, wave)
         if host != turn:
-            yield from _between(turn, "", applied)
+            yield from between(turn, "", applied)
             turn = ""
-        hosts = {step.host for step in wave if _changes_member(step)}
+        hosts = {step.host for step in wave if changes_member(step)}
         if context.pause is not None and not applied.has_ended and changed_hosts and hosts - changed_hosts:
             applied.stopped = not context.pause(_question(context, plan, wave))
         if not applied.has_ended and not context.interrupted():
-            yield from _between(turn, host, applied)
+            yield from between(turn, host, applied)
             turn = host
         if context.interrupted() and not any(step.action in EXCHANGE for step in applied.steps):  # no member runs then
             applied.stopped = True
@@ -170,7 +112,7 @@ def _in_order(
         changed_hosts |= hosts
         context.announce("wave-started")
         observation = _run_wave(context, wave, observation, applied)
-    yield from _between(turn, "", applied)
+    yield from between(turn, "", applied)
 
 
 def _run_wave(
@@ -328,12 +270,6 @@ def _move_new_leader(step: Step, state: ClusterState, applied: Applied) -> list[
     is_interrupted = step.disruptive and step.action.disturbance in {"restart", "offline", "pause"}
     leads = is_interrupted and state.leader == step.host and candidates and not moved
     return [move_leader_first(step.host, candidates, step.action)] if leads else []
-
-
-def _changes_member(step: Step) -> bool:
-    """Whether the step is part of changing a member, which includes transferring leadership away from it."""
-    parts = {Action.UPGRADE_MEMBER, Action.FINISH_UPGRADE, Action.MOVE_LEADER, Action.REHEARSE_AGAIN}
-    return step.disruptive or step.action in parts
 
 
 def _question(context: Context, plan: Plan, wave: Sequence[Step]) -> str:

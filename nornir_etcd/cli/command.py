@@ -24,12 +24,9 @@ from nornir_etcd.cli.options import (
     CommonOptions,
     arguments_for,
     check_command_options,
-    offered,
-    option_names,
-    option_values,
-    own_arguments,
     source_file,
 )
+from nornir_etcd.cli.parameters import offered, option_names, option_values, own_arguments
 from nornir_etcd.cli.streams import outlive_readers
 from nornir_etcd.cli.words import read_words
 from nornir_etcd.context.spelling import spelled_as_options
@@ -149,7 +146,8 @@ def rarely_collect_garbage() -> None:
 def run_as_script(runbook: Callable[..., Report]) -> None:
     """Do the work of `nornir_etcd.cli.script`."""
     app = typer.Typer(add_completion=False, pretty_exceptions_enable=False, rich_markup_mode=None)
-    app.command(context_settings=SETTINGS)(command(runbook))
+    with prompts.errors_reported():
+        app.command(context_settings=SETTINGS)(command(runbook))
     rarely_collect_garbage()
     run_app(app)
 

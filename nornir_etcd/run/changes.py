@@ -11,7 +11,8 @@ from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.deployment.writable import write_refusals
 from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks, hold_refusal
 from nornir_etcd.apply.steps import Context
-from nornir_etcd.apply.waves import JOINS, RESTARTS, Turn, apply_in_turns, finished, list_in_turns, undo
+from nornir_etcd.apply.turns import Turn, finished, list_in_turns
+from nornir_etcd.apply.waves import JOINS, RESTARTS, apply_in_turns, undo
 from nornir_etcd.exceptions import LocksRefused
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.refusal import Refusal

@@ -8,7 +8,7 @@ from nornir.core.inventory import Hosts, Inventory
 
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import step_report
-from nornir_etcd.apply.waves import Turn
+from nornir_etcd.apply.turns import Turn
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.model import ClusterReport, Outcome, Report, StepReport

@@ -16,6 +16,7 @@ from nornir.plugins.runners import SerialRunner
 from nornir_etcd.apply import waves
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, _Running, error_line, step_report
+from nornir_etcd.apply.turns import finished
 from nornir_etcd.exceptions import CommandFailed, StepFailed
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.members.planner import Removal
@@ -132,7 +133,7 @@ def test_after_an_interrupt_no_wave_starts_unless_no_member_would_run(
     monkeypatch.setattr(waves, "_refused", lambda *_: "")
     run = context(interrupted=lambda: bool(worked_on))._replace(desired=SimpleNamespace(cluster=world.cluster))  # type: ignore[arg-type]
     steps = [Step(f"node-{number}", action, "a reason") for number in (1, 2, 3)]
-    applied = waves.apply(run, Plan(tuple((step,) for step in steps)), world.observe())
+    applied = finished(waves.apply_in_turns(run, Plan(tuple((step,) for step in steps)), world.observe()))
     assert worked_on == done
     assert applied.stopped is (done == ["node-1"])
     assert [step.status for step in applied.steps].count(StepStatus.SKIPPED) == 3 - len(done)
@@ -154,6 +155,8 @@ def test_a_new_host_gets_image_and_files_side_by_side_and_starts_only_with_both(
     monkeypatch.setattr(waves, "on_hosts", on_hosts)
     actions = [Action.PULL_IMAGE, Action.PREPARE_MEMBER, Action.START_MEMBER]
     run = context()._replace(desired=SimpleNamespace(cluster=world.cluster, accept_downtime=False))  # type: ignore[arg-type]
-    applied = waves.apply(run, Plan(tuple((Step("master-1", one, "new"),) for one in actions)), world.observe())
+    applied = finished(
+        waves.apply_in_turns(run, Plan(tuple((Step("master-1", one, "new"),) for one in actions)), world.observe())
+    )
     assert [step.action for step in applied.steps] == actions
     assert applied.steps[-1].status is (StepStatus.SKIPPED if failing else StepStatus.DONE)

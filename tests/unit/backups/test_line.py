@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from nornir.core import Nornir
 
-    from nornir_etcd.apply.waves import Turn
+    from nornir_etcd.apply.turns import Turn
     from nornir_etcd.run.situation import Progress
 
 KEEP = Keep(last=1, hourly=0, daily=0, weekly=0)

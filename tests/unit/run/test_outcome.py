@@ -22,7 +22,7 @@ from tests.unit.run.test_upgrade import nornir
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
-    from nornir_etcd.apply.waves import Turn
+    from nornir_etcd.apply.turns import Turn
     from nornir_etcd.report.model import ClusterReport
 
 

@@ -19,6 +19,7 @@ from nornir.plugins.runners import SerialRunner
 from nornir_etcd.apply import steps, waves
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.steps import Context
+from nornir_etcd.apply.turns import finished
 from nornir_etcd.checks.selection import Selection
 from nornir_etcd.exceptions import CommandFailed, EtcdError, LocksRefused, StepFailed
 from nornir_etcd.plan.actions import Action
@@ -117,7 +118,7 @@ class Ground:
         assert not plan.refusals
         announce = Announcer(None, "upgrade", world.cluster.name)
         context = Context(nornir(len(world.nodes)), desired, announce, lambda: self.lost, never, pause)
-        return waves.apply(context, plan, world.observe())
+        return finished(waves.apply_in_turns(context, plan, world.observe()))
 
 
 def told(applied: Applied) -> list[tuple[str, StepStatus]]:

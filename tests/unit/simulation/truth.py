@@ -19,6 +19,7 @@ import yaml
 from nornir_etcd.apply import waves
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, step_report
+from nornir_etcd.apply.turns import finished
 from nornir_etcd.checks import preflight
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd.answers import MemberInfo
@@ -265,7 +266,7 @@ class Truth(World):
                 return "unchanged" if not applied.steps else "changed"
             announce = Announcer(None, self.command.name, self.cluster.name)
             context = Context(None, desired, announce, lambda: "", never)  # type: ignore[arg-type]  # nobody is reached
-            applied.add(waves.apply(context, planned, seen))
+            applied.add(finished(waves.apply_in_turns(context, planned, seen)))
             if applied.failed or not planned.again:
                 break
         return "failed" if applied.failed else "changed"
