@@ -148,7 +148,7 @@ def test_the_pure_half_loads_nothing_of_the_world_when_it_is_imported(tmp_path: 
 def test_runs_alone_know_all_stages_of_the_run() -> None:
     assert importers(HOUSE, "nornir_etcd.plan.planner") - {"plan"} == {"run", "runbooks"}
     assert importers(HOUSE, "nornir_etcd.checks") - {"checks"} == {"run", "phases", "runbooks"}
-    assert importers(HOUSE, "nornir_etcd.apply") - {"apply"} == {"run", "phases", "tasks"}
+    assert importers(HOUSE, "nornir_etcd.apply") - {"apply"} == {"run", "phases", "runbooks", "tasks"}
 
 
 def test_phases_stand_between_the_run_and_the_runbooks() -> None:

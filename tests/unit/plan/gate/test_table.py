@@ -10,6 +10,7 @@ import pytest
 
 from nornir_etcd.apply import waves
 from nornir_etcd.apply.steps import Context, step_report
+from nornir_etcd.apply.turns import finished
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.dangers import DANGERS
@@ -77,7 +78,7 @@ def refusal(step: Step, world: World, seen: ClusterObservation) -> str:
         patch.object(waves, "await_turn", lambda *_: (seen, [])),
         patch.object(waves, "step_refusal", lambda *_: ""),  # maintenance can wait, so it asks for more than the gate
     ):
-        (report,) = waves.apply(context, Plan(((step,),)), healthy(len(world.nodes))).steps
+        (report,) = finished(waves.apply_in_turns(context, Plan(((step,),)), healthy(len(world.nodes)))).steps
     assert (step in begun) == (not report.error)
     return report.error
 
