@@ -5,7 +5,6 @@ from functools import wraps
 from inspect import cleandoc, signature
 from typing import TYPE_CHECKING, Any, ParamSpec, get_args
 
-from nornir_etcd.context.spelling import current_options
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.runbooks.arguments import option_of
 
@@ -92,8 +91,6 @@ def with_arguments(
         if nornir and hasattr(nornir[0], "nornir"):
             return _no_task(nornir[0], function.__name__)
         report = function(*nornir, **as_meant(function, arguments, own))
-        if current_options():  # the command line prints the report itself
-            return report
         from nornir_etcd.runbooks.printable import printable
 
         return printable(report)

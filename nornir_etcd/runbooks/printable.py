@@ -20,11 +20,15 @@ class PrintableReport(Report, Result):  # type: ignore[override]  # its `changed
     name: ClassVar[str] = "report"  # type: ignore[misc,assignment]  # not a field of the report
     stdout: ClassVar[str] = "for each host's results, call `print_result(report.results)` or `report.print()`"  # type: ignore[misc]  # as above
     severity_level: ClassVar[int] = logging.INFO  # type: ignore[misc]  # as above
-    failed: ClassVar[bool] = False  # type: ignore[misc]  # as above
     diff: ClassVar[str] = ""  # type: ignore[misc]  # as above
     host: ClassVar[None] = None  # type: ignore[misc]  # as above
     exception: ClassVar[None] = None  # type: ignore[misc]  # as above
     stderr: ClassVar[None] = None  # type: ignore[misc]  # as above
+
+    @property
+    def failed(self) -> bool:  # type: ignore[override]  # read-only
+        """Whether the exit code is not 0."""
+        return self.exit_code != 0
 
     @property
     def result(self) -> Report:
