@@ -90,7 +90,10 @@ def with_arguments(
     def run(*nornir: Any, **arguments: Any) -> Any:
         if nornir and hasattr(nornir[0], "nornir"):
             return _no_task(nornir[0], function.__name__)
-        return function(*nornir, **as_meant(function, arguments, own))
+        report = function(*nornir, **as_meant(function, arguments, own))
+        from nornir_etcd.runbooks.printable import printable
+
+        return printable(report)
 
     return run
 
