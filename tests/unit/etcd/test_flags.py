@@ -38,7 +38,7 @@ releases = st.builds(Version, st.just(3), st.integers(4, 7), st.integers(0, 60))
 def test_a_flag_is_held_against_the_release(flag: str, value: str, version: str, fault: str) -> None:
     found = tuple(flag_faults({flag: value, "pre-vote": "true"}, parse_version(version)))
     assert len(found) == bool(fault)
-    assert all(fault in flag_fault.found for flag_fault in found)
+    assert all(any(fault in part for part in flag_fault) for flag_fault in found)
 
 
 @given(releases)

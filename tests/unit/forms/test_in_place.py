@@ -166,7 +166,7 @@ def test_an_inventory_that_does_not_match_is_refused_with_the_variable(data: dic
     found = member(KUBEADM, **data)
     fault = origin.mismatch(found) or origin.data_elsewhere(found)
     assert (fault.reason if fault else "").startswith(told)
-    assert bool(reason) == bool(told)
+    assert bool(fault) == bool(told)
 
 
 def test_flags_that_etcd_refuses_with_tls_1_3_alone_are_removed_with_the_reason() -> None:
