@@ -19,7 +19,7 @@ import pyrage
 
 from nornir_etcd.backups.archive import SourceFile, fetch, save_archive
 from nornir_etcd.backups.folder import FolderStore
-from nornir_etcd.backups.manifest import DATABASE, Manifest
+from nornir_etcd.backups.manifest import DATABASE, BackupManifest
 from nornir_etcd.settings.backups import S3
 
 MIB = 1024 * 1024
@@ -38,14 +38,14 @@ def main(size: int, place: str, endpoint: str | None = None) -> None:
     now = datetime.now(tz=timezone.utc)
     numbers = dict.fromkeys(("revision", "last_revision", "compact_revision", "keys", "hash_kv", "quota"), 1)
     facts = {"cluster": "example", "cluster_id": "1", "member": "m1", "etcd_version": "3.5.16", "image": ""}
-    manifest = Manifest.model_validate({**numbers, **facts, "created_at": now, "members": ()})
+    manifest = BackupManifest.model_validate({**numbers, **facts, "created_at": now, "members": ()})
     key = pyrage.x25519.Identity.generate()
     with tempfile.TemporaryDirectory() as folder:
         identity = Path(folder, "key")
         identity.touch(mode=0o600)
         identity.write_text(str(key), encoding="utf-8")
         source = SourceFile(DATABASE, 0o600, size * MIB + hashlib.sha256().digest_size, _snapshot(size))
-        saved: list[Manifest] = []
+        saved: list[BackupManifest] = []
         figures = {
             "save": _cost(lambda: saved.append(save_archive(store, manifest, [source], [str(key.to_public())]))),
             "fetch": _cost(lambda: fetch(store, saved[0], identity, Path(folder, "out"), lambda _: None)),

@@ -27,7 +27,8 @@ TYPES: dict[str, dict[str, object]] = {
     "adoption.host": {"Host": "adoption.host_facts:HostFacts", "Process": "adoption.host_facts:EtcdProcess"},
     "apiserver": {"ApiServer": "model.apiserver", "Mount": "texts.pod"},
     "etcd.writes": {"KeyRange": "etcd.raft_log", "Kind": "etcd.raft_log:WriteKind", "Write": "etcd.raft_log"},
-    "manifest": {"FirstStart": "model.manifest"},
+    "manifest": {"FirstStart": "model.definition"},
+    "model.manifest": {"FirstStart": "model.definition"},
     "model.pod": {"Mount": "texts.pod"},
     "observation": {
         **dict.fromkeys(("Alarm", "HashKv", "MemberInfo", "MemberList", "MemberStatus"), "etcd.answers"),

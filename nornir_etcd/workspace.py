@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.model.manifest import TEMPLATE, UNIT_TEMPLATE
+from nornir_etcd.model.definition import TEMPLATE, UNIT_TEMPLATE
 from nornir_etcd.settings.load import WORKSPACE
 from nornir_etcd.signers.private_files import GIT_IGNORE, IGNORE_ALL
 

@@ -24,11 +24,11 @@ from nornir_etcd.adoption.session import Sessions, Trust, general_proxy
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import AnsibleMember
 from nornir_etcd.ansible.nornir_inventory import common_items, ssh_config, yaml_text
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd_client.membership_rpc import live_members
 from nornir_etcd.exceptions import EtcdError, InventoryError, NornirEtcdError, RemoteError
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.unlisted import is_joining, unlisted_remedy
 from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.ssh.known_hosts import OWN

@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 from nornir_etcd.etcd.transport import listen_urls
 from nornir_etcd.etcd.urls import CLIENT_PORT
+from nornir_etcd.model.definition import command_flags, hidden_by
 from nornir_etcd.model.host_paths import known_mounts, with_host_paths
-from nornir_etcd.model.manifest import command_flags, hidden_by
 from nornir_etcd.observe.scripts.processes import parse_processes
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.texts.pod import SIZE_LIMIT

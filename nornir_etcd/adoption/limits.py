@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 
 from nornir_etcd.adoption.host_facts import EtcdProcess
 from nornir_etcd.forms import reader_of
-from nornir_etcd.model.manifest import command_flags, image_of
+from nornir_etcd.model.definition import command_flags, image_of
 from nornir_etcd.plan.deployment.edits import READING
 
 _JOINS = {"initial-cluster": "member=https://192.0.2.1:2380", "initial-cluster-state": "existing"}

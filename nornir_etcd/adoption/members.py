@@ -17,8 +17,8 @@ from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.urls import PEER_PORT, host_in
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.model.definition import hidden_by
 from nornir_etcd.model.in_place import replaced_by_packages
-from nornir_etcd.model.manifest import hidden_by
 from nornir_etcd.plan.access import WORKING
 from nornir_etcd.plan.deployment.origin import REPLACE
 from nornir_etcd.settings.addresses import ip, is_loopback
@@ -111,10 +111,10 @@ def by_host_name(members: Sequence[ClusterMember], taken: Collection[str] = ()) 
     for member in members:
         names = (*_names(member), re.sub(r"[^\w-]", "-", member.address))
         named[next(name for name in names if _is_valid(name) and name not in {*named, *taken})] = member
-    return dict(sorted(named.items(), key=lambda item: _natural(item[0])))
+    return dict(sorted(named.items(), key=lambda item: _natural_sort_key(item[0])))
 
 
-def _natural(name: str) -> list[tuple[int, str]]:
+def _natural_sort_key(name: str) -> list[tuple[int, str]]:
     """Return a key that sorts node-2 before node-10."""
     return [(int(part), "") if part.isdigit() else (-1, part) for part in re.split(r"(\d+)", name)]
 

@@ -9,7 +9,7 @@ from nornir_etcd.adoption.tls import tls_variables
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.forms import reader_of
 from nornir_etcd.model import apiserver
-from nornir_etcd.model.manifest import image_of, trusted_ca
+from nornir_etcd.model.definition import image_of, trusted_ca
 from nornir_etcd.settings.defaults import Preset
 
 KUBEADM = "kubeadm.kubernetes.io/etcd.advertise-client-urls"

@@ -11,8 +11,8 @@ from nornir_etcd.adoption.tls import tls_variables
 from nornir_etcd.etcd.transport import scheme_of, tls_in
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.model import apiserver
+from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.in_place import FLAGS
-from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.paths import key_beside
 from nornir_etcd.settings.layers import HostVariables
 from nornir_etcd.settings.load import check_hosts

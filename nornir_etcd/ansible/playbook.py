@@ -145,14 +145,14 @@ def _roles(play: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
     """Yield the roles of a play and its tasks, each with its variables, by the last part of the role's name."""
     for role in play.get("roles") or ():
         entry = role if isinstance(role, dict) else {"role": role}
-        name = _last_word(entry.get("role") or entry.get("name"))
+        name = _short_role_name(entry.get("role") or entry.get("name"))
         yield name, entry.get("vars")
         yield name, {key: value for key, value in entry.items() if not re.fullmatch(_KEYWORDS, str(key))}
     for task in [task for part in _TASKS for task in play.get(part) or () if isinstance(task, dict)]:
         for keyword in _ROLE_TASKS:
             if isinstance(called := task.get(keyword), dict):
-                yield _last_word(called.get("name")), task.get("vars")
+                yield _short_role_name(called.get("name")), task.get("vars")
 
 
-def _last_word(role: object) -> str:
+def _short_role_name(role: object) -> str:
     return str(role).rpartition("/")[2].rpartition(".")[2]

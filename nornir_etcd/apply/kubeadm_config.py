@@ -9,13 +9,12 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.definition import definition_diff
 from nornir_etcd.model.kubeadm_config import KEY, NAME, with_etcd_servers, with_image_tag
-from nornir_etcd.model.manifest import manifest_diff
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.observe.connect import maybe
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import shell_call
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 DEADLINE = 30.0
 """Seconds for one request to the API server."""
@@ -70,7 +69,7 @@ def _edit(task: Task, cluster: Cluster, edited: Callable[[str], str]) -> Result:
         after = edited(before)
     except ValueError as error:
         raise StepFailed(f"the ConfigMap {NAME} was not changed: {error}", host=task.host.name) from error
-    diff = manifest_diff(before, after, NAME)
+    diff = definition_diff(before, after, NAME)
     if diff and not task.is_dry_run():
         config_map["data"][KEY] = after
         _kubectl(task, cluster, "replace", "--filename=-", payload=json.dumps(config_map).encode())

@@ -13,11 +13,11 @@ from nornir.core.task import MultiResult, Result, Task
 from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS, Work
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.deployment.await_member import container_log
+from nornir_etcd.connect.route import disconnect
 from nornir_etcd.exceptions import NornirEtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.observe.connect import disconnect
 from nornir_etcd.plan.actions import DEFRAGMENTS, Action
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Step

@@ -25,7 +25,7 @@ from nornir_etcd.plan.data.recovery import Recovery
 from nornir_etcd.plan.data.restore import EXCHANGE
 from nornir_etcd.plan.data.restore import undo_restore as former_state
 from nornir_etcd.plan.deployment import moves
-from nornir_etcd.plan.deployment.diffs import manifest_diffs
+from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy
 from nornir_etcd.plan.deployment.restart_method import restart_method
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first, restart_refusals
@@ -33,7 +33,7 @@ from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.gate.steps import wave_refusal
 from nornir_etcd.plan.members.planner import Removal, withdrawal
 from nornir_etcd.plan.step import Plan, Step
-from nornir_etcd.plan.upgrade.rollback import undo_manifest
+from nornir_etcd.plan.upgrade.rollback import undo_definition
 from nornir_etcd.report.model import StepStatus
 from nornir_etcd.report.refusal import refusal_report
 
@@ -254,7 +254,7 @@ def _outdated(restarts: Sequence[Step], state: ClusterState, desired: Desired) -
             "quorum.none", restarts[0].host, "not changed: the cluster has no quorum", remedy="check the other members"
         )
     hosts = frozenset(step.host for step in restarts)
-    diffs = manifest_diffs(state, desired.manifests, hosts)
+    diffs = definition_diffs(state, desired.definitions, hosts)
     if edited := [step.host for step in restarts if step.diff and diffs.get(step.host, step.diff) != step.diff]:
         return Refusal(
             "plan.outdated", edited[0], "not changed: its manifest was edited after it was planned", remedy=_AGAIN
@@ -332,7 +332,7 @@ def _restore_former_state(context: Context, applied: Applied, before: ClusterObs
 def _can_roll_back(failed: Step) -> bool:
     """Whether a step has replaced a manifest, or continues after one was replaced."""
     if failed.action in {Action.REPLACE_MANIFEST, Action.START_MEMBER}:
-        return not failed.creates_manifest
+        return not failed.creates_definition
     return failed.action in {Action.MOVE_MEMBER, Action.UPGRADE_MEMBER, Action.FINISH_UPGRADE, Action.PUT_MANIFEST_BACK}
 
 
@@ -353,7 +353,7 @@ def undo(context: Context, failed: Step, applied: Applied) -> str:
     if failed.action is Action.MOVE_MEMBER:
         steps = moves.undo_move(state, failed.host)
     elif rolls_back:
-        steps = undo_manifest(state, context.desired.manifests, failed.host)
+        steps = undo_definition(state, context.desired.definitions, failed.host)
     else:
         steps = withdrawal(state, failed)
     if isinstance(steps, str):

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from nornir_etcd.backups import encryption
 from nornir_etcd.backups.catalogue import backups
 from nornir_etcd.backups.checksum import Checksum
-from nornir_etcd.backups.manifest import DATABASE, File, Manifest
+from nornir_etcd.backups.manifest import DATABASE, BackupManifest, File
 from nornir_etcd.backups.unpack import Unpacking, damaged, header, padding
 from nornir_etcd.exceptions import BackupError
 
@@ -47,8 +47,8 @@ class SourceFile(NamedTuple):
 
 
 def save_archive(
-    store: Store, manifest: Manifest, sources: Iterable[SourceFile], recipients: Sequence[str]
-) -> Manifest:
+    store: Store, manifest: BackupManifest, sources: Iterable[SourceFile], recipients: Sequence[str]
+) -> BackupManifest:
     """Store a backup. Its manifest is last, so that it is complete or does not exist.
 
     Args:
@@ -91,7 +91,7 @@ def save_archive(
 
 
 def fetch(
-    store: Store, manifest: Manifest, identity: Path | None, folder: Path | None, tell: Callable[[int], None]
+    store: Store, manifest: BackupManifest, identity: Path | None, folder: Path | None, tell: Callable[[int], None]
 ) -> dict[str, Path]:
     """Unpack a backup and verify all of it. If that fails, nothing is left in the folder.
 
@@ -121,7 +121,7 @@ def fetch(
         return target.finish()
 
 
-def verify_archive(store: Store, manifest: Manifest, identity: Path | None, tell: Callable[[int], None]) -> bool:
+def verify_archive(store: Store, manifest: BackupManifest, identity: Path | None, tell: Callable[[int], None]) -> bool:
     """Read a backup and verify all that can be verified.
 
     Args:
@@ -144,7 +144,7 @@ def verify_archive(store: Store, manifest: Manifest, identity: Path | None, tell
     return True
 
 
-def _stored_chunks(store: Store, manifest: Manifest, tell: Callable[[int], None]) -> Generator[bytes]:
+def _stored_chunks(store: Store, manifest: BackupManifest, tell: Callable[[int], None]) -> Generator[bytes]:
     """Yield an archive, and compare it with the manifest at the end."""
     archive = manifest.archive
     if archive is None:
@@ -161,7 +161,7 @@ def _stored_chunks(store: Store, manifest: Manifest, tell: Callable[[int], None]
         raise damaged(f"{store.place}/{path}", f"{archive.size} bytes with the SHA-256 in the manifest", actual)
 
 
-def _tar(manifest: Manifest, sources: Iterable[SourceFile], files: list[File]) -> Iterator[bytes]:
+def _tar(manifest: BackupManifest, sources: Iterable[SourceFile], files: list[File]) -> Iterator[bytes]:
     """Yield a tar of files and of the manifest, and add what was read to `files`."""
     for source in sources:
         checksum = Checksum()

@@ -11,7 +11,7 @@ from pydantic import ValidationError
 
 from nornir_etcd.backups.files import ABANDONED
 from nornir_etcd.backups.line import History, Start, lines_of
-from nornir_etcd.backups.manifest import NEWEST, Backup, Manifest, Proof, as_written
+from nornir_etcd.backups.manifest import NEWEST, Backup, BackupManifest, Proof, as_written
 from nornir_etcd.backups.store import Store
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.settings.defaults import Settings
@@ -77,7 +77,7 @@ def named_backup(complete: Sequence[Backup], name: str) -> Backup | None:
     return next((backup for backup in reversed(complete) if name in {backup.id, NEWEST}), None)
 
 
-def manifest_of(store: Store, backup: Backup) -> Manifest:
+def backup_manifest_of(store: Store, backup: Backup) -> BackupManifest:
     """Return the manifest of a backup.
 
     Raises:
@@ -85,7 +85,7 @@ def manifest_of(store: Store, backup: Backup) -> Manifest:
         BackupError: the store does not work.
     """
     path = f"{store.place}/{backup.manifest}"
-    manifest = Manifest.from_bytes(store.read(backup.manifest), path)
+    manifest = BackupManifest.from_bytes(store.read(backup.manifest), path)
     if manifest.backup.manifest != backup.manifest or manifest.archive is None:
         expected = f"the manifest of {backup.cluster} {backup.id}"
         actual = f"that of {manifest.cluster} {manifest.backup.id}"
@@ -140,11 +140,11 @@ def history_of(store: Store, cluster: str, peer_urls: Iterable[str] | None = Non
 
 def _history(store: Store, cluster: str, names: Collection[str], peer_urls: Iterable[str] | None) -> History:
     own = None if peer_urls is None else frozenset(peer_urls)
-    manifests: list[Manifest] = []
+    manifests: list[BackupManifest] = []
     complete = _backups_with(".json", _files(cluster, names))
-    for backup in reversed(complete if own is None else _until_now(complete)):
+    for backup in reversed(complete if own is None else _without_future_backups(complete)):
         with suppress(BackupDamaged):  # `backup check` reports it
-            manifest = manifest_of(store, backup)
+            manifest = backup_manifest_of(store, backup)
             manifests.insert(0, manifest)
             if manifest.line is not None and (not own or own & manifest.peer_urls):
                 break
@@ -161,7 +161,7 @@ def _starts(store: Store, cluster: str, names: Iterable[str]) -> dict[str, Start
     return starts
 
 
-def _until_now(complete: tuple[Backup, ...]) -> tuple[Backup, ...]:
+def _without_future_backups(complete: tuple[Backup, ...]) -> tuple[Backup, ...]:
     """Return the backups without those from before the clock was set back, which must not hide later ones."""
     latest = datetime.now(timezone.utc) + _AHEAD
     return tuple(backup for backup in complete if backup.time <= latest) or complete[:1]
@@ -175,7 +175,7 @@ def newest(store: Store, cluster: str, peer_urls: Iterable[str] = ()) -> Newest:
     """
     names = store.names(cluster)
     files = _files(cluster, names)
-    complete = _until_now(_backups_with(".json", files))
+    complete = _without_future_backups(_backups_with(".json", files))
     proven = [backup for backup in _backups_with(".proof", files) if backup in complete]
     ages = Newest(complete[-1].time if complete else None, proof_of(store, proven[-1]) if proven else None)
     with suppress(BackupError):  # `backup check` reports a damaged manifest
@@ -210,7 +210,7 @@ def prune_backups(store: Store, cluster: str, keep: Keep, *, dry_run: bool = Fal
     removed = {backup for backup in files.values() if backup not in complete and backup.time < oldest}
     proven = _backups_with(".proof", files)
     if expired_backups(complete, proven, keep):
-        history = History(tuple(_intact_manifests(store, complete)), _starts(store, cluster, names))
+        history = History(tuple(_intact_backup_manifests(store, complete)), _starts(store, cluster, names))
         removed.update(backup for line in _lines(history) for backup in expired_backups(line, proven, keep))
         removed -= {manifest.backup for manifest in history.evidence}
     # Manifests first: a backup without one does not count, and the next run removes its other files.
@@ -245,15 +245,15 @@ def expired_backups(complete: Collection[Backup], proven: Collection[Backup], ke
     return tuple(backup for backup in reversed(newest_first) if backup not in kept)
 
 
-def _intact_manifests(store: Store, complete: Iterable[Backup]) -> Iterator[Manifest]:
+def _intact_backup_manifests(store: Store, complete: Iterable[Backup]) -> Iterator[BackupManifest]:
     for backup in complete:
         with suppress(BackupDamaged):  # it may belong to any line, and stays
-            yield manifest_of(store, backup)
+            yield backup_manifest_of(store, backup)
 
 
 def _lines(history: History) -> Iterator[list[Backup]]:
     """Yield the backups of each line. Clusters with the same name in one store have lines of their own."""
-    origins: list[tuple[frozenset[str], list[Manifest]]] = []
+    origins: list[tuple[frozenset[str], list[BackupManifest]]] = []
     for manifest in history.manifests:
         identifiers = manifest.identifiers
         siblings = [manifest]

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from pydantic import BaseModel, ConfigDict
 
-from nornir_etcd.backups.manifest import Break, KeySample, Manifest
+from nornir_etcd.backups.manifest import BackupManifest, Break, KeySample
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, version_or_none
 from nornir_etcd.model.ids import hexadecimal
 
@@ -42,7 +42,7 @@ class Start(BaseModel):
     former_id: str  # ID of that backup's cluster, which may be backed up again until it is stopped
     breaks: tuple[Break, ...] = ()  # that are open for the new cluster
 
-    def follows(self, previous: Manifest) -> bool:
+    def follows(self, previous: BackupManifest) -> bool:
         """Whether the new cluster has not been backed up yet, if this is the newest backup."""
         return previous.backup.id <= self.after or previous.cluster_id == self.former_id != self.cluster_id
 
@@ -90,10 +90,10 @@ class History(NamedTuple):
         starts: by the ID of the new cluster.
     """
 
-    manifests: tuple[Manifest, ...] = ()
+    manifests: tuple[BackupManifest, ...] = ()
     starts: Mapping[str, Start] = {}
 
-    def previous(self, present: Present) -> Manifest | None:
+    def previous(self, present: Present) -> BackupManifest | None:
         """Return the backup that a cluster should continue. Clusters of the same name may share a store."""
         names = {present.cluster_id, *present.peer_urls}
         own = [manifest for manifest in self.manifests if manifest.identifiers & names]
@@ -104,7 +104,7 @@ class History(NamedTuple):
         """The open breaks, the oldest first."""
         return self.breaks_of(self.manifests[-1]) if self.manifests else ()
 
-    def breaks_of(self, manifest: Manifest) -> tuple[Break, ...]:
+    def breaks_of(self, manifest: BackupManifest) -> tuple[Break, ...]:
         """Return the breaks that were open when one of the backups was saved. Earlier releases did not record them."""
         breaks: dict[str, tuple[Break, ...]] = {}
         for position, later in enumerate(self.manifests[: self.manifests.index(manifest) + 1]):
@@ -117,7 +117,7 @@ class History(NamedTuple):
         return breaks[manifest.backup.id]
 
     @property
-    def evidence(self) -> tuple[Manifest, ...]:
+    def evidence(self) -> tuple[BackupManifest, ...]:
         """The backups without which the open breaks would be others, because later ones have not recorded them."""
         recorded = [manifest for manifest in self.manifests if manifest.line is not None][-1:]
         if not self.manifests or self.manifests[-1] in recorded:
@@ -137,11 +137,11 @@ class History(NamedTuple):
         is_same = newest.cluster_id == present.cluster_id and self._start(newest, present) is None
         return is_same and not break_reason(newest, present)
 
-    def _start(self, previous: Manifest, present: Present) -> Start | None:
+    def _start(self, previous: BackupManifest, present: Present) -> Start | None:
         start = self.starts.get(present.cluster_id)
         return start if start and start.follows(previous) else None
 
-    def _after(self, previous: Manifest, breaks: tuple[Break, ...], present: Present) -> tuple[Break, ...]:
+    def _after(self, previous: BackupManifest, breaks: tuple[Break, ...], present: Present) -> tuple[Break, ...]:
         """Return the breaks of a cluster, from those of the backup before."""
         if start := self._start(previous, present):
             return start.breaks
@@ -154,7 +154,7 @@ class History(NamedTuple):
         return Start(cluster_id=cluster_id, after=newest.backup.id, former_id=newest.cluster_id, breaks=tuple(breaks))
 
 
-def break_reason(previous: Manifest, present: Present) -> str:
+def break_reason(previous: BackupManifest, present: Present) -> str:
     """Return what shows that a cluster does not continue a backup; empty if nothing does."""
     if present.revision is not None and present.revision < previous.revision:
         return f"the revision went back from {previous.revision} to {present.revision}"
@@ -170,7 +170,7 @@ def break_reason(previous: Manifest, present: Present) -> str:
     return ""
 
 
-def _may_be_restored(previous: Manifest, present: Present) -> bool:
+def _may_be_restored(previous: BackupManifest, present: Present) -> bool:
     """Whether a restore that has left no `Start` explains another cluster ID. Earlier releases left none."""
     if previous.line is not None and present.is_recorded:
         return False

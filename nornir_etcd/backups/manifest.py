@@ -132,7 +132,7 @@ class Line(_Part):
     sample: KeySample  # at the backup's revision
 
 
-class Manifest(_Part):
+class BackupManifest(_Part):
     """What a backup contains.
 
     The database has every write up to `revision`, and none after `last_revision`. A restored cluster is the same if it
@@ -190,7 +190,7 @@ class Manifest(_Part):
         return _with_sha256(text.removesuffix("\n}").encode())
 
     @classmethod
-    def from_bytes(cls, content: bytes, path: str) -> Manifest:
+    def from_bytes(cls, content: bytes, path: str) -> BackupManifest:
         """Return the manifest in a file.
 
         Args:

@@ -10,7 +10,7 @@ from typing import TypeAlias
 
 from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.backups.folder import file_errors
-from nornir_etcd.backups.manifest import DATABASE, Manifest
+from nornir_etcd.backups.manifest import DATABASE, BackupManifest
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.signers import private_files
 
@@ -58,7 +58,7 @@ class Unpacking:
         folder: where to write the files; None: they are only verified.
     """
 
-    def __init__(self, manifest: Manifest, folder: Path | None) -> None:
+    def __init__(self, manifest: BackupManifest, folder: Path | None) -> None:
         self._name = f"backup {manifest.backup.id} of {manifest.cluster}"
         self._manifest = manifest
         self._folder = folder

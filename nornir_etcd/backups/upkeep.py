@@ -12,7 +12,7 @@ from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError
 
 if TYPE_CHECKING:
-    from nornir_etcd.backups.manifest import Backup, Break, Manifest, Proof
+    from nornir_etcd.backups.manifest import Backup, BackupManifest, Break, Proof
     from nornir_etcd.model.cluster import Cluster
     from nornir_etcd.settings.defaults import Settings
 
@@ -43,7 +43,7 @@ class Listing(NamedTuple):
         errors: why a store or a backup is missing from the list.
     """
 
-    backups: list[tuple[Manifest, Proof | None]]
+    backups: list[tuple[BackupManifest, Proof | None]]
     breaks: dict[str, tuple[Break, ...]]
     errors: list[NornirEtcdError]
 
@@ -73,7 +73,9 @@ def list_backups(stores: Sequence[ClusterStore]) -> Listing:
         with _collected(listing.errors):
             for backup in catalogue.backups(store, cluster):
                 with _collected(listing.errors):
-                    listing.backups.append((catalogue.manifest_of(store, backup), catalogue.proof_of(store, backup)))
+                    listing.backups.append(
+                        (catalogue.backup_manifest_of(store, backup), catalogue.proof_of(store, backup))
+                    )
             listing.breaks[cluster] = catalogue.history_of(store, cluster).breaks
     return listing
 
@@ -136,7 +138,7 @@ def verify_backup(stored: ClusterStore, backup: Backup, begin: BeginTransfer) ->
     """
     from nornir_etcd.backups.archive import verify_archive  # noqa: PLC0415 - a list needs no compression or encryption
 
-    manifest = catalogue.manifest_of(stored.store, backup)
+    manifest = catalogue.backup_manifest_of(stored.store, backup)
     size = manifest.archive.size if manifest.archive else 0
     identity = Path(path) if (path := stored.settings.etcd_backup_identity) else None
     return VerifiedBackup(size, with_files=verify_archive(stored.store, manifest, identity, begin(size)))

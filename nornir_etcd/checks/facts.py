@@ -32,7 +32,7 @@ class ClusterFacts:
     state: ClusterState
     issued: Mapping[str, bytes]  # PEM of the certificate that the controller issued, by host name
     now: datetime  # the controller's time
-    manifests: Mapping[str, str] = field(default_factory=dict)  # as deploy would write them, by host name
+    definitions: Mapping[str, str] = field(default_factory=dict)  # as deploy would write them, by host name
     authority: AuthorityReport | None = None  # the CAs in the controller's folder; None if there are none
     client: bytes | None = None  # PEM of the controller's client certificate for etcd
     concern: Concern = field(default_factory=Concern)  # the planned changes (preflight)

@@ -43,7 +43,7 @@ def renewal(state: ClusterReport, problem: str, settings: Settings, now: datetim
     return Decision(runs=False)
 
 
-def trouble(state: ClusterReport, parts: Sequence[ClusterReport]) -> str:
+def reason_not_to_change(state: ClusterReport, parts: Sequence[ClusterReport]) -> str:
     """Return why a cluster should not be changed; empty if it is well. Warnings and waived findings are no reason.
 
     Args:

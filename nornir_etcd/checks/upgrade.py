@@ -11,7 +11,7 @@ from dataclasses import replace
 from nornir_etcd.checks.data import database
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus, data, membership
-from nornir_etcd.model.member_state import UNASKED
+from nornir_etcd.model.member_state import NOT_QUERIED
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.report.model import Finding, Severity
@@ -44,7 +44,7 @@ def upgrade_findings(facts: ClusterFacts, unfinished: Collection[str], *, starte
     if {member.name for member in facts.state.members} <= set(unfinished):
         return  # in a single-member cluster, no other member shows the cluster's state
     # A member that has just started knows no leader yet.
-    endpoints = facts.state.observation.endpoints | dict.fromkeys(unfinished, UNASKED)
+    endpoints = facts.state.observation.endpoints | dict.fromkeys(unfinished, NOT_QUERIED)
     state = cluster_state(facts.state.cluster, replace(facts.state.observation, endpoints=endpoints))
     agreement = consensus.check(replace(facts, state=state))
     for findings in (membership.check(facts), agreement, database.check(facts), data.check(facts)):

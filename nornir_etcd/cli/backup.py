@@ -25,7 +25,7 @@ from nornir_etcd.runbooks.usage import names_backup
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.backups.manifest import Backup, Break, Manifest, Proof
+    from nornir_etcd.backups.manifest import Backup, BackupManifest, Break, Proof
     from nornir_etcd.backups.upkeep import BeginTransfer, ClusterStore
     from nornir_etcd.model.cluster import Cluster
 
@@ -208,10 +208,10 @@ def _check_file(path: Path, config: Path, settings: list[str] | None, *, rehears
 
 def _rehearse(inventory: _Inventory, stored: ClusterStore, backup: Backup, begin: BeginTransfer) -> str:
     """Restore a backup into a temporary etcd, and return the result as text."""
-    from nornir_etcd.backups.catalogue import manifest_of
+    from nornir_etcd.backups.catalogue import backup_manifest_of
     from nornir_etcd.rehearsal.prove import proof_line, rehearse
 
-    manifest = manifest_of(stored.store, backup)
+    manifest = backup_manifest_of(stored.store, backup)
     progress = begin(manifest.archive.size if manifest.archive else 0)
     return proof_line(manifest, rehearse(inventory.nr, inventory.clusters[stored.cluster], manifest, progress))
 
@@ -219,7 +219,7 @@ def _rehearse(inventory: _Inventory, stored: ClusterStore, backup: Backup, begin
 HEADERS = ("CLUSTER", "ID", "AGE", "SIZE", "ETCD", "REVISION", "KEYS", "ENCRYPTED", "PROVEN", "ALARMS")
 
 
-def _cells(manifest: Manifest, proof: Proof | None) -> tuple[str, ...]:
+def _cells(manifest: BackupManifest, proof: Proof | None) -> tuple[str, ...]:
     from nornir_etcd.report.figures import size
 
     return (
@@ -236,7 +236,7 @@ def _cells(manifest: Manifest, proof: Proof | None) -> tuple[str, ...]:
     )
 
 
-def _facts(manifest: Manifest, proof: Proof | None, breaks: Sequence[Break]) -> dict[str, Any]:
+def _facts(manifest: BackupManifest, proof: Proof | None, breaks: Sequence[Break]) -> dict[str, Any]:
     return {
         "cluster": manifest.cluster,
         "id": manifest.backup.id,

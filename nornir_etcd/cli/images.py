@@ -23,7 +23,7 @@ from nornir_etcd.notation.lists import items_in
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.images.choice import Chosen
+    from nornir_etcd.images.choice import ChosenImage
     from nornir_etcd.images.registry import Registry, RegistryLogin
     from nornir_etcd.model.cluster import Cluster, Member
 
@@ -123,7 +123,7 @@ def _needed(clusters: Sequence[Cluster]) -> dict[Reference, list[str]]:
     return needed(clusters)
 
 
-def _chosen(expected: Iterable[Reference], directories: Sequence[Path]) -> list[Chosen]:
+def _chosen(expected: Iterable[Reference], directories: Sequence[Path]) -> list[ChosenImage]:
     """Return the image in the archives of some directories for each reference.
 
     Raises:
@@ -166,7 +166,7 @@ def _login(user: str, variable: str) -> RegistryLogin | None:
     return RegistryLogin(user, os.environ.get(variable) or prompts.ask("--user", secret, instead=instead))
 
 
-def _push(chosen: Sequence[Chosen], registry_at: Callable[[str], Registry]) -> int:
+def _push(chosen: Sequence[ChosenImage], registry_at: Callable[[str], Registry]) -> int:
     """Push to every registry in the inventory. If one fails, continue with the others."""
     from nornir_etcd.cli.progress import Transfers
     from nornir_etcd.images.push import image_size, push_image
@@ -188,7 +188,7 @@ def _push(chosen: Sequence[Chosen], registry_at: Callable[[str], Registry]) -> i
     return code
 
 
-def _load(nr: Nornir, members: Mapping[str, Member], chosen: Mapping[str, Chosen]) -> int:
+def _load(nr: Nornir, members: Mapping[str, Member], chosen: Mapping[str, ChosenImage]) -> int:
     """Load on all hosts in parallel. If one fails, continue with the others."""
     from nornir_etcd.cli.progress import Transfers
     from nornir_etcd.images.provide import load_image, load_programs

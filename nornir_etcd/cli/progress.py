@@ -53,7 +53,7 @@ HARMLESS = tuple(f"/{action}" for action in Action if action.touches in {"contro
 """How the IDs of steps end that can be broken off at any time."""
 
 
-def _nothing(*_: Any, **__: Any) -> None:
+def _ignore_event(*_: Any, **__: Any) -> None:
     """Do nothing. Handles events that a processor does not need."""
 
 
@@ -138,7 +138,7 @@ class ProgressProcessor:
         drawn: False if it should only know what is in progress.
     """
 
-    task_completed = _nothing
+    task_completed = _ignore_event
 
     def __init__(self, *, drawn: bool = True) -> None:
         self._picture = _Notebook() if Console(stderr=True).is_jupyter else _Terminal()
@@ -378,8 +378,8 @@ class Transfers(_Lines):
 class ResultProcessor:
     """Prints the result of every task, with its diff, as `nornir_utils.print_result` does."""
 
-    task_started = task_instance_started = task_instance_completed = _nothing
-    subtask_instance_started = subtask_instance_completed = _nothing
+    task_started = task_instance_started = task_instance_completed = _ignore_event
+    subtask_instance_started = subtask_instance_completed = _ignore_event
 
     def __init__(self) -> None:
         # Importing it permanently wraps stdout and stderr (colorama). So import it while they are redirected.

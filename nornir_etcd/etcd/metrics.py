@@ -29,7 +29,7 @@ WATCH_STREAMS = "etcd_debugging_mvcc_watch_stream_total"
 MEMORY = "process_resident_memory_bytes"
 
 QUANTILE = 0.99
-ENOUGH = 10
+MIN_SAMPLES = 10
 """Fewest samples between two scrapes from which a percentile is computed."""
 BUSY = 0.5
 """Share of that time from which even fewer samples are enough: the disk is so slow that there cannot be more."""
@@ -214,7 +214,7 @@ def _percentile(name: str, last: Scrape, first: Scrape | None, window: float) ->
             return Unknown(f"{name} went down between two scrapes: the member was restarted meanwhile")
         between = {bound: count - before.get(bound, 0) for bound, count in buckets.items()}
         spent = last.singles.get(f"{name}_sum", 0.0) - first.singles.get(f"{name}_sum", 0.0)
-        if between.get(math.inf, 0) >= ENOUGH or spent > BUSY * window:
+        if between.get(math.inf, 0) >= MIN_SAMPLES or spent > BUSY * window:
             buckets = between
             covered = window
     samples = int(buckets.get(math.inf, 0))

@@ -13,7 +13,7 @@ from typing import NamedTuple
 PAGE_BYTES = 512 * 1024
 MOST_KEYS = 256
 """Of a page. The sizes of values are not known before they are read, and each may have 1.5 MiB."""
-CROWD = 16 * MOST_KEYS
+MAX_RANGE_KEYS = 16 * MOST_KEYS
 """A range with more keys than this is not asked for again."""
 NO_END = b"\0"
 _CUTS = tuple(f"/registry/{letter}".encode() for letter in ascii_lowercase)
@@ -52,11 +52,11 @@ class Page(NamedTuple):
         """
         limit = max(1, min(MOST_KEYS, 2 * self.limit, PAGE_BYTES * len(keys) // size)) if keys else self.limit
         known = (*self.crowds, (self.key[: self.depth], count))
-        crowds = tuple((prefix, left - len(keys)) for prefix, left in known if left - len(keys) > CROWD)
+        crowds = tuple((prefix, left - len(keys)) for prefix, left in known if left - len(keys) > MAX_RANGE_KEYS)
         if count > len(keys):
             key = keys[-1] + b"\0"
             depth = self.depth
-            if count > CROWD:
+            if count > MAX_RANGE_KEYS:
                 depth = max(depth + 1, len(commonprefix([keys[0], keys[-1]])))  # noqa: RUF071 - bytes, not paths
         elif (key := self.range_end) == NO_END:
             return None

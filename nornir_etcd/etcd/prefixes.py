@@ -8,7 +8,7 @@ import re
 
 from nornir_etcd.etcd.resources import CLUSTER_WIDE, INTERNAL, NAMESPACED, OPENSHIFT
 
-USUAL = (b"/registry/", b"/kubernetes.io/", OPENSHIFT)
+DEFAULT_PREFIXES = (b"/registry/", b"/kubernetes.io/", OPENSHIFT)
 """The default of --etcd-prefix, and those of OpenShift."""
 SAMPLE_BYTES = 256
 """The beginning of a value that is looked at. It has the group and the kind."""
@@ -19,7 +19,7 @@ _BINARY = (b"k8s\0", _ENCRYPTED)
 """How protobuf begins (runtime/serializer/protobuf in apimachinery), and what is encrypted at rest."""
 _PORTABLE = rb'(?s)\{\s*"(apiVersion|kind)"\s*:|\xd9\xd9\xf7.*(apiVersion|kind)'
 """JSON and CBOR, as custom resources are stored. Other programs, such as Calico, write the same."""
-_TELLING = rb"registry|kube|k8s|openshift"
+_KUBERNETES_WORDS = rb"registry|kube|k8s|openshift"
 _COMMON_WORDS = frozenset(
     b"controllers deployments events ingress ipaddresses jobs leases namespaces ranges roles secrets".split()
 )
@@ -30,7 +30,7 @@ class Prefixes:
     """The prefixes in a database, as far as its keys were seen. Each begins and ends with a slash."""
 
     def __init__(self) -> None:
-        self._is_certain = dict.fromkeys(USUAL, True)
+        self._is_certain = dict.fromkeys(DEFAULT_PREFIXES, True)
         self._root_folders: set[bytes] = set()
 
     def of(self, key: bytes) -> bytes:
@@ -116,4 +116,4 @@ def _by_name(folders: list[bytes]) -> bytes:
     if prefix in {b"", b"/"}:
         return b""
     resource = folders[prefix.count(b"/") - 1]
-    return prefix if resource not in _COMMON_WORDS or re.search(_TELLING, prefix) else b""
+    return prefix if resource not in _COMMON_WORDS or re.search(_KUBERNETES_WORDS, prefix) else b""

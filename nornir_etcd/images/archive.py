@@ -37,7 +37,7 @@ class ImageBuild(NamedTuple):
 
     platform: str
     raw: bytes
-    manifest: documents.ImageManifest
+    image_manifest: documents.ImageManifest
     blobs: Mapping[str, Blob]
 
     @property
@@ -53,12 +53,12 @@ class ImageBuild(NamedTuple):
     @property
     def config(self) -> str:
         """Digest of its configuration, which is the image's ID."""
-        return self.manifest.config.digest
+        return self.image_manifest.config.digest
 
     @property
     def descriptor(self) -> dict[str, object]:
         """Its entry in an index."""
-        return {"mediaType": self.manifest.media_type, "digest": self.digest, "size": len(self.raw)}
+        return {"mediaType": self.image_manifest.media_type, "digest": self.digest, "size": len(self.raw)}
 
 
 @dataclass(frozen=True)

@@ -74,7 +74,7 @@ def _documents(reference: Reference, build: ImageBuild) -> dict[str, bytes | Blo
     saved = {
         "Config": path_of(build.config),
         "RepoTags": [reference.tagged],
-        "Layers": [path_of(layer.digest) for layer in build.manifest.layers],
+        "Layers": [path_of(layer.digest) for layer in build.image_manifest.layers],
     }
     index = {"schemaVersion": 2, "manifests": [{**build.descriptor, "annotations": names}]}
     return {

@@ -12,7 +12,7 @@ from nornir_etcd.model.cluster import Cluster
 
 
 @dataclass(frozen=True)
-class Chosen:
+class ChosenImage:
     """An image that the inventory needs, with its builds from the archives.
 
     Args:
@@ -66,7 +66,7 @@ def needed(clusters: Iterable[Cluster]) -> dict[Reference, list[str]]:
     return dict(sorted(hosts.items(), key=lambda pair: str(pair[0])))
 
 
-def choose(reference: Reference, images: Sequence[Image]) -> Chosen:
+def choose(reference: Reference, images: Sequence[Image]) -> ChosenImage:
     """Return the image for a reference from the archives.
 
     Prefers the image with the same full name. If there is none, name and tag must match, and the registry is ignored.
@@ -95,7 +95,7 @@ def choose(reference: Reference, images: Sequence[Image]) -> Chosen:
     return chosen
 
 
-def _combined(reference: Reference, images: Sequence[Image]) -> Chosen:
+def _combined(reference: Reference, images: Sequence[Image]) -> ChosenImage:
     """Return the builds of all these images as one image."""
     builds: dict[str, ImageBuild] = {}
     for image in images:
@@ -107,13 +107,13 @@ def _combined(reference: Reference, images: Sequence[Image]) -> Chosen:
                 remedy = "keep only one of them in the folder"
                 raise ImageError(str(reference), expected=expected, found=actual, remedy=remedy)
     if images[0].index and {build.digest for build in images[0].builds} >= {build.digest for build in builds.values()}:
-        return Chosen(reference, images[0].builds, images[0].index)
+        return ChosenImage(reference, images[0].builds, images[0].index)
     runnable = tuple(build for build in builds.values() if build.runs)
     if len(runnable) == 1:
-        return Chosen(reference, runnable)
+        return ChosenImage(reference, runnable)
     manifests = []
     for build in runnable:
         system, _, architecture = build.platform.partition("/")
         manifests.append({**build.descriptor, "platform": {"os": system, "architecture": architecture}})
     document = {"schemaVersion": 2, "mediaType": documents.OCI_INDEX, "manifests": manifests}
-    return Chosen(reference, runnable, json.dumps(document, separators=(",", ":")).encode())
+    return ChosenImage(reference, runnable, json.dumps(document, separators=(",", ":")).encode())

@@ -48,7 +48,7 @@ def from_image(reference: Reference, platform: str) -> tuple[Path, str]:
         ImageError: the registry does not have the image, or the image has no etcd.
     """
     with closing(Registry(reference.registry)) as registry:
-        digest, raw, manifest = _manifest(registry, reference, platform)
+        digest, raw, manifest = _image_manifest(registry, reference, platform)
 
         def unpack(folder: Path) -> dict[str, Path]:
             return _unpack([_layer(registry, reference, layer, folder) for layer in manifest.layers], folder)
@@ -87,7 +87,9 @@ def from_path(path: Path, platform: str) -> Path:
         raise unreadable_file(path, error) from error
 
 
-def _manifest(registry: Registry, reference: Reference, platform: str) -> tuple[str, bytes, documents.ImageManifest]:
+def _image_manifest(
+    registry: Registry, reference: Reference, platform: str
+) -> tuple[str, bytes, documents.ImageManifest]:
     """Return the digest of a tag, and the manifest of its image for one platform, as bytes and parsed."""
     raw, document = _document(registry, reference, reference.digest or reference.tag)
     digest = digest_of(raw)

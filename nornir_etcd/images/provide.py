@@ -24,7 +24,7 @@ from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.transfer import upload, use_upload
 
 if TYPE_CHECKING:
-    from nornir_etcd.images.choice import Chosen
+    from nornir_etcd.images.choice import ChosenImage
 
 ROOM = 5
 """Required free space, as a multiple of the archive's size: for the archive, the runtime's copy and the unpacked
@@ -44,7 +44,11 @@ https://github.com/containerd/platforms)."""
 
 
 def load_image(
-    host: Host, config: Config, container_runtime: str, chosen: Chosen, begin: Callable[[int], Callable[[int], None]]
+    host: Host,
+    config: Config,
+    container_runtime: str,
+    chosen: ChosenImage,
+    begin: Callable[[int], Callable[[int], None]],
 ) -> bool:
     """Load an image into a host's runtime, under its name in the inventory.
 
@@ -141,14 +145,16 @@ def provide(
     _install(host, config, image, digest, archive, lambda done: tell(done, size))
 
 
-def load_programs(host: Host, config: Config, chosen: Chosen, begin: Callable[[int], Callable[[int], None]]) -> bool:
+def load_programs(
+    host: Host, config: Config, chosen: ChosenImage, begin: Callable[[int], Callable[[int], None]]
+) -> bool:
     """Upload the programs of an image from archives: like `load_image`, for hosts that run etcd as a service."""
     image = str(chosen.reference)
     listed = run_script(host, config, RELEASES.list_images(), deadline=ASK_DEADLINE, purpose="list of releases").stdout
     if image in RELEASES.parse_images(listed.decode(errors="replace")):
         return False
     build = chosen.build_for(host.name, platform_of(host, config))
-    layers = [build.blobs[layer.digest] for layer in build.manifest.layers]
+    layers = [build.blobs[layer.digest] for layer in build.image_manifest.layers]
     archive = programs.from_layers(layers, image, build.platform)
     _install(host, config, image, chosen.digest, archive, begin(archive.stat().st_size))
     return True

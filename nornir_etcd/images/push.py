@@ -15,7 +15,7 @@ from nornir_etcd.images.registry import Interrupted, Registry, RegistryAnswer
 
 if TYPE_CHECKING:
     from nornir_etcd.images.blob import Blob
-    from nornir_etcd.images.choice import Chosen
+    from nornir_etcd.images.choice import ChosenImage
 
 CHUNK = 8 * 1024 * 1024
 """Bytes per request: above the 5 MiB minimum of registries on object storage."""
@@ -26,7 +26,7 @@ PAUSE = 1.0
 _RANGE = r"(?:bytes=)?0-(\d{1,15})"
 
 
-def push_image(registry: Registry, chosen: Chosen, tell: Callable[[int], None]) -> bool:
+def push_image(registry: Registry, chosen: ChosenImage, tell: Callable[[int], None]) -> bool:
     """Push an image. Its manifest is last, so that a tag never refers to an incomplete image.
 
     Args:
@@ -58,7 +58,7 @@ def push_image(registry: Registry, chosen: Chosen, tell: Callable[[int], None]) 
     return True
 
 
-def image_size(chosen: Chosen) -> int:
+def image_size(chosen: ChosenImage) -> int:
     """Return the total size of an image's blobs in bytes."""
     return sum(blob.size for build in chosen.builds for blob in build.blobs.values())
 

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable
 
+from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.model.in_place import kept
-from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.new_texts import in_expected_form, joining
 
@@ -26,7 +26,7 @@ def text_without_template(
         return ""
     if not member.paths.foreign:
         return None
-    if member.manifest is not None:
+    if member.definition is not None:
         return kept(member)
     return None if member.is_moving else joining(member, members, first_start)
 
@@ -39,4 +39,4 @@ def adapted_to_host(rendered: str, member: MemberState) -> str:
     """
     if member.paths.foreign and member.is_moving:
         return kept(in_expected_form(member, rendered))
-    return member.form.with_additions(rendered, member.manifest) if member.manifest else rendered
+    return member.form.with_additions(rendered, member.definition) if member.definition else rendered

@@ -4,7 +4,7 @@ import posixpath
 from collections.abc import Mapping, Sequence
 
 from nornir_etcd.forms import reader_of
-from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.definition import command_flags
 from nornir_etcd.texts.pod import Mount, on_host
 
 FILES = (
@@ -19,22 +19,22 @@ FILES = (
 """Flags with the path of a file."""
 
 
-def host_flags(manifest: str) -> dict[str, str]:
-    """Return the flags in a manifest or unit, with the paths on the host: see `with_host_paths`.
+def host_flags(definition: str) -> dict[str, str]:
+    """Return the flags in a definition or unit, with the paths on the host: see `with_host_paths`.
 
     Raises:
         ValueError: see `command_flags`.
     """
-    return with_host_paths(command_flags(manifest), mounts_of(manifest))
+    return with_host_paths(command_flags(definition), mounts_of(definition))
 
 
-def known_mounts(manifest: str, of_process: tuple[Mount, ...]) -> tuple[Mount, ...]:
-    """Return what etcd sees of its host: as its manifest or unit has it, or else as the kernel shows it.
+def known_mounts(definition: str, of_process: tuple[Mount, ...]) -> tuple[Mount, ...]:
+    """Return what etcd sees of its host: as its definition or unit has it, or else as the kernel shows it.
 
-    The kernel has followed links, and an inventory has the paths of the manifest.
+    The kernel has followed links, and an inventory has the paths of the definition.
     """
     try:
-        return mounts_of(manifest)
+        return mounts_of(definition)
     except ValueError:
         return of_process
 
@@ -56,10 +56,10 @@ def with_host_paths(flags: Mapping[str, str], mounts: Sequence[Mount]) -> dict[s
     return on_its_host
 
 
-def mounts_of(manifest: str) -> tuple[Mount, ...]:
+def mounts_of(definition: str) -> tuple[Mount, ...]:
     """Return what etcd sees of its host. Without a container, that is everything.
 
     Raises:
         ValueError: see `command_flags`.
     """
-    return reader_of(manifest).mounts(manifest)
+    return reader_of(definition).mounts(definition)

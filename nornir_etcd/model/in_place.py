@@ -13,8 +13,8 @@ from nornir_etcd.etcd.urls import urls_in, with_hosts
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.forms import reader_of
 from nornir_etcd.model.cluster import Member
+from nornir_etcd.model.definition import command_flags, image_of
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.manifest import command_flags, image_of
 from nornir_etcd.model.own_urls import lost_addresses, own_flags, url_flags
 from nornir_etcd.model.sibling import exchange
 from nornir_etcd.model.uneditable import Uneditable, by_hand
@@ -66,7 +66,7 @@ def kept(member: MemberState) -> str:
             _require_known_command(member, text)
         return member.form.edited(text, differing, member.settings.etcd_image) if differing or release else text
     except ValueError as error:
-        fault = Fault(f"{member.paths.manifest}: {error}", by_hand(member, differing, release))
+        fault = Fault(f"{member.paths.definition}: {error}", by_hand(member, differing, release))
         raise Uneditable(member.name, fault) from error
 
 
@@ -85,7 +85,7 @@ def _require_known_command(member: MemberState, text: str) -> None:
     if unknown := [
         f"--{name}" for name in sorted(member.form.strict_flags(text)) if knows_flag(release, name) is False
     ]:
-        reason = f"{member.paths.manifest}: etcd {release} does not start with {', '.join(unknown)}"
+        reason = f"{member.paths.definition}: etcd {release} does not start with {', '.join(unknown)}"
         raise Uneditable(
             member.name, Fault(reason, "remove that from the command: beside --config-file it has no effect")
         )
@@ -100,7 +100,7 @@ def _present_flags(member: MemberState, text: str) -> Mapping[str, str] | None:
 
 def _at_present_address(member: MemberState) -> str:
     """Return the present text of a member. The address that its host now has replaces those that it has lost."""
-    text = member.manifest or ""
+    text = member.definition or ""
     if lost := lost_addresses(member):
         flags = {name: ",".join(urls_in(urls)) for name, urls in own_flags(member).items()}
         return with_urls(exchange(with_hosts(text, lost), lost), flags, member)
@@ -118,7 +118,7 @@ def with_urls(text: str, flags: Mapping[str, str], member: MemberState) -> str:
     try:
         return member.form.edited(text, changes, image_of(text)) if changes else text
     except ValueError as error:
-        fault = Fault(f"{member.paths.manifest}: {error}", by_hand(member, changes, ""))
+        fault = Fault(f"{member.paths.definition}: {error}", by_hand(member, changes, ""))
         raise Uneditable(member.name, fault) from error
 
 
@@ -127,7 +127,7 @@ def reasons(members: Iterable[MemberState]) -> tuple[str, ...]:
     hosts = defaultdict[str, list[str]](list)
     for member in members:
         with suppress(ValueError):  # `kept` reports it
-            flags = _present_flags(member, member.manifest) if member.manifest else None
+            flags = _present_flags(member, member.definition) if member.definition else None
             for reason in _changes(member, flags).reasons if flags else ():
                 hosts[reason].append(member.name)
     return tuple(f"{', '.join(names)}: {reason}" for reason, names in hosts.items())
@@ -193,7 +193,7 @@ def _release(tag: str) -> tuple[int, ...]:
 def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:
     """Return the flags to change. Those that the next minor release does not know are translated."""
     settings = member.settings
-    text = member.manifest or ""
+    text = member.definition or ""
     inventory_flags = {
         flag: str(getattr(settings, name)) for name, flag in FLAGS.items() if name in member.set_variables
     }
@@ -218,7 +218,7 @@ def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:
 
 def _spelled_out(member: MemberState, flags: Mapping[str, str]) -> dict[str, str]:
     """Return the flags that have an effect. A switch without a value is true, and an empty variable is not set."""
-    in_command = flags if member.hidden_by else member.form.strict_flags(member.manifest or "")
+    in_command = flags if member.hidden_by else member.form.strict_flags(member.definition or "")
     return {
         name: value or ("true" if value_form(name) is BOOLEAN else "")
         for name, value in flags.items()

@@ -10,8 +10,8 @@ from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
 from nornir_etcd.etcd.flags import is_on
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.model.cluster import Member
+from nornir_etcd.model.definition import FirstStart, first_start_of, hidden_by, starts_alike
 from nornir_etcd.model.host_paths import host_flags, known_mounts, with_host_paths
-from nornir_etcd.model.manifest import FirstStart, first_start_of, hidden_by, starts_alike
 from nornir_etcd.model.observation import DataDirectory, EndpointObservation, HostDetails, HostObservation
 from nornir_etcd.model.paths import Layout, layout
 from nornir_etcd.texts.pod import Mount
@@ -29,7 +29,7 @@ STAYS = 10.0
 """A restarted container that has run for this many seconds no longer counts as crashing. The kubelet waits for the same
 time before the second restart."""
 
-UNASKED = EndpointObservation()
+NOT_QUERIED = EndpointObservation()
 """The observation of a member that was not queried."""
 
 
@@ -38,7 +38,7 @@ class MemberState(Member):
     """A member in the inventory, with its observed state and that of its host. Times are by the host's clock."""
 
     host: HostObservation
-    endpoint: EndpointObservation = UNASKED
+    endpoint: EndpointObservation = NOT_QUERIED
     entry: MemberInfo | None = None  # in the live list, by exact peer URL: see `_entry`
     replaced_cluster: int = 0  # its ID, if it runs on the host again, or whose data is there
 
@@ -53,9 +53,9 @@ class MemberState(Member):
         return layout(self.settings)
 
     @property
-    def manifest(self) -> str | None:
-        """The text of the manifest on the host; None if there is none, or it could not be read."""
-        return self.host.texts.get(self.paths.manifest)
+    def definition(self) -> str | None:
+        """Its manifest or unit on the host, as text; None if there is none, or it could not be read."""
+        return self.host.texts.get(self.paths.definition)
 
     @property
     def present(self) -> str | None:
@@ -66,7 +66,9 @@ class MemberState(Member):
         paths = self.paths
         host = self.host
         begun = next((form.former for form in (paths.other, paths) if host.has(form.moving)), "")
-        return next((host.texts[path] for path in (paths.manifest, paths.elsewhere, begun) if path in host.texts), None)
+        return next(
+            (host.texts[path] for path in (paths.definition, paths.elsewhere, begun) if path in host.texts), None
+        )
 
     @property
     def key_owner(self) -> str:
@@ -76,7 +78,7 @@ class MemberState(Member):
     @property
     def starting_file(self) -> str:
         """The path of the file with this text."""
-        return self.paths.manifest if self.has_manifest else self.paths.elsewhere
+        return self.paths.definition if self.has_definition else self.paths.elsewhere
 
     @property
     def is_moving(self) -> bool:
@@ -84,13 +86,13 @@ class MemberState(Member):
         paths = self.paths
         host = self.host
         begun = host.has(paths.moving) or host.has(paths.other.moving)
-        return begun or (self.has_data and self.lacks_manifest and self.present is not None)
+        return begun or (self.has_data and self.lacks_definition and self.present is not None)
 
     @property
     def starts_twice(self) -> bool:
         """Whether the other form of deployment also has a file that starts etcd on this data, outside a move."""
         other = self.host.texts.get(self.paths.elsewhere, "")
-        return self.has_manifest and not self.is_moving and _data_directory(other) == self.paths.data
+        return self.has_definition and not self.is_moving and _data_directory(other) == self.paths.data
 
     def has_other_data(self, former: str) -> bool:
         """Whether a former manifest starts etcd on other data, because the member's data was moved since then."""
@@ -123,11 +125,11 @@ class MemberState(Member):
         if not self.form.can_start:
             return Unknown("no etcd runs on its ports")
         if self.present is None:
-            return Unknown(f"{self.paths.manifest}: not there, or not readable")
+            return Unknown(f"{self.paths.definition}: not there, or not readable")
         try:
             return host_flags(self.present)
         except ValueError as error:
-            return Unknown(f"{self.starting_file if self.is_moving else self.paths.manifest}: {error}")
+            return Unknown(f"{self.starting_file if self.is_moving else self.paths.definition}: {error}")
 
     @cached_property
     def hidden_by(self) -> str:
@@ -149,30 +151,30 @@ class MemberState(Member):
         return self.flag(name) if isinstance(self.written_flags, Unknown) else self.written_flags.get(name, "")
 
     @property
-    def former_manifest(self) -> str | None:
-        """The text of the manifest before the current one; None if none is kept, or it could not be read."""
+    def former_definition(self) -> str | None:
+        """The definition before the current one; None if none is kept, or it could not be read."""
         return self.host.texts.get(self.paths.former)
 
     @property
-    def has_manifest(self) -> bool:
-        """Whether the host has an etcd manifest."""
-        return self.host.has(self.paths.manifest)
+    def has_definition(self) -> bool:
+        """Whether the host has a manifest or unit for etcd."""
+        return self.host.has(self.paths.definition)
 
     @property
-    def lacks_manifest(self) -> bool:
-        """Whether it is certain that the host has no etcd manifest."""
-        return self.host.lacks(self.paths.manifest)
+    def lacks_definition(self) -> bool:
+        """Whether it is certain that the host has no manifest or unit for etcd."""
+        return self.host.lacks(self.paths.definition)
 
     @property
     def is_taken_out(self) -> bool:
         """Whether a restart has taken its manifest out, and not put it back. A restore or a move takes precedence."""
         is_stopped = self.host.has(self.paths.stopped) or self.is_moving or not self.form.is_watched
-        return self.lacks_manifest and self.has_data and self.host.has(self.paths.taken_out) and not is_stopped
+        return self.lacks_definition and self.has_data and self.host.has(self.paths.taken_out) and not is_stopped
 
     @property
     def written(self) -> float:
         """When the manifest was written, in seconds since the epoch; 0 if there is none."""
-        return self.host.files[self.paths.manifest].mtime if self.has_manifest else 0.0
+        return self.host.files[self.paths.definition].mtime if self.has_definition else 0.0
 
     @property
     def data(self) -> Maybe[DataDirectory]:
@@ -236,8 +238,8 @@ class MemberState(Member):
         return clock - container.created_ns / 1e9 < STAYS
 
     @property
-    def is_older_than_manifest(self) -> bool:
-        """Whether the running container is older than the manifest. It may have the same content: see `is_overdue`."""
+    def is_older_than_definition(self) -> bool:
+        """Whether the running container is older than the definition. It may be the same Pod: see `is_overdue`."""
         container = self.host.container
         return container is not None and container.running and 0 < container.created_ns / 1e9 < self.written
 
@@ -249,7 +251,7 @@ class MemberState(Member):
         a changed unit: see `awaits_start`.
         """
         is_recent = self.host.clock - self.written < KUBELET_DELAY
-        return self.form.is_watched and self.is_older_than_manifest and is_recent
+        return self.form.is_watched and self.is_older_than_definition and is_recent
 
     @property
     def was_replaced(self) -> bool:
@@ -259,7 +261,7 @@ class MemberState(Member):
         manifest was touched later, its time differs.
         """
         former = self.paths.former
-        if not self.host.has(former) or not self.has_manifest:
+        if not self.host.has(former) or not self.has_definition:
             return False
         return abs(self.written - self.host.files[former].mtime) <= KEPT_WITHIN
 
@@ -271,17 +273,17 @@ class MemberState(Member):
         """
         container = self.host.container
         former = self.host.files.get(self.paths.former)
-        if container is None or not container.running or former is None or not self.has_manifest:
+        if container is None or not container.running or former is None or not self.has_definition:
             return False
         replaced = self.written if self.was_replaced else former.mtime
-        is_other = not starts_alike(self.former_manifest or "", self.manifest or "")
+        is_other = not starts_alike(self.former_definition or "", self.definition or "")
         return is_other and 0 < container.created_ns / 1e9 < replaced
 
     @property
     def other_release(self) -> str:
         """The release that its service still runs, if another one has replaced it on disk; otherwise empty."""
         container = self.host.container
-        on_disk = release_of(self.manifest or "")
+        on_disk = release_of(self.definition or "")
         is_running = container is not None and container.running and self.form.has_programs
         running = container.image.rpartition(":")[2] if container is not None and is_running else ""
         return running if on_disk and on_disk != running else ""
@@ -292,11 +294,18 @@ class MemberState(Member):
 
         A kubelet does that by itself.
         """
-        if self.form.is_watched or not self.has_manifest or isinstance(self.host.containers, Unknown):
+        if self.form.is_watched or not self.has_definition or isinstance(self.host.containers, Unknown):
             return False
         container = self.host.container
         has_ended = container is None or container.state == "CONTAINER_EXITED"
         return has_ended or self.is_overdue or bool(self.other_release)
+
+    # Earlier names, which users' checks may have.
+    manifest = definition
+    former_manifest = former_definition
+    has_manifest = has_definition
+    lacks_manifest = lacks_definition
+    is_older_than_manifest = is_older_than_definition
 
 
 _M = TypeVar("_M", bound=Member)
@@ -307,10 +316,10 @@ def in_other_form(member: _M) -> _M:
     return replace(member, settings=member.settings.model_copy(update={"etcd_deploy_mode": member.form.other_mode}))
 
 
-def _data_directory(manifest: str) -> str | None:
-    """Return the data directory in a manifest; None if it has none that can be read."""
+def _data_directory(definition: str) -> str | None:
+    """Return the data directory in a definition; None if it has none that can be read."""
     try:
-        return host_flags(manifest).get("data-dir")
+        return host_flags(definition).get("data-dir")
     except ValueError:
         return None
 

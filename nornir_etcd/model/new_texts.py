@@ -12,15 +12,15 @@ from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.urls import METRICS_PORT, has_url, urls_in
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.forms import reader_of
-from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.host_paths import FILES, host_flags
-from nornir_etcd.model.in_place import as_found, with_urls
-from nornir_etcd.model.manifest import (
+from nornir_etcd.model.definition import (
     METRICS_URL,
     FirstStart,
     image_of,
     without_ca_fingerprint,
 )
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.host_paths import FILES, host_flags
+from nornir_etcd.model.in_place import as_found, with_urls
 from nornir_etcd.model.own_urls import PEER_URLS, url_flags
 from nornir_etcd.model.sibling import joining_urls, sibling_text
 from nornir_etcd.model.uneditable import Uneditable
@@ -51,14 +51,14 @@ def joining(member: MemberState, members: Iterable[MemberState], start: FirstSta
     Raises:
         Uneditable: the text cannot be edited.
     """
-    sibling = next((other for other in members if other.manifest and other.name != member.name), None)
-    text = member.former_manifest
+    sibling = next((other for other in members if other.definition and other.name != member.name), None)
+    text = member.former_definition
     image = image_of(text or "")
     if (
         text is None
         or not has_url(urls_in(url_flags(text).get(PEER_URLS, "")), member.peer_url)
         or not image
-        or (sibling and image_of(sibling.manifest or "") != image)
+        or (sibling and image_of(sibling.definition or "") != image)
         or member.has_other_data(text)
     ):
         if sibling is None:
@@ -66,7 +66,7 @@ def joining(member: MemberState, members: Iterable[MemberState], start: FirstSta
         if isinstance(sibling.written_flags, Unknown):
             fault = Fault(f"its files are made after those of {sibling.name}: {sibling.written_flags.reason}", JOIN)
             raise Uneditable(member.name, fault)
-        text = with_urls(sibling_text(sibling, member), joining_urls(url_flags(sibling.manifest), member), member)
+        text = with_urls(sibling_text(sibling, member), joining_urls(url_flags(sibling.definition), member), member)
         text = re.sub(_STARTUP, r"\g<1>/livez", text)
     return text if start is None else started_text(text, member, start)
 
@@ -82,7 +82,7 @@ def started_text(text: str, member: MemberState, start: FirstStart) -> str:
     try:
         return member.form.edited(text, flags, as_found(member, text, member.settings.etcd_version).etcd_image)
     except ValueError as error:
-        raise Uneditable(member.name, Fault(f"{member.paths.manifest}: {error}", JOIN)) from error
+        raise Uneditable(member.name, Fault(f"{member.paths.definition}: {error}", JOIN)) from error
 
 
 def in_expected_form(member: MemberState, text: str) -> MemberState:
@@ -95,7 +95,7 @@ def in_expected_form(member: MemberState, text: str) -> MemberState:
     Raises:
         Uneditable: the text cannot be edited.
     """
-    former = member.former_manifest
+    former = member.former_definition
     present = member.present or ""
     if isinstance(member.written_flags, Unknown):
         raise Uneditable(member.name, Fault(member.written_flags.reason, _STAYS))
@@ -118,8 +118,8 @@ def in_expected_form(member: MemberState, text: str) -> MemberState:
         flags = host_flags(text)
         if wrong := [name for name in ("data-dir", *FILES) if flags.get(name, "") != expected.get(name, "")]:
             problem = f"expected --{wrong[0]} in its volumes: {expected.get(wrong[0])}, found none"
-            raise Uneditable(member.name, Fault(f"{member.paths.manifest}: {problem}", _STAYS))
-    host = replace(member.host, texts={**member.host.texts, member.paths.manifest: text})
+            raise Uneditable(member.name, Fault(f"{member.paths.definition}: {problem}", _STAYS))
+    host = replace(member.host, texts={**member.host.texts, member.paths.definition: text})
     return replace(member, host=host)
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.urls import has_url, host_in, urls_in, with_hosts
-from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.definition import command_flags
 from nornir_etcd.settings.addresses import ip, is_dns_name, is_loopback
 from nornir_etcd.unknown import Unknown
 
@@ -62,7 +62,7 @@ def own_flags(member: MemberState) -> dict[str, str]:
 
     While a repair or a restore has taken its files away, the former text has them: see `apply.members.keep_urls`.
     """
-    flags = url_flags(member.present or member.former_manifest)
+    flags = url_flags(member.present or member.former_definition)
     if PEER_URLS not in flags:
         flags = {name: member.written_flag(name) for name in URLS if member.written_flag(name)}
     lost = lost_addresses(member)
@@ -101,7 +101,7 @@ def further_peer_addresses(member: MemberState) -> list[str]:
 def has_only_listed_urls(member: MemberState) -> bool:
     """Whether a member that others built has further addresses, which only the live list still shows."""
     further = set(addresses_in(listed_flags(member))) - {member.address}
-    return member.paths.foreign and member.lacks_manifest and bool(further) and not own_flags(member)
+    return member.paths.foreign and member.lacks_definition and bool(further) and not own_flags(member)
 
 
 def lost_addresses(member: MemberState) -> dict[str, str]:
@@ -114,10 +114,10 @@ def lost_addresses(member: MemberState) -> dict[str, str]:
     if isinstance(held, Unknown) or member.address not in held:
         return {}
     peers = _peer_addresses(member)
-    if member.address in peers or not unheld(peers, member):
+    if member.address in peers or not absent_addresses(peers, member):
         return {}
     listens = (*peers, *addresses_in(starting_flags(member), [LISTEN_CLIENT_URLS]))
-    return dict.fromkeys(unheld(listens, member), member.address)
+    return dict.fromkeys(absent_addresses(listens, member), member.address)
 
 
 def is_cut_off(member: MemberState) -> bool:
@@ -126,7 +126,7 @@ def is_cut_off(member: MemberState) -> bool:
     return bool(lost) and lost.keys() >= set(_peer_addresses(member))
 
 
-def unheld(addresses: Iterable[str], member: MemberState) -> list[str]:
+def absent_addresses(addresses: Iterable[str], member: MemberState) -> list[str]:
     """Return those IP addresses that a member's host is known not to have."""
     held = member.host.addresses
     return (

@@ -71,19 +71,19 @@ class Layout(NamedTuple):
         return self.form.user
 
     @property
-    def manifest(self) -> str:
+    def definition(self) -> str:
         """The file that starts etcd: the manifest of its static Pod, or the unit of its service."""
         return self.form.file
 
     @property
-    def manifest_mode(self) -> int:
+    def definition_mode(self) -> int:
         """The expected mode of that file."""
         return self.form.file_mode
 
     @property
     def elsewhere(self) -> str:
         """The file that starts etcd if it was deployed in the other way."""
-        return self.other.manifest
+        return self.other.definition
 
     @property
     def other(self) -> Layout:
@@ -198,7 +198,7 @@ class Layout(NamedTuple):
     @property
     def volumes(self) -> tuple[str, ...]:
         """The folders that are written to. Each may be on its own file system."""
-        starts = (self.staging, posixpath.dirname(self.manifest)) if self.form.can_start else ()
+        starts = (self.staging, posixpath.dirname(self.definition)) if self.form.can_start else ()
         return (self.data, self.ca_dir, *starts)
 
     @property
@@ -230,6 +230,16 @@ class Layout(NamedTuple):
     @property
     def _etcd_certificates(self) -> tuple[str, ...]:
         return (self.certificate, self.peer_certificate, self.trusted_ca, self.peer_trusted_ca)
+
+    @property
+    def manifest(self) -> str:
+        """The earlier name of `definition`, which users' templates and checks may have."""
+        return self.definition
+
+    @property
+    def manifest_mode(self) -> int:
+        """The earlier name of `definition_mode`."""
+        return self.definition_mode
 
 
 def key_beside(certificate: str) -> str:

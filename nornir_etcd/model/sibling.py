@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.urls import HOST, host_in, normal_host, urls_in, with_hosts
+from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.host_paths import FILES
-from nornir_etcd.model.manifest import command_flags
 from nornir_etcd.model.own_urls import (
     ANY,
     CLIENT_URLS,
@@ -20,12 +20,12 @@ from nornir_etcd.model.own_urls import (
     LISTEN_PEER_URLS,
     PEER_URLS,
     URLS,
+    absent_addresses,
     addresses_in,
     has_only_listed_urls,
     listed_flags,
     own_flags,
     starting_flags,
-    unheld,
 )
 from nornir_etcd.settings.addresses import ip, is_loopback
 
@@ -77,7 +77,7 @@ def sibling_text(sibling: MemberState, member: MemberState) -> str:
     A container may have a certificate under another path than the host. Paths and IP addresses have only one meaning in
     a manifest or in a unit. A name may have others, such as `etcd`, so further names are only replaced in URLs.
     """
-    text = sibling.manifest or ""
+    text = sibling.definition or ""
     words = sibling_names(sibling, member)
     flags = command_flags(text)
     paths = {path for pair in sibling.paths.pairs.items() for path in pair} | {flags.get(name, "") for name in FILES}
@@ -114,7 +114,7 @@ def _also_listening(listening: str, advertised: str, member: MemberState) -> str
     """Return URLs to listen on, with the advertised ones whose address the host has."""
     if any(host_in(url) in ANY for url in urls_in(listening)):
         return listening
-    held = [url for url in urls_in(advertised) if ip(host_in(url)) and not unheld([host_in(url)], member)]
+    held = [url for url in urls_in(advertised) if ip(host_in(url)) and not absent_addresses([host_in(url)], member)]
     return ",".join([listening, *held])
 
 

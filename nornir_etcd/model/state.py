@@ -8,11 +8,11 @@ from typing import Literal
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.etcd.urls import has_url
 from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.ids import cluster_id, hexadecimal, member_id
-from nornir_etcd.model.manifest import FirstStart
-from nornir_etcd.model.member_state import UNASKED, MemberState, known_status
+from nornir_etcd.model.member_state import NOT_QUERIED, MemberState, known_status
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.refusal import Refusal
@@ -80,7 +80,7 @@ class ClusterState:
             return "live"
         if all(member.has_data for member in self.members):
             return "down"
-        return "starting" if any(member.has_data or member.has_manifest for member in self.members) else "new"
+        return "starting" if any(member.has_data or member.has_definition for member in self.members) else "new"
 
     @cached_property
     def leader(self) -> str:
@@ -112,7 +112,7 @@ def cluster_state(cluster: Cluster, observation: ClusterObservation) -> ClusterS
     replaced = replaced_clusters(observation.hosts)
 
     def member_state(member: Member) -> MemberState:
-        endpoint = observation.endpoints.get(member.name, UNASKED)
+        endpoint = observation.endpoints.get(member.name, NOT_QUERIED)
         host = observation.hosts[member.name]
         entry = _entry(cluster, member, endpoint, live) if live else None
         former = endpoint.replaced_cluster or (_on_disk(host, replaced) if host.is_idle else 0)

@@ -67,7 +67,7 @@ def _line_with(member: MemberState, pattern: str) -> str:
     """Return the file and the number of the last line of a member's text that matches and is no comment."""
     places = [
         f"{path} line {number}"
-        for path, content in member.form.parts(member.manifest or "", member.paths.manifest).items()
+        for path, content in member.form.parts(member.definition or "", member.paths.definition).items()
         for number, line in enumerate(content.split("\n"), 1)
         if re.search(pattern, line) and not line.lstrip().startswith(("#", ";"))
     ]

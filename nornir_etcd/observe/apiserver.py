@@ -7,6 +7,7 @@ from http import HTTPStatus
 from nornir.core import Nornir
 from nornir.core.task import Task
 
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client import https
 from nornir_etcd.exceptions import ConnectionLost, EtcdError, RemoteError
@@ -14,7 +15,6 @@ from nornir_etcd.model import apiserver
 from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.observe.curl import Request, get_on_host
 from nornir_etcd.plan.data.compaction import compacted_revision
 from nornir_etcd.ssh.tunnel import Tunnel

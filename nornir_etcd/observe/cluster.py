@@ -8,17 +8,17 @@ from typing import Any
 
 from nornir.core import Nornir
 
+from nornir_etcd.connect.route import reroute
 from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster, Member
-from nornir_etcd.model.manifest import advertised_address
+from nornir_etcd.model.definition import advertised_address
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state, without_replaced
-from nornir_etcd.observe.connect import reroute
 from nornir_etcd.observe.examination import observe_deeper, unexamined
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.member import observe_endpoint, silent, wants_tunnel
@@ -104,7 +104,7 @@ def _is_shut(member: MemberState, peer: MemberState) -> bool:
 def _is_without_data(host: HostObservation, member: Member) -> bool:
     """Whether a host has a member's manifest, but no data."""
     is_empty = not isinstance(host.data, Unknown) and host.data.state in {"absent", "empty", "guard"}
-    return is_empty and layout(member.settings).manifest in host.texts
+    return is_empty and layout(member.settings).definition in host.texts
 
 
 def _refusing_peers(host: HostObservation) -> set[str]:
@@ -166,7 +166,7 @@ def _query_through_ssh(nr: Nornir, cluster: Cluster, hosts: Hosts, endpoints: En
         via = member.settings.etcd_via
         host = hosts[name]
         endpoint = endpoints[name]
-        if not _is_misjudged(member, host, endpoint):
+        if not _host_may_see_more(member, host, endpoint):
             continue
         if via == "ssh" and (error := host.error):
             corrected[name] = silent(error)._replace(client_port=error, peer_port=error, blind=error, via="ssh")
@@ -179,7 +179,7 @@ def _query_through_ssh(nr: Nornir, cluster: Cluster, hosts: Hosts, endpoints: En
     return corrected | run_on_hosts(nr, observe_endpoint, _not_queried, names, cluster=cluster)
 
 
-def _is_misjudged(member: Member, host: HostObservation, endpoint: EndpointObservation) -> bool:
+def _host_may_see_more(member: Member, host: HostObservation, endpoint: EndpointObservation) -> bool:
     """Whether the host itself may see more than the controller.
 
     This is possible if a port does not answer, or refuses the controller although a process listens on it. It is also
@@ -193,7 +193,7 @@ def _is_misjudged(member: Member, host: HostObservation, endpoint: EndpointObser
 
 def _listening_address(member: Member, host: HostObservation) -> str:
     """Return the member's address on a host. Its manifest takes precedence over the inventory."""
-    return advertised_address(host.texts.get(layout(member.settings).manifest, ""), member.address) or member.address
+    return advertised_address(host.texts.get(layout(member.settings).definition, ""), member.address) or member.address
 
 
 def _first_scrapes(nr: Nornir, cluster: Cluster, endpoints: Endpoints, known: Collection[str]) -> dict[str, Scrape]:

@@ -14,11 +14,10 @@ from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.observe.connect import maybe
 from nornir_etcd.ssh.result import Completed, last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 LINES = 2000
 """Maximum lines to read of a log. An etcd that exits during its start writes far fewer, including the stacks of all its
@@ -95,7 +94,7 @@ def read_container_log(
         RemoteError: the command could not run on the host.
     """
     container = observation.container
-    manifest = observation.files.get(layout(member.settings).manifest)
+    manifest = observation.files.get(layout(member.settings).definition)
     if container is None or (manifest is not None and container.created_ns / 1e9 < manifest.mtime):
         return None
     script = member.form.runtime.last_lines(container.id, lines)

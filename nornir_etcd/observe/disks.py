@@ -15,13 +15,12 @@ from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.paths import REPLACED, layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.observe.connect import maybe
 from nornir_etcd.plan.deployment.releases import running_releases
 from nornir_etcd.ssh.result import Completed, last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.transfer import DOWNLOAD_CHUNK, read_part
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 DEADLINE = 15.0
 PURPOSE = "read the WAL"

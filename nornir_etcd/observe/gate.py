@@ -7,6 +7,7 @@ from itertools import permutations
 from nornir.core import Nornir
 from nornir.core.task import Task
 
+from nornir_etcd.connect.route import Route
 from nornir_etcd.etcd.answers import Metrics
 from nornir_etcd.etcd.metrics import read_metrics
 from nornir_etcd.model.cluster import Cluster
@@ -14,11 +15,10 @@ from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import is_healthy
 from nornir_etcd.observe.cluster import observe, run_on_hosts
-from nornir_etcd.observe.connect import Route, maybe
 from nornir_etcd.observe.metrics import scrape
 from nornir_etcd.observe.peers import observe_unlisted
 from nornir_etcd.ssh.tunnel import opened_tunnel
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 RECONNECTS = 1.0
 """Seconds in which peers connect to a member that has just started: they try every 100 ms (DialRetryFrequency in

@@ -12,19 +12,18 @@ from nornir.core.task import Result, Task
 from nornir_etcd.etcd import versions
 from nornir_etcd.exceptions import AuthenticationFailed, HostKeyUnknown, HostRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.in_place import as_found, newest_tag
-from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import CLOCK_LIMIT, ClockOffset, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.observe.connect import maybe
 from nornir_etcd.observe.scripts.preflight import clock_offset
 from nornir_etcd.observe.scripts.survey import READ_CLOCK, Survey
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.texts.harmless import harmless
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import Unknown, maybe
 
 logger = logging.getLogger(__name__)
 
@@ -83,7 +82,7 @@ def with_program(host: HostObservation, member: Member) -> HostObservation:
     settings = as_found(member, state.present, newest_tag([state]))
     images = dict(host.images)
     if container and container.image_id and not state.other_release:  # only a program that runs has a digest
-        images[image_of(host.texts.get(paths.manifest, "")) or settings.etcd_image] = container.image_id
+        images[image_of(host.texts.get(paths.definition, "")) or settings.etcd_image] = container.image_id
     release = versions.version_or_none(settings.etcd_version)
     programs = [image for name, image in images.items() if versions.version_or_none(name.rpartition(":")[2]) == release]
     if not programs:

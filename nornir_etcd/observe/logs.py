@@ -8,12 +8,11 @@ from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.observe.connect import maybe
 from nornir_etcd.observe.containers import DEADLINE, LINES, lines_of
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 SEARCHED = 100_000
 """Lines that the host searches. While a peer is down, a leader writes that many in less than three hours, and a

@@ -9,15 +9,15 @@ from http import HTTPStatus
 
 from nornir.core.task import Task
 
+from nornir_etcd.connect.route import Route
 from nornir_etcd.etcd.answers import Metrics, Scrape
 from nornir_etcd.etcd.metrics import BACKEND_COMMIT, WAL_FSYNC, continues, may_be_slow, parse_metrics, read_metrics
 from nornir_etcd.etcd_client.https import HttpAnswer
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.observe.connect import Route, maybe
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 METRICS_PATH = "/metrics"
-CLOSER_LOOK = 2
+MEASURE_SECONDS = 2
 """Seconds for which a disk that looks slow is measured. In less time, a single pause would decide."""
 
 
@@ -54,7 +54,7 @@ def measured(route: Route, last: Maybe[Scrape], first: Scrape | None, *, measure
     first = first if first and continues(last, first) else None
     limits = {WAL_FSYNC: settings.etcd_wal_fsync_warning_ms, BACKEND_COMMIT: settings.etcd_backend_commit_warning_ms}
     if least is None:
-        least = CLOSER_LOOK if any(may_be_slow(name, ms / 1000, last, first) for name, ms in limits.items()) else 0
+        least = MEASURE_SECONDS if any(may_be_slow(name, ms / 1000, last, first) for name, ms in limits.items()) else 0
     window = last.at - first.at if first else 0.0
     if window >= least:
         return read_metrics(last, first, window=max(0.1, round(window, 1)))

@@ -13,6 +13,7 @@ from nornir.core import Nornir
 from nornir.core.inventory import ConnectionOptions, Host
 from nornir.core.task import Task
 
+from nornir_etcd.connect.route import Route
 from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.transport import is_plain
@@ -26,7 +27,6 @@ from nornir_etcd.model.observation import ClusterObservation, EndpointObservatio
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import live_list
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.observe.connect import Route
 from nornir_etcd.observe.member import query_member
 from nornir_etcd.settings.addresses import endpoint
 from nornir_etcd.settings.problems import Unwanted

@@ -4,12 +4,11 @@ from nornir.core.task import Task
 
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.observe.connect import maybe
 from nornir_etcd.offline import offline_of
 from nornir_etcd.offline.base import StartReading, tools_of
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 DEADLINE = 120.0
 """Seconds to compare two programs, and to start two containers."""

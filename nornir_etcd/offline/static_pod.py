@@ -6,8 +6,8 @@ import secrets
 from typing import TYPE_CHECKING
 
 from nornir_etcd.forms import form_of
+from nornir_etcd.model.definition import command_flags, image_of
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.manifest import command_flags, image_of
 from nornir_etcd.offline.base import Offline, StartReading, tools_of
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.texts.pod import container, pod
@@ -32,21 +32,21 @@ class OfflinePod(Offline):
 
     def start_fault(self, member: MemberState, reading: StartReading | None) -> Fault | None:
         """Return that the kubelet would not start it, or not as it runs now."""
-        path = member.paths.manifest
-        if member.manifest is None:
+        path = member.paths.definition
+        if member.definition is None:
             return Fault(
                 expected=f"its manifest at {path}", found="none", remedy="put it there, or correct etcd_manifest_path"
             )
         try:
-            fault = _kubelet_fault(member) or _image_fault(member, member.manifest)
-            return fault or (_flag_fault(member, member.manifest, reading) if reading else None)
+            fault = _kubelet_fault(member) or _image_fault(member, member.definition)
+            return fault or (_flag_fault(member, member.definition, reading) if reading else None)
         except ValueError as error:
             return Fault(f"{path}: {error}", "correct it")
 
     def tool_fault(self, member: MemberState, release: Version) -> Fault:
         """The runtime's own client runs the image, because crictl cannot."""
         tools = " or ".join(tools_of(release))
-        image = image_of(member.manifest or "")
+        image = image_of(member.definition or "")
         client = member.form.runtime.run("", "", (), "").split()[0]
         remedy = f"see that `{client} run` works on the host; if the image has no such program, upgrade etcd"
         return Fault(expected=f"{tools} of {release} in {image}", found="none that runs", remedy=remedy)
@@ -66,7 +66,7 @@ class OfflinePod(Offline):
         return load_scripts(
             "offline/end_watches.sh",
             "offline/take_out.sh",
-            manifest=member.paths.manifest,
+            manifest=member.paths.definition,
             out=member.paths.taken_out,
             port=member.client_port,
             pause=f"{settings.etcd_restart_pause_ms / 1000:g}",
@@ -77,7 +77,7 @@ class OfflinePod(Offline):
         """Return the script that puts the manifest back."""
         paths = member.paths
         aside = f"{paths.staging}/etcd.yaml.next"
-        return load_scripts("offline/put_back.sh", manifest=paths.manifest, out=paths.taken_out, next=aside)
+        return load_scripts("offline/put_back.sh", manifest=paths.definition, out=paths.taken_out, next=aside)
 
 
 def _kubelet_fault(member: MemberState) -> Fault | None:
@@ -109,7 +109,7 @@ def _image_fault(member: MemberState, manifest: str) -> Fault | None:
     is_latest = not digest and (name.endswith(":latest") or ":" not in name.rpartition("/")[2])
     if container(pod(manifest), "etcd").get("imagePullPolicy", "Always" if is_latest else "") == "Always":
         fault = f"the kubelet pulls {image} at every start, and the registry may not answer"
-        return Fault(fault, f"set imagePullPolicy: IfNotPresent in {member.paths.manifest}, on one host at a time")
+        return Fault(fault, f"set imagePullPolicy: IfNotPresent in {member.paths.definition}, on one host at a time")
     if digest:  # a runtime may list such an image without a name; the search for the tool shows whether it is there
         return None
     # A runtime completes a short name, and Docker shortens a complete one.
@@ -126,10 +126,10 @@ def _image_fault(member: MemberState, manifest: str) -> Fault | None:
 
 def _flag_fault(member: MemberState, manifest: str, reading: StartReading) -> Fault | None:
     """Return that the manifest was edited, and the kubelet has not started what it says."""
-    if not member.is_older_than_manifest:
+    if not member.is_older_than_definition:
         return None
     if member.hidden_by:
-        fault = f"{member.paths.manifest} was changed after etcd started, and {member.hidden_by}"
+        fault = f"{member.paths.definition} was changed after etcd started, and {member.hidden_by}"
         return Fault(fault, "if that is meant, restart its Pod, on one host at a time")
     words = reading.all("word")
     flags = command_flags(manifest)
@@ -141,4 +141,4 @@ def _flag_fault(member: MemberState, manifest: str, reading: StartReading) -> Fa
             differing.add(name)
     if not differing:
         return None
-    return Fault(f"--{min(differing)} in {member.paths.manifest} is not what etcd runs with", SEE_KUBELET)
+    return Fault(f"--{min(differing)} in {member.paths.definition} is not what etcd runs with", SEE_KUBELET)

@@ -9,10 +9,10 @@ from typing import Any, Literal, NamedTuple, get_args
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
-from nornir_etcd.backups.catalogue import backups, manifest_of
-from nornir_etcd.backups.manifest import Manifest
+from nornir_etcd.backups.catalogue import backup_manifest_of, backups
+from nornir_etcd.backups.manifest import BackupManifest
 from nornir_etcd.backups.store import backup_store
-from nornir_etcd.checks.nightly import maintenance, renewal, trouble
+from nornir_etcd.checks.nightly import maintenance, reason_not_to_change, renewal
 from nornir_etcd.exceptions import BackupError, InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.rehearsal.prove import proof_line, rehearse
@@ -97,7 +97,7 @@ def _changes(night: _Run, state: ClusterReport, saved: list[ClusterReport]) -> t
     """Maintain and renew, as far as the cluster's state allows. Return the reports, and what was left."""
     reports = []
     notes = []
-    problem = trouble(state, saved)
+    problem = reason_not_to_change(state, saved)
     if night.has("maintain"):
         decision = maintenance(state, problem)
         notes.append(decision.note)
@@ -107,7 +107,9 @@ def _changes(night: _Run, state: ClusterReport, saved: list[ClusterReport]) -> t
     # Without mutual TLS, certificates are not renewed; `verify` reports those that expire.
     if night.has("renew") and night.cluster.has_mutual_tls:
         settings = night.cluster.members[0].settings
-        decision = renewal(state, problem or trouble(state, reports), settings, datetime.now(tz=timezone.utc))
+        decision = renewal(
+            state, problem or reason_not_to_change(state, reports), settings, datetime.now(tz=timezone.utc)
+        )
         notes.append(decision.note)
         if decision.runs:
             readable = {member.name for member in state.members if member.ssh == "ok"}  # a lost host stops no other
@@ -145,14 +147,14 @@ def _proven(night: _Run) -> ClusterReport:
     return report.model_copy(update={"outcome": outcome, "plan": [step], "notes": notes})
 
 
-def _newest(cluster: Cluster) -> Manifest:
+def _newest(cluster: Cluster) -> BackupManifest:
     store = backup_store(cluster.members[0].settings)
     if not (saved := backups(store, cluster.name)):
         raise BackupError(store.place, host=cluster.name, expected="a backup", found="none", remedy="save one first")
-    return manifest_of(store, saved[-1])
+    return backup_manifest_of(store, saved[-1])
 
 
-def _unprovable(manifest: Manifest, settings: Settings) -> str:
+def _unprovable(manifest: BackupManifest, settings: Settings) -> str:
     """Return why a backup is not proven, although nothing is wrong with it; empty if it is."""
     subject = f"{manifest.cluster}: {manifest.backup.id} is not proven"
     if manifest.recipients and not settings.etcd_backup_identity:

@@ -13,10 +13,10 @@ from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.apply.data.restore_data import check_byte_order, discard_backup
-from nornir_etcd.backups.catalogue import backups, history_of, manifest_of, named_backup
+from nornir_etcd.backups.catalogue import backup_manifest_of, backups, history_of, named_backup
 from nornir_etcd.backups.encryption import identities_in
 from nornir_etcd.backups.line import History, break_text, lines_of
-from nornir_etcd.backups.manifest import DATABASE, NEWEST, Backup, Manifest
+from nornir_etcd.backups.manifest import DATABASE, NEWEST, Backup, BackupManifest
 from nornir_etcd.backups.snapshot import Snapshot, open_snapshot
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError, StepFailed, argument
@@ -105,13 +105,13 @@ def _choice(situation: Situation) -> Iterator[Refusal]:
         )
 
 
-def _last_of_lines(store: Store, saved: Mapping[str, Backup], history: History) -> list[Manifest]:
+def _last_of_lines(store: Store, saved: Mapping[str, Backup], history: History) -> list[BackupManifest]:
     """Return the newest backup of each line whose manifest is not damaged, the oldest line first."""
     last = []
     for line in lines_of(saved, history.breaks):
         for backup_id in reversed(line):
             with suppress(BackupDamaged):
-                last.append(manifest_of(store, saved[backup_id]))
+                last.append(backup_manifest_of(store, saved[backup_id]))
                 break
     return last
 
@@ -180,7 +180,7 @@ def _backup(situation: Situation) -> Restoration:
         remedy = f"pass a file with {argument('file')}" if os.path.exists(backup_name) else f"the newest is {newest}"  # noqa: PTH110 - it raises for no name
         raise BackupError(store.place, expected=f"the backup {backup_name} of {cluster}", found="none", remedy=remedy)
     backup_id = backup.id
-    manifest = manifest_of(store, backup)
+    manifest = backup_manifest_of(store, backup)
     database = next((file for file in manifest.files if file.name == DATABASE), None)
     if database is None:
         remedy = "use another backup"

@@ -9,7 +9,7 @@ from typing import Any
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
-from nornir_etcd.backups.catalogue import backups, history_of, manifest_of, named_backup
+from nornir_etcd.backups.catalogue import backup_manifest_of, backups, history_of, named_backup
 from nornir_etcd.backups.contents import Contents
 from nornir_etcd.backups.encryption import IDENTITY, identities_in
 from nornir_etcd.backups.folder import file_errors
@@ -19,7 +19,7 @@ from nornir_etcd.backups.snapshot import Snapshot, file_status, open_snapshot, u
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.phases.usage import teller
+from nornir_etcd.phases.usage import progress_callback
 from nornir_etcd.report.events import Announcer, Events, to_all
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
 from nornir_etcd.report.usage.advice import with_advice
@@ -55,11 +55,11 @@ def _count_backup(
         expected = f"{'a backup' if backup_name == NEWEST else f'the backup {backup_name}'} of {cluster.name}"
         remedy = f"the newest is {saved[-1].id}" if saved else "save one with `nornir-etcd backup create`"
         raise BackupError(store.place, expected=expected, found="none", remedy=remedy)
-    manifest = manifest_of(store, backup)
+    manifest = backup_manifest_of(store, backup)
     name = f"backup {backup.id}"
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
     identities = partial(identities_in, identity, manifest.recipients)
-    begin = partial(teller, run.announcer(cluster), cluster.name, interrupted=run.interrupted)
+    begin = partial(progress_callback, run.announcer(cluster), cluster.name, interrupted=run.interrupted)
     with (
         store.reading(backup.archive(encrypted=bool(manifest.recipients))) as archive,
         unpack_snapshot(archive, name, identities, begin(manifest.archive.size if manifest.archive else 0)) as snapshot,
@@ -81,7 +81,7 @@ def file_usage(nr: Nornir | None, path: Path, overrides: Mapping[str, str], even
     announce = Announcer(to_all(events, *listeners), "usage")
     name = harmless(f"file {path}")
     cluster = harmless(path.name)
-    begin = partial(teller, announce._replace(cluster=cluster), cluster, interrupted=never)
+    begin = partial(progress_callback, announce._replace(cluster=cluster), cluster, interrupted=never)
     announce("run-started", total=1)
     with file_errors(path):
         status = file_status(path)

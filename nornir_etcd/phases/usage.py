@@ -8,6 +8,7 @@ from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 from nornir.core.task import Task
 
+from nornir_etcd.connect.route import Route, etcd_client
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.etcd_client.lease import count_leases
 from nornir_etcd.etcd_client.rpc import member_status
@@ -17,7 +18,6 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, hiding_refusal
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.observe.connect import Route, etcd_client, maybe
 from nornir_etcd.observe.metrics import scrape
 from nornir_etcd.plan.data.backup import sender
 from nornir_etcd.report.events import Announcer
@@ -33,9 +33,9 @@ from nornir_etcd.run.outcome import cluster_report
 from nornir_etcd.run.reading import read_cluster
 from nornir_etcd.run.situation import Progress, Situation
 from nornir_etcd.ssh.tunnel import opened_tunnel
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import Maybe, Unknown, maybe
 
-PATIENCE = 10
+PAGE_TIMEOUT_FACTOR = 10
 """A page may take this many times etcd_timeout: the member may have to read large values from its disk."""
 
 
@@ -67,9 +67,9 @@ def _live_usage(situation: Situation) -> UsageReport:
     member = _reader(situation.state, situation.run.scope)
     now = datetime.now(tz=timezone.utc)
     client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
-    timeout = member.settings.etcd_timeout * PATIENCE
+    timeout = member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR
     status = member_status(client, timeout=timeout)
-    tell = teller(situation.announce, member.name, status.db_size_in_use, situation.run.interrupted)
+    tell = progress_callback(situation.announce, member.name, status.db_size_in_use, situation.run.interrupted)
     # Before the keys are read, which takes memory of that member.
     members = _member_usages(situation)
     leases = maybe(lambda: count_leases(client, timeout=member.settings.etcd_timeout))
@@ -105,7 +105,9 @@ def _member_usages(situation: Situation) -> list[MemberUsage]:
     return [member_usage(member.name, known.get(member.name)) for member in situation.state.members]
 
 
-def teller(announce: Announcer, host: str, total: int, interrupted: Callable[[], bool]) -> Callable[[int], None]:
+def progress_callback(
+    announce: Announcer, host: str, total: int, interrupted: Callable[[], bool]
+) -> Callable[[int], None]:
     """Return a function that announces the bytes that were read, at most once a second, and ends an interrupted run."""
     announced = time.monotonic()
 

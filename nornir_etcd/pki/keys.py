@@ -31,7 +31,7 @@ _ANY_KEY = (
 )
 """PEM, the formats of OpenSSH, RFC 4716 (SSH2) and PuTTY, and their base64 encodings."""
 
-_GIVE = (
+_ENCRYPTED_KEY_REMEDY = (
     "for a CA's key, set etcd_ca_passphrase_file or etcd_ca_passphrase_env, or pass --ask-ca-passphrase; "
     "any other key must not have one: openssl pkey -in KEY -out NEWKEY"
 )
@@ -72,7 +72,7 @@ def load_key(pem: bytes, passphrase: bytes | None = None) -> PrivateKey:
     pem = pem.replace(CFSSL_ED25519, _PKCS8)
     encrypted = b"BEGIN ENCRYPTED PRIVATE KEY" in pem or b"Proc-Type: 4,ENCRYPTED" in pem
     if encrypted and passphrase is None:
-        raise PkiError("private key", expected="its passphrase", found="none", remedy=_GIVE)
+        raise PkiError("private key", expected="its passphrase", found="none", remedy=_ENCRYPTED_KEY_REMEDY)
     try:
         key = serialization.load_pem_private_key(pem, passphrase if encrypted else None)
     except (TypeError, ValueError, UnsupportedAlgorithm) as error:
@@ -117,7 +117,12 @@ def _unreadable(error: Exception, *, encrypted: bool) -> PkiError:
         return PkiError("private key", expected="a key in PEM", found="no readable private key")
     # "Key encrypted with unknown cipher" and "Unknown key encryption algorithm" are also ValueErrors.
     if not isinstance(error, UnsupportedAlgorithm) and "unknown" not in str(error).lower():
-        return PkiError("private key", expected="its passphrase", found="a wrong one, or a damaged key", remedy=_GIVE)
+        return PkiError(
+            "private key",
+            expected="its passphrase",
+            found="a wrong one, or a damaged key",
+            remedy=_ENCRYPTED_KEY_REMEDY,
+        )
     expected = "a key encrypted as PKCS#8 with AES"
     remedy = "encrypt it again with: openssl pkcs8 -topk8 -v2 aes-256-cbc -in KEY -out NEWKEY"
     return PkiError("private key", expected=expected, found="another encryption", remedy=remedy)

@@ -22,7 +22,7 @@ NAMING = (3, 6)
 PERIODIC_CHECKS = ("corrupt-check-time", "experimental-corrupt-check-time")
 
 
-class Sign(NamedTuple):
+class CorruptionSign(NamedTuple):
     """A possible sign of corrupt data."""
 
     host: str  # the affected host; empty if unknown
@@ -53,7 +53,7 @@ def doubts(state: ClusterState) -> list[str]:
     return [f"{sign.host or state.name}: {sign.text}" for sign in _signs(state) if not sign.certain]
 
 
-def _signs(state: ClusterState) -> Iterator[Sign]:
+def _signs(state: ClusterState) -> Iterator[CorruptionSign]:
     yield from _alarms(state)
     yield from _hashes(state)
     for member in state.members:
@@ -68,7 +68,7 @@ def corrupt_alarms(endpoints: Iterable[EndpointObservation]) -> set[int]:
     return {alarm.member_id for alarms in answers for alarm in alarms if alarm.kind == "CORRUPT"}
 
 
-def _alarms(state: ClusterState) -> Iterator[Sign]:
+def _alarms(state: ClusterState) -> Iterator[CorruptionSign]:
     """Evaluate the members in CORRUPT alarms, as members of the quorum report them.
 
     An alarm does not show which check has raised it (server/etcdserver/corrupt.go):
@@ -83,23 +83,25 @@ def _alarms(state: ClusterState) -> Iterator[Sign]:
     """
     raised = sorted(corrupt_alarms(member.endpoint for member in state.on(state.healthy)))
     listed = {info.id for info in state.listed}
-    why = _unbelieved(state, raised)
+    why = _why_alarms_may_mislead(state, raised)
     for number in raised:
         alarm = f"a CORRUPT alarm names member {hexadecimal(number)}"
         if not number:
-            yield Sign("", "a CORRUPT alarm names no member: etcd did not know whose data are corrupt")
+            yield CorruptionSign("", "a CORRUPT alarm names no member: etcd did not know whose data are corrupt")
         elif number not in listed:
-            yield Sign("", f"{alarm}, which is no longer in the live list; check the other members, and disarm it")
+            yield CorruptionSign(
+                "", f"{alarm}, which is no longer in the live list; check the other members, and disarm it"
+            )
         elif number not in state.by_id:
-            yield Sign("", f"{alarm}, which is on no host of the inventory")
+            yield CorruptionSign("", f"{alarm}, which is on no host of the inventory")
         elif why:
-            yield Sign(state.by_id[number].name, f"{alarm}, and may be wrong: {why}")
+            yield CorruptionSign(state.by_id[number].name, f"{alarm}, and may be wrong: {why}")
         else:
             text = "etcd has raised a CORRUPT alarm for it: a majority of all members has other data"
-            yield Sign(state.by_id[number].name, text, certain=True)
+            yield CorruptionSign(state.by_id[number].name, text, certain=True)
 
 
-def _unbelieved(state: ClusterState, named: Collection[int]) -> str:
+def _why_alarms_may_mislead(state: ClusterState, named: Collection[int]) -> str:
     """Return why alarms may name the wrong members; empty if they cannot."""
     statuses = (member.status for member in state.on(state.healthy))
     # The storage has the cluster's version, which is the lowest minor version of its members.
@@ -124,7 +126,7 @@ def _checks_periodically(member: MemberState) -> str:
     return f"--{flags[0]} of {member.name} compares only with the leader" if flags else ""
 
 
-def _hashes(state: ClusterState) -> Iterator[Sign]:
+def _hashes(state: ClusterState) -> Iterator[CorruptionSign]:
     differing = hash_disagreement(state)
     if differing is None:
         return
@@ -132,30 +134,32 @@ def _hashes(state: ClusterState) -> Iterator[Sign]:
     for name in differing.few:
         text = f"its hash is {differing.hashes[name]:08x}, and that of {agreeing} is another at the same revision"
         if is_itself(state.member(name), state.live):
-            yield Sign(name, f"{text}: a majority of all voters", certain=True)
+            yield CorruptionSign(name, f"{text}: a majority of all voters", certain=True)
         else:
-            yield Sign(name, f"{text}; what answers there is not this member")
+            yield CorruptionSign(name, f"{text}; what answers there is not this member")
     if not differing.majority:
         names = ", ".join(differing.hashes)
-        yield Sign("", f"{names} have different hashes at one revision, and no majority shows which is right")
+        yield CorruptionSign("", f"{names} have different hashes at one revision, and no majority shows which is right")
 
 
-def _log(member: MemberState, state: ClusterState) -> Iterator[Sign]:
+def _log(member: MemberState, state: ClusterState) -> Iterator[CorruptionSign]:
     """Evaluate the log of a member that does not run."""
     lines = state.observation.crash_logs.get(member.name)
     if lines is None:
         return
     if isinstance(lines, Unknown):
-        yield Sign(member.name, f"it does not run, and its log is not known: {lines.reason}")
+        yield CorruptionSign(member.name, f"it does not run, and its log is not known: {lines.reason}")
     elif reason := damage(lines):
-        yield Sign(member.name, f"it refuses to start: {reason}", certain=True)
+        yield CorruptionSign(member.name, f"it refuses to start: {reason}", certain=True)
     elif (peers_by_hash := initial_check(lines)) is not None:
-        yield _outvoted(member, peers_by_hash, state)
+        yield _differs_from_majority(member, peers_by_hash, state)
     elif messages := fatal_messages(lines):
-        yield Sign(member.name, f'it does not run; its log ends with "{quoted_message(messages[0])}"')
+        yield CorruptionSign(member.name, f'it does not run; its log ends with "{quoted_message(messages[0])}"')
 
 
-def _outvoted(member: MemberState, peers_by_hash: Mapping[int, frozenset[str]], state: ClusterState) -> Sign:
+def _differs_from_majority(
+    member: MemberState, peers_by_hash: Mapping[int, frozenset[str]], state: ClusterState
+) -> CorruptionSign:
     """Return whether a majority of all voters has another hash than a member that therefore refuses to start."""
     other_voters = [info for info in state.voters if member.peer_url not in info.peer_urls]
     for urls in peers_by_hash.values():
@@ -163,5 +167,7 @@ def _outvoted(member: MemberState, peers_by_hash: Mapping[int, frozenset[str]], 
         if 2 * len(agreeing) > len(state.voters):
             names = ", ".join(sorted(info.name for info in agreeing))
             text = f"it has other data than {names}, a majority of all voters, and refuses to start"
-            return Sign(member.name, text, certain=True)
-    return Sign(member.name, "it refuses to start beside members with other data, and no majority shows which is right")
+            return CorruptionSign(member.name, text, certain=True)
+    return CorruptionSign(
+        member.name, "it refuses to start beside members with other data, and no majority shows which is right"
+    )

@@ -16,7 +16,7 @@ from nornir_etcd.plan.deployment import (
     releases,
     rolling_restart,
 )
-from nornir_etcd.plan.deployment.diffs import manifest_diffs
+from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.members.planner import joins, plan_members
@@ -63,7 +63,7 @@ def _plan_present(desired: Desired, state: ClusterState, store: StoreContent, ne
     # Prepare the first start on all hosts before it begins on any of them.
     unprepared = frozenset(member.name for member in state.on(first_start) if not member.is_prepared)
     certificates = plan_certificates(desired._replace(scope=scope), state, store, bootstrap=unprepared)
-    diffs = manifest_diffs(state, desired.manifests, scope)
+    diffs = definition_diffs(state, desired.definitions, scope)
     settling = state.restarting & state.healthy  # its manifest may only have been touched
     awaits = tuple(rolling_restart.awaits(state, scope - (diffs.keys() - settling)))
     # When the first member is stopped, members that the plan waits for are healthy: their step has proved it.
@@ -77,7 +77,7 @@ def _plan_present(desired: Desired, state: ClusterState, store: StoreContent, ne
         refusals += rolling_restart.restart_refusals(state, awaited | diffs.keys() | new)
     if refusals:
         return Plan(refusals=tuple(refusals))
-    notes = (*ansible_role.role_notes(state, desired.manifests), *certificates.notes, *moves.move_notes(state, diffs))
+    notes = (*ansible_role.role_notes(state, desired.definitions), *certificates.notes, *moves.move_notes(state, diffs))
     if not desired.accept_downtime and (doubts := list(rolling_restart.in_doubt(state, diffs))):
         return _certificates_first(certificates, doubts, notes)
     waves = [images.pulls(state, scope), *certificates.placing(state), together + awaits, *alone]

@@ -39,18 +39,18 @@ class Desired(NamedTuple):
 
     Attributes:
         cluster: the cluster as it is expected.
-        manifests: the expected text of each member, by host.
+        definitions: the expected text of each member, by host.
         scope: the hosts that may change. A plan always considers the whole cluster.
         now: the controller's time.
         accept_downtime: whether a cluster without a spare member may stop for a moment.
         names_version: whether the operator has named the release for this run, which may then be an older one.
-        uneditable: why a host cannot get the expected text; `manifests` has its present one.
+        uneditable: why a host cannot get the expected text; `definitions` has its present one.
         inputs: the command's own options, and what it has read beyond the usual. Each has a type of its own, which
             stands beside the planner that needs it.
     """
 
     cluster: Cluster
-    manifests: Mapping[str, str]
+    definitions: Mapping[str, str]
     scope: frozenset[str]
     now: datetime
     accept_downtime: bool = False

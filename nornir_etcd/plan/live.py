@@ -55,7 +55,7 @@ def _health(info: MemberInfo, answers: Mapping[object, EndpointObservation], sta
     It is unknown if the member's manifest was removed or changed, because a kubelet may stop it at any moment.
     """
     if healthy := [name for name, endpoint in answers.items() if is_healthy(endpoint)]:
-        stopping = {host.name for host in state.hosts if host.lacks_manifest or host.is_restarting}
+        stopping = {host.name for host in state.hosts if host.lacks_definition or host.is_restarting}
         return None if healthy[0] in stopping else True
     # After it has moved, its peers do not reach it.
     if never_started(info) or any(state.owner_of_data(host) == info and is_cut_off(host) for host in state.hosts):

@@ -31,7 +31,7 @@ def _outline(planned: Plan, store: StoreContent) -> Hashable:
     return tuple(step.id for step in planned.steps), store.trust
 
 
-def standstill(planned: Plan, cluster: str) -> Refusal:
+def no_progress_reason(planned: Plan, cluster: str) -> Refusal:
     """Return why a run ends whose steps were carried out, and are needed again."""
     step = planned.steps[0]
     fault = f"{step.action} was carried out, and is still needed ({step.reason})"

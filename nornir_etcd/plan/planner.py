@@ -89,7 +89,7 @@ def _able_to_start(planned: Plan, desired: Desired, state: ClusterState) -> Plan
     """Refuse a plan whose members could not start again, or could not read their data."""
     if refusals := tuple(join_refusals(planned, desired, state)):
         return Plan(refusals=refusals, final=True)
-    manifests = {host: desired.manifests[host] for host in rewritten_hosts(planned)}
-    if refusals := tuple(ownership_refusals(state, manifests)):
+    definitions = {host: desired.definitions[host] for host in rewritten_hosts(planned)}
+    if refusals := tuple(ownership_refusals(state, definitions)):
         return Plan(refusals=refusals, notes=planned.notes)
     return planned

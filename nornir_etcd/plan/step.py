@@ -23,7 +23,7 @@ class Step:
     peer_url: str = ""  # for a membership change: the new peer URL
     revision: int = 0  # for maintenance: the revision up to which the cluster is compacted
     diverts: bool = False  # for a defragmentation: whether the member's clients are sent to the others meanwhile
-    creates_manifest: bool = False  # for a start or restart: the host has none, so there is none to go back to
+    creates_definition: bool = False  # for a start or restart: the host has none, so there is none to go back to
 
     @property
     def id(self) -> str:

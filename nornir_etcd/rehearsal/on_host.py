@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
-from nornir_etcd.backups.manifest import Manifest
+from nornir_etcd.backups.manifest import BackupManifest
 from nornir_etcd.etcd.versions import ETCDUTL, has_feature, parse_version
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.forms import FORMS
@@ -46,7 +46,7 @@ _LIST_DEADLINE = 30.0
 
 @contextmanager
 def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
-    host: Host, config: Config, settings: Settings, manifest: Manifest, place: Workplace, snapshot: Path
+    host: Host, config: Config, settings: Settings, manifest: BackupManifest, place: Workplace, snapshot: Path
 ) -> Iterator[MultiEndpointEtcd3Client]:
     """Restore a snapshot on a host, and yield a connection to the temporary etcd. Remove everything at the end.
 
@@ -93,7 +93,9 @@ def _runtime_on(host: Host, default: str) -> Runtime:
     return runtime(name if name in {"containerd", "docker"} else default)
 
 
-def _provide_image(host: Host, config: Config, runtime: Runtime, manifest: Manifest, programs: str | None) -> None:
+def _provide_image(
+    host: Host, config: Config, runtime: Runtime, manifest: BackupManifest, programs: str | None
+) -> None:
     if not manifest.image:
         remedy = "unset etcd_rehearsal_host to restore it on the controller"
         raise BackupError("", expected="a backup that names the image of its member", found="none", remedy=remedy)
@@ -106,7 +108,9 @@ def _provide_image(host: Host, config: Config, runtime: Runtime, manifest: Manif
         run_script(host, config, runtime.pull(manifest.image), deadline=PULL_DEADLINE, purpose=_PURPOSE)
 
 
-def _serve_script(runtime: Runtime, manifest: Manifest, snapshot: str, files: dict[str, str], timeout: int) -> str:
+def _serve_script(
+    runtime: Runtime, manifest: BackupManifest, snapshot: str, files: dict[str, str], timeout: int
+) -> str:
     token = secrets.token_hex(4)
     folder = f"{FOLDER}/rehearsal-{token}"
     etcd = f"etcd-{token}"

@@ -17,7 +17,7 @@ from nornir.core import Nornir
 
 from nornir_etcd.backups import archive
 from nornir_etcd.backups.catalogue import save_proof
-from nornir_etcd.backups.manifest import DATABASE, FULL, Manifest, Proof
+from nornir_etcd.backups.manifest import DATABASE, FULL, BackupManifest, Proof
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupDamaged, BackupError, EtcdRefused, InventoryError, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
@@ -33,10 +33,12 @@ if TYPE_CHECKING:
     Restore = Callable[[Workplace, Path], AbstractContextManager[MultiEndpointEtcd3Client]]
     """Restores a snapshot in a folder on the controller, and connects to the temporary etcd."""
 
-ANOTHER = "use another backup, and find out why this one differs"
+USE_ANOTHER_BACKUP = "use another backup, and find out why this one differs"
 
 
-def rehearse(nr: Nornir, cluster: Cluster, manifest: Manifest, tell: Callable[[int], None] = lambda _: None) -> Proof:
+def rehearse(
+    nr: Nornir, cluster: Cluster, manifest: BackupManifest, tell: Callable[[int], None] = lambda _: None
+) -> Proof:
     """Restore a backup into a temporary etcd, compare the data with its manifest, and store the result.
 
     It is restored on the controller, or on the host that etcd_rehearsal_host names. `verify`, its metrics and `backup
@@ -46,7 +48,7 @@ def rehearse(nr: Nornir, cluster: Cluster, manifest: Manifest, tell: Callable[[i
         nr: Nornir with the whole inventory. The cluster's hosts are only read if the controller does not have etcd of
             the same release.
         cluster: the cluster (`clusters_in`).
-        manifest: of the backup (`nornir_etcd.backups.catalogue.manifest_of`).
+        manifest: of the backup (`nornir_etcd.backups.catalogue.backup_manifest_of`).
         tell: called with the number of bytes of the backup that were read.
 
     Raises:
@@ -75,14 +77,14 @@ def rehearse(nr: Nornir, cluster: Cluster, manifest: Manifest, tell: Callable[[i
     return proof
 
 
-def proof_line(manifest: Manifest, proof: Proof) -> str:
+def proof_line(manifest: BackupManifest, proof: Proof) -> str:
     """Return the result of a successful rehearsal in one line."""
     return f"proven: revision {manifest.revision}, {plural(manifest.keys, 'key')}, same hash, {proof.seconds:.1f} s"
 
 
 def prove(  # noqa: PLR0913 - backup, programs and progress
     store: Store,
-    manifest: Manifest,
+    manifest: BackupManifest,
     restore: Restore,
     *,
     identity: Path | None,
@@ -125,7 +127,7 @@ def prove(  # noqa: PLR0913 - backup, programs and progress
     return Proof(at=datetime.now(tz=timezone.utc), seconds=round(time.monotonic() - start, 1), host=host)
 
 
-def _compare(client: MultiEndpointEtcd3Client, manifest: Manifest, timeout: float) -> None:
+def _compare(client: MultiEndpointEtcd3Client, manifest: BackupManifest, timeout: float) -> None:
     """Compare the data of a restored etcd with a backup's manifest.
 
     Args:
@@ -145,7 +147,7 @@ def _compare(client: MultiEndpointEtcd3Client, manifest: Manifest, timeout: floa
     # A restored etcd deletes the keys of leases that expire, so its revision may already have grown.
     if revision < first or (revision > last and rpc.has_changed(client, since=last, timeout=timeout)):
         expected = f"revision {first}" if first == last else f"a revision from {first} to {last}"
-        raise BackupDamaged("", expected=expected, found=f"revision {revision}", remedy=ANOTHER)
+        raise BackupDamaged("", expected=expected, found=f"revision {revision}", remedy=USE_ANOTHER_BACKUP)
     # After a restore, the newest revision is the compacted one, which some releases refuse by its number (3.5.1).
     hashed = rpc.hash_kv(client, revision=0 if revision == first else first, timeout=timeout)
     if hashed.revision != first:
@@ -154,7 +156,9 @@ def _compare(client: MultiEndpointEtcd3Client, manifest: Manifest, timeout: floa
     expected = _facts(manifest.keys, manifest.hash_kv, manifest.compact_revision)
     restored = _facts(keys, hashed.hash, hashed.compact_revision)
     if restored != expected:
-        raise BackupDamaged(f"its data at revision {first}", expected=expected, found=restored, remedy=ANOTHER)
+        raise BackupDamaged(
+            f"its data at revision {first}", expected=expected, found=restored, remedy=USE_ANOTHER_BACKUP
+        )
 
 
 def _prove_writes(client: MultiEndpointEtcd3Client, timeout: float) -> None:

@@ -15,18 +15,18 @@ from typing import Any
 
 from nornir.core.task import Result, Task
 
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.log import exit_reason, quoted_message
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.etcd_client.connection import LOOKAHEAD
 from nornir_etcd.exceptions import StepFailed, argument
 from nornir_etcd.forms import form_of
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.manifest import image_of
+from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import REHEARSAL
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.upgrade.rehearsal import METRICS_PORT, flags_for_copy
 from nornir_etcd.ssh.result import Completed, last_lines
@@ -81,11 +81,11 @@ def rehearse_upgrade(task: Task, cluster: Cluster, observation: ClusterObservati
         host=member.name,
         expected="that it applies all committed entries",
         found=_cause(tried),
-        remedy=f"the member was not changed; {_blame(task, member, tried)}",
+        remedy=f"the member was not changed; {_failure_remedy(task, member, tried)}",
     )
 
 
-def _blame(task: Task, member: MemberState, tried: Completed) -> str:
+def _failure_remedy(task: Task, member: MemberState, tried: Completed) -> str:
     """Return the remedy after a release has failed. It is only at fault if the one that runs starts on a copy."""
     present = member.present or ""
     image = image_of(present)
@@ -104,14 +104,14 @@ def _blame(task: Task, member: MemberState, tried: Completed) -> str:
     return f"{cause}: try again, and if this stays, save a backup and do not restart the member until you know why"
 
 
-def _try_on_copy(task: Task, member: MemberState, image: str, manifest: str) -> Completed:
+def _try_on_copy(task: Task, member: MemberState, image: str, definition: str) -> Completed:
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
     settings = member.settings
     database = member.status.db_size if member.status else 0
     deadline = settings.etcd_snapshot_timeout + database / SLOWEST + settings.etcd_start_timeout
     client = etcd_client(task.host, task.nornir.config, member)
-    script = _script(member, image, manifest, database)
+    script = _script(member, image, definition, database)
     with closing(rpc.snapshot(client, timeout=deadline)) as chunks:  # it begins with its first read
         reply = Reply(f"{PROMPT}\n".encode(), partial(_snapshot_reply, chunks))
         tried = run_script(
@@ -149,14 +149,14 @@ def _beginning(chunks: Iterator[Any]) -> tuple[bytes, int]:
     return b"".join(blobs), length
 
 
-def _script(member: MemberState, image: str, manifest: str, size: int) -> str:
+def _script(member: MemberState, image: str, definition: str, size: int) -> str:
     settings = member.settings
     paths = member.paths
     token = secrets.token_hex(4)
     runtime = form_of(settings).runtime
     name = f"rehearsal-{token}"
     copy = f"{paths.data}/{REHEARSAL}{token}"
-    flags = flags_for_copy(manifest, parse_version(image.rpartition(":")[2]), copy)
+    flags = flags_for_copy(definition, parse_version(image.rpartition(":")[2]), copy)
     return load_scripts(
         "ssh/failing.sh",
         "ssh/finally.sh",

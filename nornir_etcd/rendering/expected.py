@@ -5,16 +5,16 @@ from collections.abc import Iterable, Mapping
 from nornir.core import Nornir
 
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.model.expected_text import adapted_to_host, text_without_template
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.signers.content import StoreContent
 
 
-def manifests_of(  # noqa: PLR0913 - the cluster, and all that its texts depend on
+def definitions_of(  # noqa: PLR0913 - the cluster, and all that its texts depend on
     nr: Nornir,
     cluster: Cluster,
     templates: Mapping[str, str],
@@ -39,7 +39,7 @@ def manifests_of(  # noqa: PLR0913 - the cluster, and all that its texts depend 
         InventoryError: a template is invalid, or lacks a safeguard.
     """
     members = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
-    manifests = {}
+    definitions = {}
     uneditable = {}
     for member in members:
         ca = member.host.texts.get(member.paths.trusted_ca, "") if trusting_hosts else ""
@@ -47,10 +47,10 @@ def manifests_of(  # noqa: PLR0913 - the cluster, and all that its texts depend 
         try:
             text = expected_text(nr, member, cluster, templates=templates, trusted=trusted, members=members)
         except Uneditable as error:
-            text = member.manifest or ""
+            text = member.definition or ""
             uneditable[member.name] = error.fault
-        manifests[member.name] = text
-    return manifests, uneditable
+        definitions[member.name] = text
+    return definitions, uneditable
 
 
 def expected_text(  # noqa: PLR0913 - the member, and all that its text depends on

@@ -1,4 +1,4 @@
-"""Renders one template for one member. `model.manifest` has the variables and the safeguards."""
+"""Renders one template for one member. `model.definition` has the variables and the safeguards."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -12,7 +12,7 @@ from nornir_jinja2.plugins.tasks import template_string
 
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
 from nornir_etcd.model.cluster import Cluster, Member
-from nornir_etcd.model.manifest import FirstStart, require_safeguards, template_filters, template_variables
+from nornir_etcd.model.definition import FirstStart, require_safeguards, template_filters, template_variables
 
 
 def render(  # noqa: PLR0913 - the member, and all that its text depends on

@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from nornir_etcd.exceptions import PkiError
-from nornir_etcd.model.manifest import fingerprint, trusted_ca
+from nornir_etcd.model.definition import fingerprint, trusted_ca
 from nornir_etcd.model.paths import layout
 from nornir_etcd.pki.certificate import describe, fingerprints
 from nornir_etcd.pki.trust import CLUSTER
@@ -61,7 +61,7 @@ def _trusts_old_ca(cluster: Cluster, trusted: bytes, observation: ClusterObserva
     for member in cluster.members:
         paths = layout(member.settings)
         texts = observation.hosts[member.name].texts
-        if trusted_ca(texts.get(paths.manifest, "")) not in {"", fingerprint(trusted)}:
+        if trusted_ca(texts.get(paths.definition, "")) not in {"", fingerprint(trusted)}:
             return True
         with suppress(PkiError):  # missing or unreadable; a finding reports this
             if fingerprints(texts.get(paths.trusted_ca, "").encode()) > fingerprints(trusted):

@@ -18,8 +18,8 @@ as worse."""
 FIELDS = ("version", "role", "hash")
 """The attributes of a member that are compared. Hashes are compared only if they are from the same revision."""
 WAIVED = "waived"
-FINE = ("ok", "advice", WAIVED)
-_RANK = {**dict.fromkeys(FINE, 0), "warning": 1, "critical": 2}
+NO_PROBLEM = ("ok", "advice", WAIVED)
+_RANK = {**dict.fromkeys(NO_PROBLEM, 0), "warning": 1, "critical": 2}
 
 
 class Difference(NamedTuple):
@@ -136,9 +136,9 @@ def _direction(before: str, after: str) -> Direction | None:
     A value that has become unknown is worse. A value that is known again is better, unless it is critical.
     """
     if not before:
-        return None if after in FINE else "new"
+        return None if after in NO_PROBLEM else "new"
     if not after:
-        return None if before in FINE else "gone"
+        return None if before in NO_PROBLEM else "gone"
     if "unknown" in (before, after):
         return "worse" if after in ("unknown", "critical") else "better"
     if _RANK[before] == _RANK[after]:

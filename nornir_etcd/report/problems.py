@@ -144,7 +144,7 @@ def headline(cluster: ClusterData) -> tuple[str, str]:
     if worst is not None and worst.counts:
         return worst.severity.value, worst.text
     word = "ok" if cluster.outcome is Outcome.CHECKED else cluster.outcome.value
-    return word, _calm([cluster])
+    return word, _without_problems([cluster])
 
 
 def verdict(report: ReportData) -> tuple[str, str]:
@@ -158,7 +158,7 @@ def verdict(report: ReportData) -> tuple[str, str]:
     alike = [cluster for cluster, (_, state, _) in zip(report.clusters, headlines, strict=True) if state == word]
     unchanged = [name for name, state, _ in headlines if state != word]
     also = f"; {_cluster_names(unchanged)} unchanged" if unchanged else ""
-    return word, f"{_cluster_names([cluster.name for cluster in alike])}: {_calm(alike)}{also}"
+    return word, f"{_cluster_names([cluster.name for cluster in alike])}: {_without_problems(alike)}{also}"
 
 
 def _cluster_names(names: Sequence[str]) -> str:
@@ -174,7 +174,7 @@ def is_only_usage(cluster: ClusterData) -> bool:
     )
 
 
-def _calm(clusters: Sequence[ClusterData]) -> str:
+def _without_problems(clusters: Sequence[ClusterData]) -> str:
     """Return what there is to report about clusters without problems."""
     if all(map(is_only_usage, clusters)) and (usages := [cluster.usage for cluster in clusters if cluster.usage]):
         count = sum(usage.total.key_count for usage in usages)

@@ -17,7 +17,7 @@ from nornir_etcd.report.model import BackupReport
 from nornir_etcd.settings import Settings
 from nornir_etcd.unknown import Maybe, Unknown
 
-PATIENCE = 5.0
+STORE_WAIT_SECONDS = 5.0
 """Seconds to wait for the store after the hosts have answered."""
 MOST_IDLE = 16
 
@@ -64,9 +64,11 @@ def reading(
 
     def answer() -> Maybe[Newest] | None:
         try:
-            return answers.get(timeout=PATIENCE)
+            return answers.get(timeout=STORE_WAIT_SECONDS)
         except Empty:
-            return Unknown(f"{settings.etcd_backup_store}: expected an answer within {PATIENCE:g} s, found none")
+            return Unknown(
+                f"{settings.etcd_backup_store}: expected an answer within {STORE_WAIT_SECONDS:g} s, found none"
+            )
 
     # A thread of a pool would keep the program from ending, if the store hangs.
     Thread(target=lambda: answers.put(read()), daemon=True, name="backups").start()

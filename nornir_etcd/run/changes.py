@@ -20,7 +20,7 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.containers import observe_registry
 from nornir_etcd.plan.access import tls_refusal
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.outcome import harm, is_repeated, standstill
+from nornir_etcd.plan.outcome import harm, is_repeated, no_progress_reason
 from nornir_etcd.plan.planner import Planner, plan
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.rollback import by_hand
@@ -108,7 +108,7 @@ class Change:
         if pulling := pods & {step.host for step in planned.steps if step.action is Action.PULL_IMAGE}:
             observation = observe_registry(situation.nr, situation.cluster, observation, pulling)
         planned, findings = preflighted(self.command.preflight or Preflight(), desired, observation, planned)
-        if refusals := write_refusals(situation.nr, situation.state, planned, desired.manifests):
+        if refusals := write_refusals(situation.nr, situation.state, planned, desired.definitions):
             planned = Plan(refusals=tuple(refusals), notes=planned.notes)
         planned = guarded(planned, situation)
         steps = () if planned.again and planned.horizon is None else tuple(step.id for step in planned.steps)
@@ -143,7 +143,7 @@ class Change:
         progress = replace(progress, notes=(*self.locks.notes, *progress.notes))
         if self._checks_deeply and not progress.situation.deep:  # another run has made the changes in the meantime
             progress = replace(progress, situation=read_again(self.command, progress.situation, deep=True))
-        return _with_way_back(progress)
+        return _with_rollback_note(progress)
 
     @property
     def _checks_deeply(self) -> bool:
@@ -197,7 +197,7 @@ class Change:
             situation = read_again(self.command, situation, deep=situation.deep)
             planned, findings = self.planned_for(situation)
         if is_repeated(planned, situation.content, history):
-            planned = Plan(refusals=(standstill(planned, situation.cluster.name),), notes=planned.notes)
+            planned = Plan(refusals=(no_progress_reason(planned, situation.cluster.name),), notes=planned.notes)
         return situation, planned, findings
 
 
@@ -242,7 +242,7 @@ def settled(command: Command, first_state: ClusterState, situation: Situation) -
     return read_again(command, situation, deep=situation.deep, host_details=situation.deep)
 
 
-def _with_way_back(progress: Progress) -> Progress:
+def _with_rollback_note(progress: Progress) -> Progress:
     """Return the progress with a note on how to take its restarts back by hand, if that needs one."""
     steps = progress.applied.steps
     restarted = [step.host for step in steps if step.action in RESTARTS and step.status is StepStatus.DONE]

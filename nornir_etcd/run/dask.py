@@ -20,7 +20,7 @@ SITE = "site-"
 CONNECT_SECONDS = 10
 WORKER_SECONDS = 30.0
 """How long a cluster waits if no worker can take it. One that has crashed is back by then."""
-LOOK_SECONDS = 1.0
+POLL_SECONDS = 1.0
 
 _TLS = "use tls:// addresses, and set distributed.comm.tls in Dask's configuration (ca-file, client.cert, client.key)"
 
@@ -122,7 +122,7 @@ class Sites(Executor):
     def _watch(self) -> None:
         """End jobs that no worker can take. The scheduler would keep them for ever."""
         offered_at: dict[str, float] = {}
-        while not self._ended.wait(LOOK_SECONDS):
+        while not self._ended.wait(POLL_SECONDS):
             now = time.monotonic()
             with suppress(Exception):  # the scheduler is gone, and with it the workers
                 offered_at |= dict.fromkeys(self._resources(), now)

@@ -101,7 +101,7 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
     try:
         while True:
             count = 0 if run.interrupted() else rollout.startable(tally._replace(running=len(running)), at_once)
-            for cluster in list(islice(_unhindered(waiting, running.values(), machines), count)):
+            for cluster in list(islice(_without_shared_machines(waiting, running.values(), machines), count)):
                 waiting.remove(cluster)
                 running[workers.start(cluster)] = cluster
             if not running:
@@ -127,7 +127,7 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
             yield unfinished(cluster, f"not started, since {tally.bad[-1]} is not well; {remedy}", Outcome.SKIPPED)
 
 
-def _unhindered(
+def _without_shared_machines(
     waiting: Iterable[Cluster], running: Iterable[Cluster], machines: Mapping[str, frozenset[Hashable]]
 ) -> Iterator[Cluster]:
     """Yield the clusters that share no machine with a running one, or with each other."""

@@ -10,10 +10,10 @@ from nornir.core import Nornir
 from nornir.core.inventory import Host, Hosts, Inventory
 from nornir.init_nornir import load_inventory
 
+from nornir_etcd.connect.plugin import variables_of
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, load_pem_file
 from nornir_etcd.exceptions import InventoryError, PkiError, argument, one_line
 from nornir_etcd.model.cluster import Cluster, endpoint_cluster, load_clusters
-from nornir_etcd.observe.connect import variables_of
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.run import log
 from nornir_etcd.run.groups import check_groups

@@ -58,7 +58,7 @@ class _Files(BaseModel):
 
 FILES = {"host_file": "hosts.yaml", "group_file": "groups.yaml", "defaults_file": "defaults.yaml"}
 """SimpleInventory's options, with the default path of each file."""
-WANTED = {
+EXPECTED = {
     "dict_type": "a mapping",
     "model_type": "a mapping",
     "list_type": "a list",
@@ -137,7 +137,7 @@ def _fault(paths: Mapping[str, Path], error: ErrorDetails) -> str:
         return f"{place}: no such key; variables belong under data"
     kind = type(error["input"]).__name__
     remedy = _REMEDIES.get((error["type"], kind), "")
-    return f"{place}: expected {WANTED.get(error['type'], error['msg'])}, found {KINDS.get(kind, kind)}{remedy}"
+    return f"{place}: expected {EXPECTED.get(error['type'], error['msg'])}, found {KINDS.get(kind, kind)}{remedy}"
 
 
 def _group_faults(

@@ -11,6 +11,7 @@ from nornir.core import Nornir
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.backups.catalogue import Newest
 from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.connect.route import connection_extras
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
@@ -20,12 +21,11 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
-from nornir_etcd.observe.connect import connection_extras
 from nornir_etcd.pki.certificate import only_certificates
 from nornir_etcd.plan.deployment.releases import with_present_releases
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.rendering.expected import manifests_of
+from nornir_etcd.rendering.expected import definitions_of
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import Finding
@@ -97,7 +97,7 @@ class Situation:
         observation = self.observation
         inventory = self.nr.inventory
         issued = {name: pair.certificate for name, pair in content.leaves.items() if pair.certificate is not None}
-        manifests, uneditable = _manifests(self.nr, cluster, self.run, content, observation, trusting_hosts=True)
+        definitions, uneditable = _definitions(self.nr, cluster, self.run, content, observation, trusting_hosts=True)
         authority = authority_report(cluster, content, observation)
         member = next((member for member in cluster.members if member.tls("client") == "mutual"), cluster.members[0])
         client = None
@@ -114,7 +114,7 @@ class Situation:
             state,
             issued,
             now,
-            manifests,
+            definitions,
             authority,
             client,
             backups=self.backups,
@@ -176,10 +176,10 @@ def desired_state(
         InventoryError: the manifest's template cannot be rendered.
     """
     cluster = with_host_details(cluster, observation)
-    manifests, uneditable = _manifests(nr, cluster, run, content, observation)
+    definitions, uneditable = _definitions(nr, cluster, run, content, observation)
     return Desired(
         cluster,
-        manifests,
+        definitions,
         run.scope,
         datetime.now(tz=timezone.utc),
         accept_downtime=run.options.accept_downtime,
@@ -188,7 +188,7 @@ def desired_state(
     )
 
 
-def _manifests(  # noqa: PLR0913 - those of `manifests_of`
+def _definitions(  # noqa: PLR0913 - those of `definitions_of`
     nr: Nornir,
     cluster: Cluster,
     run: RunContext,
@@ -197,7 +197,7 @@ def _manifests(  # noqa: PLR0913 - those of `manifests_of`
     *,
     trusting_hosts: bool = False,
 ) -> tuple[dict[str, str], dict[str, Fault]]:
-    """Return `manifests_of`, unless there are none on the hosts to compare them with."""
+    """Return `definitions_of`, unless there are none on the hosts to compare them with."""
     if not run.options.ssh:
         return {}, {}
-    return manifests_of(nr, cluster, run.templates, content, observation, trusting_hosts=trusting_hosts)
+    return definitions_of(nr, cluster, run.templates, content, observation, trusting_hosts=trusting_hosts)

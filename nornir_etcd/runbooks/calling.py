@@ -55,10 +55,12 @@ def described(function: Callable[..., "Report"], nr: "Nornir", /, **arguments: A
         raise InventoryError(f"expected a command of nornir_etcd, such as nornir_etcd.deploy, found {name}")
     if unknown := sorted(arguments.keys() - signature(describe).parameters.keys()):
         raise InventoryError(f"{name} has no argument {unknown[0]}; help(nornir_etcd.{name}) lists them")
-    return describe(nr, **as_meant(function, arguments))
+    return describe(nr, **converted_arguments(function, arguments))
 
 
-def as_meant(function: Callable[..., Any], arguments: dict[str, Any], own: Collection[str] = ()) -> dict[str, Any]:
+def converted_arguments(
+    function: Callable[..., Any], arguments: dict[str, Any], own: Collection[str] = ()
+) -> dict[str, Any]:
     """Return the arguments of a call with text converted to what it means. Of a user's `own`, only switches are."""
     from nornir_etcd.runbooks.argument_values import read_arguments
 
@@ -90,7 +92,7 @@ def with_arguments(
     def run(*nornir: Any, **arguments: Any) -> Any:
         if nornir and hasattr(nornir[0], "nornir"):
             return _no_task(nornir[0], function.__name__)
-        report = function(*nornir, **as_meant(function, arguments, own))
+        report = function(*nornir, **converted_arguments(function, arguments, own))
         from nornir_etcd.runbooks.printable import printable
 
         return printable(report)

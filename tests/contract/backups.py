@@ -7,7 +7,7 @@ from datetime import datetime, timezone
 from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.backups.archive import SourceFile, save_archive
-from nornir_etcd.backups.manifest import DATABASE, Manifest
+from nornir_etcd.backups.manifest import DATABASE, BackupManifest
 from nornir_etcd.etcd_client import rpc
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ def database(client: MultiEndpointEtcd3Client) -> bytes:
         return b"".join(chunk.blob for chunk in stream)
 
 
-def manifest(client: MultiEndpointEtcd3Client, **changes: Any) -> Manifest:
+def manifest(client: MultiEndpointEtcd3Client, **changes: Any) -> BackupManifest:
     """Return what a member's data should be after a restore."""
     status = rpc.member_status(client, timeout=TIMEOUT)
     hashed = rpc.hash_kv(client, revision=0, timeout=TIMEOUT)
@@ -43,9 +43,9 @@ def manifest(client: MultiEndpointEtcd3Client, **changes: Any) -> Manifest:
         "quota": 2 * 1024**3,
         "members": (),
     }
-    return Manifest(**{**facts, **changes})
+    return BackupManifest(**{**facts, **changes})
 
 
-def stored(store: Store, described: Manifest, content: bytes) -> Manifest:
+def stored(store: Store, described: BackupManifest, content: bytes) -> BackupManifest:
     """Store a backup with this database."""
     return save_archive(store, described, [SourceFile(DATABASE, 0o600, len(content), [content])], described.recipients)

@@ -13,7 +13,7 @@ import yaml
 
 from nornir_etcd import clusters_in
 from nornir_etcd.ansible_inventory import AnsibleInventory
-from nornir_etcd.observe.connect import variables_of
+from nornir_etcd.connect.plugin import variables_of
 from nornir_etcd.run.nornir_config import init_nornir
 from nornir_etcd.settings import load_settings
 from nornir_etcd.ssh.options import check_options, merged_options

@@ -32,7 +32,7 @@ from nornir_etcd.etcd.urls import CLIENT_PORT, METRICS_PORT, PEER_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path
 from nornir_etcd.etcd.wal import HEAD_BYTES, identify
 from nornir_etcd.model.cluster import Cluster, Member
-from nornir_etcd.model.manifest import TEMPLATE, command_flags
+from nornir_etcd.model.definition import TEMPLATE, command_flags
 from nornir_etcd.workspace import templates
 from tests.contract.etcd_cluster import etcd_binary
 from tests.contract.releases import ARCHIVES, AT_HAND, OWN, programs, version_of

@@ -15,7 +15,7 @@ from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import documents
 from nornir_etcd.images import push as push_module
 from nornir_etcd.images.archive import images_in
-from nornir_etcd.images.choice import Chosen, choose
+from nornir_etcd.images.choice import ChosenImage, choose
 from nornir_etcd.images.push import image_size, push_image
 from nornir_etcd.images.reference import parse_reference
 from nornir_etcd.images.registry import Registry, RegistryLogin
@@ -47,12 +47,12 @@ def _quick(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(push_module, "PAUSE", 0.05)
 
 
-def chosen(folder: Path, address: str, files: dict[str, bytes] | None = None) -> Chosen:
+def chosen(folder: Path, address: str, files: dict[str, bytes] | None = None) -> ChosenImage:
     images = images_in(pack(folder / "image.tar", files or saved_files(make())))
     return choose(parse_reference(f"{address}/ikubeops/etcd:3.5.16-0"), images)
 
 
-def pushed(to: Registry, one: Chosen) -> list[int]:
+def pushed(to: Registry, one: ChosenImage) -> list[int]:
     told: list[int] = []
     assert push_image(to, one, told.append)
     assert told == sorted(set(told))
@@ -77,7 +77,9 @@ def test_an_image_gets_there_once_and_whole(server: Server, tmp_path: Path) -> N
     (build,) = one.builds
     assert server.sent == {*build.blobs, build.digest}
     assert not push_image(to, one, pytest.fail)
-    manifest = to.ask("GET", "/v2/ikubeops/etcd/manifests/3.5.16-0", headers={"Accept": build.manifest.media_type})
+    manifest = to.ask(
+        "GET", "/v2/ikubeops/etcd/manifests/3.5.16-0", headers={"Accept": build.image_manifest.media_type}
+    )
     assert manifest.body == build.raw
     to.close()
 

@@ -20,7 +20,7 @@ import pytest
 
 from nornir_etcd.backups import s3
 from nornir_etcd.backups.archive import SourceFile, fetch, save_archive, verify_archive
-from nornir_etcd.backups.catalogue import Keep, backups, history_of, manifest_of, prune_backups, save_start
+from nornir_etcd.backups.catalogue import Keep, backup_manifest_of, backups, history_of, prune_backups, save_start
 from nornir_etcd.backups.line import Present
 from nornir_etcd.backups.manifest import DATABASE
 from nornir_etcd.exceptions import BackupError
@@ -91,7 +91,7 @@ def test_what_is_stored_comes_back(url: str, tmp_path: Path) -> None:
     stored(place, [key_file(tmp_path / "key")], content=content)
     stored(place, hours=1)
     first, second = backups(place, "east")
-    files = fetch(place, manifest_of(place, first), tmp_path / "key", tmp_path / "out", silent)
+    files = fetch(place, backup_manifest_of(place, first), tmp_path / "key", tmp_path / "out", silent)
     assert files[DATABASE].read_bytes() == content
     assert place.folders() == ("east",)
     for recipients in ([], [key_file(tmp_path / "key")]):

@@ -166,7 +166,7 @@ def test_a_disk_is_measured_since_an_earlier_scrape_and_only_waited_for_if_it_lo
         assert waits == []
         assert measured(first, etcd_metrics_window=300)[0].window == 300
         assert len(waits) == 1
-        monkeypatch.setattr(metrics, "CLOSER_LOOK", 200)
+        monkeypatch.setattr(metrics, "MEASURE_SECONDS", 200)
         monkeypatch.setattr(metrics, "may_be_slow", lambda *_: True)  # no disk here can be made slow
         assert measured(first)[0].window == 200
         assert len(waits) == 2

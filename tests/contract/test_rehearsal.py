@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from etcd3 import MultiEndpointEtcd3Client
 
-    from nornir_etcd.backups.manifest import Manifest, Proof
+    from nornir_etcd.backups.manifest import BackupManifest, Proof
 
 pytestmark = pytest.mark.contract
 
@@ -83,7 +83,7 @@ def client_of(directory: Path, with_programs: Programs) -> Iterator[MultiEndpoin
 
 
 @pytest.fixture(scope="module")
-def taken(own: Programs, tmp_path_factory: pytest.TempPathFactory) -> tuple[Manifest, bytes]:
+def taken(own: Programs, tmp_path_factory: pytest.TempPathFactory) -> tuple[BackupManifest, bytes]:
     """A manifest without an archive, and its database."""
     with client_of(tmp_path_factory.mktemp("one"), own) as client:
         return backups.manifest(client), backups.database(client)
@@ -93,12 +93,12 @@ def command(line: str) -> None:
     subprocess.run(line.split(), check=True, capture_output=True, timeout=TIMEOUT)  # noqa: S603 - etcdctl or mount
 
 
-def run(store: FolderStore, manifest: Manifest, with_programs: Programs) -> Proof:
+def run(store: FolderStore, manifest: BackupManifest, with_programs: Programs) -> Proof:
     how = partial(restored_etcd, programs=with_programs, quota=manifest.quota, timeout=TIMEOUT)
     return prove(store, manifest, how, identity=None, timeout=TIMEOUT)
 
 
-def refused(store: FolderStore, manifest: Manifest, content: bytes, with_programs: Programs) -> str:
+def refused(store: FolderStore, manifest: BackupManifest, content: bytes, with_programs: Programs) -> str:
     with pytest.raises(BackupError) as caught:
         run(store, stored(store, manifest, content), with_programs)
     line = str(caught.value)
@@ -153,7 +153,7 @@ def test_a_backup_under_alarms_is_proven_and_one_that_fills_the_quota_is_not(
 
 
 def test_a_database_of_another_revision_is_refused(
-    store: FolderStore, taken: tuple[Manifest, bytes], own: Programs, tmp_path: Path
+    store: FolderStore, taken: tuple[BackupManifest, bytes], own: Programs, tmp_path: Path
 ) -> None:
     manifest, content = taken
     later = manifest.model_copy(update={"revision": 40, "last_revision": 41})
@@ -163,7 +163,7 @@ def test_a_database_of_another_revision_is_refused(
 
 
 def test_one_changed_value_is_found_though_all_checksums_fit(
-    store: FolderStore, taken: tuple[Manifest, bytes], own: Programs
+    store: FolderStore, taken: tuple[BackupManifest, bytes], own: Programs
 ) -> None:
     manifest, content = taken
     changed = content[:-32].replace(b"value29", b"value28")  # also in free pages, which still have older copies
@@ -172,7 +172,7 @@ def test_one_changed_value_is_found_though_all_checksums_fit(
 
 
 def test_a_snapshot_that_was_restored_changed_and_saved_again_is_found(
-    store: FolderStore, taken: tuple[Manifest, bytes], own: Programs
+    store: FolderStore, taken: tuple[BackupManifest, bytes], own: Programs
 ) -> None:
     """The forger lets etcd itself write database and checksum, and puts the deleted key back."""
     manifest, content = taken
@@ -187,7 +187,7 @@ def test_a_snapshot_that_was_restored_changed_and_saved_again_is_found(
 
 
 def test_a_truncated_archive_and_a_database_that_is_none_are_refused(
-    store: FolderStore, taken: tuple[Manifest, bytes], own: Programs, tmp_path: Path
+    store: FolderStore, taken: tuple[BackupManifest, bytes], own: Programs, tmp_path: Path
 ) -> None:
     manifest, content = taken
     damaged = content[:8192] + bytes(len(content) - 8192 - 32)
@@ -201,7 +201,7 @@ def test_a_truncated_archive_and_a_database_that_is_none_are_refused(
 
 
 def test_an_etcd_that_does_not_start_is_reported_with_its_crash_log(
-    store: FolderStore, taken: tuple[Manifest, bytes], own: Programs
+    store: FolderStore, taken: tuple[BackupManifest, bytes], own: Programs
 ) -> None:
     manifest, content = taken
     small = own._replace(etcd=(*own.etcd, "--quota-backend-bytes=none"))
@@ -209,7 +209,7 @@ def test_an_etcd_that_does_not_start_is_reported_with_its_crash_log(
 
 
 def test_without_enough_space_nothing_is_unpacked(
-    store: FolderStore, taken: tuple[Manifest, bytes], own: Programs, monkeypatch: pytest.MonkeyPatch
+    store: FolderStore, taken: tuple[BackupManifest, bytes], own: Programs, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     manifest, content = taken
     usage: Any = type("usage", (), {"free": 1024})
@@ -257,7 +257,7 @@ def test_a_backup_with_authentication_is_proven(store: FolderStore, own: Program
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root: mounts a small disk")
 @pytest.mark.parametrize("size", ["16k", "1m"])  # too small for the snapshot, and for etcd's WAL
 def test_a_disk_that_becomes_full_is_reported_and_nothing_is_left(
-    taken: tuple[Manifest, bytes], own: Programs, places: Path, monkeypatch: pytest.MonkeyPatch, size: str
+    taken: tuple[BackupManifest, bytes], own: Programs, places: Path, monkeypatch: pytest.MonkeyPatch, size: str
 ) -> None:
     """The disk had room when it was checked."""
     usage: Any = type("usage", (), {"free": 2**40})

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.model.manifest import image_of
+from nornir_etcd.model.definition import image_of
 from tests.faults.boundaries import Watched
 from tests.faults.faults import Faults, nothing_is_half, wait_for
 from tests.faults.images import without_image

@@ -8,7 +8,7 @@ import pyrage
 import pytest
 
 from nornir_etcd.backups.archive import fetch
-from nornir_etcd.backups.catalogue import backups, manifest_of
+from nornir_etcd.backups.catalogue import backup_manifest_of, backups
 from nornir_etcd.backups.folder import FolderStore
 from tests.lab import leaks
 from tests.lab.upgrades import writer
@@ -42,7 +42,7 @@ def test_an_encrypted_backup_has_what_a_new_machine_needs_and_changes_nothing(fr
 
     store = FolderStore(workspace.directory / "backups")
     (backup,) = backups(store, "example")
-    manifest = manifest_of(store, backup)
+    manifest = backup_manifest_of(store, backup)
     assert manifest.image.endswith(manifest.etcd_version + "-0")
     assert manifest.flags["name"] == manifest.member
     found = fetch(store, manifest, identity, tmp_path / "unpacked", lambda _: None)

@@ -12,9 +12,9 @@ from nornir import InitNornir
 
 from nornir_etcd import clusters_in
 from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import BackupError
-from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.rehearsal.etcd_programs import programs_for
 from tests.contract import backups
 from tests.lab.releases import each_release, version_setting

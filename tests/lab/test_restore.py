@@ -11,8 +11,8 @@ import pyrage
 import pytest
 from nornir import InitNornir
 
-from nornir_etcd.backups.manifest import Manifest
-from nornir_etcd.observe.connect import etcd_client
+from nornir_etcd.backups.manifest import BackupManifest
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.plan.data.restoration import BUMP
 from nornir_etcd.run.inventory import clusters_in
 from tests.contract.backups import database
@@ -109,7 +109,7 @@ def test_all_members_get_the_backup_while_clients_are_stopped_and_revisions_only
 ) -> None:
     lab = workspace.lab
     client.put("before", "before/2")
-    manifest = Manifest.from_bytes(back_up(workspace).read_bytes(), "")
+    manifest = BackupManifest.from_bytes(back_up(workspace).read_bytes(), "")
     client.put("after")
     lab.run(NODE, PLACE)
     apiserver.place(lab, NODE, **FILES)
@@ -212,7 +212,7 @@ def test_a_dead_cluster_comes_back_on_other_hosts_with_other_addresses(
 def test_a_restore_that_fails_puts_the_former_state_back(workspace: Workspace, client: Client) -> None:
     client.put("before")
     path = back_up(workspace)
-    manifest = Manifest.from_bytes(path.read_bytes(), "")
+    manifest = BackupManifest.from_bytes(path.read_bytes(), "")
     path.write_bytes(manifest.model_copy(update={"keys": manifest.keys + 1}).to_bytes())
     client.put("after")
     before = workspace.lab.run(NODE, f"cat {MANIFEST}").stdout

@@ -29,8 +29,8 @@ from nornir_etcd.etcd.answers import (
 from nornir_etcd.etcd.versions import DOWNGRADES, Version, version_or_none
 from nornir_etcd.model.apiserver import ApiServer, expected_flags
 from nornir_etcd.model.cluster import Cluster, Member, load_clusters, quorum
+from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
-from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.observation import (
     ApiServerState,
     ClockOffset,
@@ -203,7 +203,7 @@ class Node:
             states[paths.ca] = FileState("file", 0o644, "0:0", sha256=digest(self.ca))
         if self.manifest is not None:
             states[paths.manifests] = FileState("directory", 0o700, "0:0")
-            states[paths.manifest] = FileState("file", 0o600, "0:0", mtime=NOW.timestamp() - self.manifest_age)
+            states[paths.definition] = FileState("file", 0o600, "0:0", mtime=NOW.timestamp() - self.manifest_age)
         if self.former is not None:
             states[paths.former] = FileState("file", 0o600, "0:0", mtime=NOW.timestamp() - self.former_age)
         if not isinstance(self.data, Unknown) and self.data.state != "absent":
@@ -219,7 +219,7 @@ class Node:
             f"{paths.etcd}/{CERTIFICATE}": certificate,
             next(iter(paths.links), ""): certificate,
             f"{paths.etcd}/{CA}": self.placed[1] if self.placed else None,
-            paths.manifest: self.manifest.encode() if self.manifest is not None else None,
+            paths.definition: self.manifest.encode() if self.manifest is not None else None,
             paths.former: self.former.encode() if self.former is not None else None,
         }
         return {path: content.decode() for path, content in found.items() if content is not None}

@@ -39,10 +39,10 @@ UPGRADE = command_of("upgrade")
 
 
 def desired_by(
-    command: Command, cluster: Cluster, manifests: Mapping[str, str], scope: frozenset[str], now: datetime
+    command: Command, cluster: Cluster, definitions: Mapping[str, str], scope: frozenset[str], now: datetime
 ) -> Desired:
     """Return the expected state with the inputs of a command."""
-    return Desired(cluster, manifests, scope, now).with_inputs(*command.inputs)
+    return Desired(cluster, definitions, scope, now).with_inputs(*command.inputs)
 
 
 def plan_of(command: Command, desired: Desired, observation: ClusterObservation, store: StoreContent) -> Plan:

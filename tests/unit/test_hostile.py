@@ -151,7 +151,7 @@ def test_whatever_numbers_a_runtime_reports_the_run_continues(made: str, attempt
 def test_whatever_a_manifest_holds_the_run_continues(data: st.DataObject) -> None:
     world = deployed(3)
     text = world.expected["master-1"]
-    path = layout(world[1].member.settings).manifest
+    path = layout(world[1].member.settings).definition
     start = data.draw(st.integers(0, len(text)))
     end = data.draw(st.integers(start, min(len(text), start + 200)))
     odd = text[:start] + data.draw(WORDS) + text[end:]
@@ -181,7 +181,7 @@ VALUES = (
 @pytest.mark.parametrize("value", VALUES, ids=range(len(VALUES)))
 def test_whatever_stands_beside_a_pod_in_its_manifest_is_read_soon_or_refused(value: str) -> None:
     world = deployed(3)
-    path = layout(world[1].member.settings).manifest
+    path = layout(world[1].member.settings).definition
     seen = world.observe().hosts["master-1"]
     hold(world, replace(seen, texts=seen.texts | {path: f"{world.expected['master-1']}\nx-note: {value}\n"}))
     start = time.process_time()

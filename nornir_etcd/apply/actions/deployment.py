@@ -8,7 +8,7 @@ from nornir_etcd.apply.deployment.await_member import await_learner, await_membe
 from nornir_etcd.apply.deployment.move import move_back, move_member
 from nornir_etcd.apply.deployment.take_out import put_manifest_back
 from nornir_etcd.apply.deployment.write import write_manifest
-from nornir_etcd.model.manifest import FirstStart
+from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.plan.actions import Action
 
 
@@ -36,7 +36,7 @@ def start_member(task: Task, work: Work, first_start: FirstStart | None = None, 
     """
     cluster = work.cluster
     observation = work.observation
-    text = {"first_start": first_start, "planned": work.manifest}
+    text = {"first_start": first_start, "planned": work.definition}
     written = task.run(task=write_manifest, cluster=cluster, observation=observation, take_out=take_out, **text)[0]
     wait = await_learner if first_start else await_member
     task.run(task=wait, cluster=cluster, observation=observation, restarted=written.changed)
@@ -74,7 +74,7 @@ def _put_manifest_back(task: Task, work: Work) -> Result:
 )
 def _move_member(task: Task, work: Work) -> Result:
     """Move the member to another form of deployment, on its own data."""
-    return move_member(task, work.cluster, work.observation, work.manifest)
+    return move_member(task, work.cluster, work.observation, work.definition)
 
 
 @carries_out(

@@ -19,7 +19,7 @@ from nornir_etcd.rehearsal.upgrade import rehearse_upgrade
 )
 def _rehearse_upgrade(task: Task, work: Work) -> Result:
     """Start the new release on a copy of the member's data."""
-    return rehearse_upgrade(task, work.cluster, work.observation, planned=work.manifest)
+    return rehearse_upgrade(task, work.cluster, work.observation, planned=work.definition)
 
 
 @carries_out(
@@ -30,7 +30,7 @@ def _rehearse_upgrade(task: Task, work: Work) -> Result:
 )
 def _upgrade_member(task: Task, work: Work) -> Result:
     """Restart the member with another release."""
-    return upgrade_member(task, work.cluster, work.observation, planned=work.manifest)
+    return upgrade_member(task, work.cluster, work.observation, planned=work.definition)
 
 
 @carries_out(

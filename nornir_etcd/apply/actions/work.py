@@ -37,14 +37,14 @@ class Work(NamedTuple):
         return self.desired.cluster
 
     @property
-    def manifest(self) -> str:
+    def definition(self) -> str:
         """The text that the plan has shown for the member."""
-        return self.desired.manifests[self.step.host]
+        return self.desired.definitions[self.step.host]
 
     @property
     def peer_urls(self) -> str:
         """The peer URLs in that text, separated by commas. etcd joins only if the member list has exactly these."""
-        return ",".join(peer_urls_in(self.manifest, self.cluster.member(self.step.host)))
+        return ",".join(peer_urls_in(self.definition, self.cluster.member(self.step.host)))
 
     @property
     def restoration(self) -> Restoration:

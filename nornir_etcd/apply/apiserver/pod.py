@@ -14,7 +14,7 @@ from nornir_etcd.apply.task_host import member_state, write_to_host
 from nornir_etcd.exceptions import NornirEtcdError, RemoteError, StepFailed
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.manifest import manifest_diff
+from nornir_etcd.model.definition import definition_diff
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import MANIFEST_MODE
@@ -96,7 +96,7 @@ def replace_manifest(
     if conflicts:
         actual = "; ".join(conflicts)
         raise StepFailed(f"the API server could not start with {change}", host=pod.member.name, found=actual)
-    diff = manifest_diff(pod.text, expected, path)
+    diff = definition_diff(pod.text, expected, path)
     note = None
     if not dry_run:
         server = apiserver.parse_apiserver(expected)

@@ -15,18 +15,18 @@ from nornir_etcd.apply.data.database import Database, streamed
 from nornir_etcd.apply.data.host_files import PrivateFile, files_of_controller, files_of_hosts
 from nornir_etcd.apply.data.line import open_breaks
 from nornir_etcd.backups.archive import SourceFile, save_archive
-from nornir_etcd.backups.catalogue import Keep, backups, history_of, manifest_of, prune_backups
+from nornir_etcd.backups.catalogue import Keep, backup_manifest_of, backups, history_of, prune_backups
 from nornir_etcd.backups.line import History, break_remedy, break_text
-from nornir_etcd.backups.manifest import DATABASE, BackedUpMember, Backup, Break, Line, Manifest
+from nornir_etcd.backups.manifest import DATABASE, BackedUpMember, Backup, BackupManifest, Break, Line
 from nornir_etcd.backups.store import Store, backup_store
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.exceptions import BackupError, EtcdError
 from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.ids import hexadecimal
-from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import KEY_MODE
-from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.report.figures import plural, size
 from nornir_etcd.report.model import BackupReport
 from nornir_etcd.settings import Settings
@@ -50,7 +50,7 @@ class SavedBackup(NamedTuple):
         has_mutual_tls: whether `restore` accepts its cluster.
     """
 
-    manifest: Manifest
+    manifest: BackupManifest
     place: str
     notes: tuple[str, ...] = ()
     removed: tuple[str, ...] = ()
@@ -155,7 +155,7 @@ def save_backup(  # noqa: PLR0913 - one keyword for each part
         timeout = settings.etcd_snapshot_timeout
         patience = settings.etcd_timeout
         with streamed(client, timeout=timeout, patience=patience, tell=tell) as database:
-            manifest = _manifest(created_at, cluster, member, state, database)
+            manifest = _backup_manifest(created_at, cluster, member, state, database)
             if accept_new_line or not isinstance(history, Unknown):  # otherwise, it is judged when the store is read
                 still_open = () if accept_new_line else breaks
                 line = Line(breaks=still_open, raft_index=database.status.raft_index, sample=database.sample)
@@ -209,7 +209,7 @@ def check_store(settings: Settings, cluster: str, database: int) -> None:
         return
     needed = float(database)
     with suppress(BackupError):  # a damaged manifest is a finding of `backup check`
-        last = manifest_of(store, saved[-1]) if saved else None
+        last = backup_manifest_of(store, saved[-1]) if saved else None
         unpacked = sum(file.size for file in last.files if file.name == DATABASE) if last else 0
         if last and last.archive and unpacked:  # they compress to a fifth, and less if they are encrypted themselves
             needed *= last.archive.size / unpacked
@@ -258,21 +258,21 @@ def _private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host]) -> t
     return files, notes
 
 
-def _manifest(
+def _backup_manifest(
     created_at: datetime, cluster: Cluster, member: Member, state: MemberState | None, database: Database
-) -> Manifest:
+) -> BackupManifest:
     """Return the manifest of a backup whose data is about to arrive."""
     hashed = database.hashed
     status = database.status
     flags = {} if state is None or isinstance(state.flags, Unknown) else state.flags
     quota = flags.get("quota-backend-bytes", "")  # none means etcd's default
-    return Manifest(
+    return BackupManifest(
         cluster=cluster.name,
         cluster_id=hexadecimal(status.cluster_id),
         created_at=created_at,
         member=member.name,
         etcd_version=status.version,
-        image=image_of((state and state.manifest) or ""),
+        image=image_of((state and state.definition) or ""),
         revision=hashed.revision,
         last_revision=status.revision,
         compact_revision=hashed.compact_revision,

@@ -16,11 +16,11 @@ from nornir_etcd.apply.data.line import key_sample
 from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.backups.manifest import KeySample
 from nornir_etcd.backups.watched import WatchedFolder
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.answers import HashKv, MemberInfo, MemberStatus
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
 from nornir_etcd.exceptions import BackupError, EtcdRefused, argument
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.report.figures import size as size_text
 from nornir_etcd.settings.backups import S3
 from nornir_etcd.signers.private_files import SNAPSHOTS, ignore

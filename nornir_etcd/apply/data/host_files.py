@@ -45,7 +45,7 @@ def expected_files(paths: Layout) -> tuple[str, ...]:
     cas = [f"{paths.ca_dir}/{name}" for name in pairs]
     etcd_cas = [f"{paths.etcd}/{name}" for name in (*CA_CERTIFICATES, *CA_KEYS)]
     service_accounts = [f"{paths.ca_dir}/{name}" for name in _SERVICE_ACCOUNTS]
-    return tuple(dict.fromkeys((paths.manifest, paths.apiserver_manifest, *cas, *etcd_cas, *service_accounts)))
+    return tuple(dict.fromkeys((paths.definition, paths.apiserver_manifest, *cas, *etcd_cas, *service_accounts)))
 
 
 def files_of_controller(cluster: Cluster) -> list[PrivateFile]:

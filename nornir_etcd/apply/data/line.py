@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.backups.line import History, Present, contradicts
-from nornir_etcd.backups.manifest import Break, KeyMark, KeySample, Manifest
+from nornir_etcd.backups.manifest import BackupManifest, Break, KeyMark, KeySample
 from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
 from nornir_etcd.exceptions import EtcdRefused
 from nornir_etcd.model.cluster import Cluster, Member
@@ -90,7 +90,9 @@ def open_breaks(
     return history.breaks_for(present)
 
 
-def _has_other_data(client: MultiEndpointEtcd3Client, previous: Manifest, status: MemberStatus, member: Member) -> bool:
+def _has_other_data(
+    client: MultiEndpointEtcd3Client, previous: BackupManifest, status: MemberStatus, member: Member
+) -> bool:
     """Whether the member had other keys than a backup, at the backup's revision."""
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
@@ -109,7 +111,7 @@ def _has_other_data(client: MultiEndpointEtcd3Client, previous: Manifest, status
 
 
 def _dropped(
-    previous: Manifest, members: tuple[MemberInfo, ...], cluster: Cluster, observation: ClusterObservation | None
+    previous: BackupManifest, members: tuple[MemberInfo, ...], cluster: Cluster, observation: ClusterObservation | None
 ) -> frozenset[str]:
     """Return `Present.dropped`. The data of a member that this program has removed is set aside on its host."""
     if len(members) > 1 or not cluster.declared:

@@ -10,12 +10,12 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.diversion import diverted
 from nornir_etcd.apply.task_host import remaining_problem
+from nornir_etcd.connect.route import disconnect, etcd_client
 from nornir_etcd.exceptions import EtcdError, EtcdTimeout, StepFailed
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.observe.connect import disconnect, etcd_client, maybe
 from nornir_etcd.report.figures import duration, size
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import Unknown, maybe
 
 PAUSE = 0.1
 """Seconds between two reads that wait for a member."""

@@ -12,10 +12,10 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.data.maintenance import Defragmented, explained
 from nornir_etcd.apply.deployment.await_member import await_member
 from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.connect.route import disconnect, etcd_client
 from nornir_etcd.exceptions import CommandFailed, StepFailed
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.observe.connect import disconnect, etcd_client
 from nornir_etcd.observe.start import read_start
 from nornir_etcd.offline import offline_of
 from nornir_etcd.plan.data.offline import stop_obstacle

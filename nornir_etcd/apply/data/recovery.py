@@ -12,6 +12,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.restore_data import RESTORE_DEADLINE, NewData, restore_script, restored_folder
 from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.database import last_applied_entry
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.exceptions import StepFailed
@@ -20,7 +21,6 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import initial_cluster
-from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.data.recovery import recovery_token
 from nornir_etcd.plan.data.restoration import BUMP

@@ -10,12 +10,12 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.apiserver.pod import await_ready, read_pod
 from nornir_etcd.apply.deployment.await_member import await_stop
 from nornir_etcd.apply.members.change import RETRY_PAUSE, RPC_TIMEOUT
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, StepFailed
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import REMOVED, REPLACED, RESTORED, Layout, layout
-from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
@@ -39,7 +39,7 @@ def stop_member(task: Task, cluster: Cluster) -> Result:
     """Stop the host's member. Its manifest is kept in the folder above."""
     member, paths = _member_and_paths(task, cluster)
     stop = _subshell(member.form.stop())
-    result = _run_functions(task, member, stop, shell_call("take_out_etcd", paths.manifest, paths.stopped))
+    result = _run_functions(task, member, stop, shell_call("take_out_etcd", paths.definition, paths.stopped))
     _require_stop(task, member, "etcd")
     return result
 
@@ -58,8 +58,8 @@ def put_back(task: Task, cluster: Cluster) -> Result:
     return _run_functions(
         task,
         member,
-        shell_call("put_back", paths.manifest, paths.stopped),
-        f"[ ! -e {paths.manifest} ] || {_subshell(member.form.restart(''))}",
+        shell_call("put_back", paths.definition, paths.stopped),
+        f"[ ! -e {paths.definition} ] || {_subshell(member.form.restart(''))}",
         shell_call("put_in", paths.apiserver_stopped, paths.apiserver_manifest),
     )
 
@@ -68,7 +68,7 @@ def start_as_before(task: Task, cluster: Cluster) -> Result:
     """Start the member of a cluster that others built with the manifest or unit that `stop_member` has kept."""
     member, paths = _member_and_paths(task, cluster)
     restart = _subshell(member.form.restart(""))
-    return _run_functions(task, member, shell_call("copy_in", paths.stopped, paths.manifest), restart)
+    return _run_functions(task, member, shell_call("copy_in", paths.stopped, paths.definition), restart)
 
 
 def disarm_alarms_of_former_members(task: Task, cluster: Cluster) -> Result:
@@ -95,7 +95,7 @@ def disarm_alarms_of_former_members(task: Task, cluster: Cluster) -> Result:
 def keep_former_data(task: Task, cluster: Cluster) -> Result:
     """Give the former data the name of removed data, which marks the restore as complete."""
     member, paths = _member_and_paths(task, cluster)
-    of_others = (paths.manifest, paths.cleared) if paths.foreign else ()
+    of_others = (paths.definition, paths.cleared) if paths.foreign else ()
     return _run_functions(task, member, shell_call("keep", paths.stopped, *of_others))
 
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.log import unnamed_addresses
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.exceptions import CommandFailed, EtcdUnreachable, NornirEtcdError, StepFailed
@@ -19,7 +20,6 @@ from nornir_etcd.images.provide import provide
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import STAYS, MemberState
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
-from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.observe.containers import lines_of, read_container_log
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.scripts.listeners import ask_ports, parse_listeners
@@ -142,7 +142,7 @@ def await_restart(task: Task, cluster: Cluster, observation: ClusterObservation 
     while not restarted and member.is_restarting:
         time.sleep(CONTAINER_PAUSE)
         member = member_state(task, cluster)
-        restarted = not member.is_older_than_manifest
+        restarted = not member.is_older_than_definition
     return await_member(task, cluster, observation, restarted=restarted)
 
 

@@ -17,14 +17,14 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.deployment.await_member import await_member
 from nornir_etcd.apply.deployment.write import completed, path_aside, rewritten_files
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state
+from nornir_etcd.connect.route import ask_again
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.manifest import restart_diff
+from nornir_etcd.model.definition import restart_diff
 from nornir_etcd.model.member_state import MemberState, in_other_form
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, UNIT_MODE, Layout
-from nornir_etcd.observe.connect import ask_again
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.deployment.diffs import move_diff
 from nornir_etcd.ssh.push import Item, MakeDirectory, RunScript, WriteFile, push_items
@@ -60,18 +60,18 @@ def move_member(task: Task, cluster: Cluster, observation: ClusterObservation, p
     form = member.form
     former = in_other_form(member)
     text = completed(planned, member, cluster)
-    differs = restart_diff(member.manifest, text, paths.manifest) or member.awaits_start
+    differs = restart_diff(member.definition, text, paths.definition) or member.awaits_start
     diff = move_diff(member, text) if differs else ""
     if task.is_dry_run():
         return Result(task.host, changed=True, diff=diff)
     if diff:
-        present = member.host.texts.get(former.paths.manifest)
+        present = member.host.texts.get(former.paths.definition)
         items: list[Item] = [MakeDirectory(folder, DIRECTORY_MODE) for folder in form.folders]
         if present is not None:
             items.append(WriteFile(former.paths.former, present.encode(), MANIFEST_MODE))
             items.append(RunScript(former.form.keep(present)))
         items += [RunScript(form.install(text)), *_condition(paths)]
-        items.append(_move_function("keep", former.paths.manifest, former.paths.moving))
+        items.append(_move_function("keep", former.paths.definition, former.paths.moving))
         _switch_form(task, member, items, rewritten_files(member, text))
     task.run(task=await_member, cluster=cluster, observation=observation, restarted=bool(diff))
     _finish_move(task, member)
@@ -100,12 +100,12 @@ def move_back(task: Task, cluster: Cluster) -> Result:
         expected = f"{paths.moving}, the file that started it"
         raise StepFailed("there is nothing to move back to", host=member.name, expected=expected, found="none")
     if not task.is_dry_run():
-        items = [*_condition(paths), _move_function("keep", failed.manifest, path_aside(failed))]
-        _switch_form(task, member, items, [_move_function("put_back", paths.moving, paths.manifest)])
+        items = [*_condition(paths), _move_function("keep", failed.definition, path_aside(failed))]
+        _switch_form(task, member, items, [_move_function("put_back", paths.moving, paths.definition)])
         before = ClusterObservation(0.0, {member.name: host}, {})
         task.run(task=await_member, cluster=cluster, observation=before, restarted=True)
         _finish_move(task, member)
-    return Result(task.host, changed=True, diff=f"+ {paths.manifest}\n")
+    return Result(task.host, changed=True, diff=f"+ {paths.definition}\n")
 
 
 def _condition(paths: Layout) -> tuple[Item, ...]:

@@ -56,7 +56,7 @@ def put_manifest_back(task: Task, cluster: Cluster, observation: ClusterObservat
 
 def _files(member: Member) -> dict[str, str]:
     paths = layout(member.settings)
-    return {"manifest": paths.manifest, "next": next_manifest(paths), "out": paths.taken_out}
+    return {"manifest": paths.definition, "next": next_manifest(paths), "out": paths.taken_out}
 
 
 def _put_back_script(member: Member) -> str:

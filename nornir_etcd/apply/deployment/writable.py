@@ -12,41 +12,40 @@ from nornir.core.task import Task
 from nornir_etcd.apply.deployment.write import rewritten_files
 from nornir_etcd.apply.task_host import PUSH_DEADLINE
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.model.manifest import FirstStart
+from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.new_texts import started_text
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.observe.connect import maybe
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.ssh.obstacles import remedy_for
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
-from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 TOO_LATE = (Action.START_LEARNER, Action.READDRESS_MEMBER, Action.START_RESTORED_MEMBER)
 """These write a member's files after others of their plan have changed the cluster."""
 CERTIFICATE_BYTES = 4096
 
 
-def write_refusals(nr: Nornir, state: ClusterState, planned: Plan, manifests: Mapping[str, str]) -> list[Refusal]:
+def write_refusals(nr: Nornir, state: ClusterState, planned: Plan, definitions: Mapping[str, str]) -> list[Refusal]:
     """Return why the files of a plan could not be written, one line each.
 
     Args:
         nr: Nornir with exactly the hosts of the cluster.
         state: the cluster's state.
         planned: the plan.
-        manifests: the planned text of each member, by host name.
+        definitions: the planned text of each member, by host name.
     """
     if state.life == "new":  # there is nothing to stop
         return []
     try:
         scripts = {
-            step.host: "\n".join(_questions(state.member(step.host), step.action, manifests[step.host]))
+            step.host: "\n".join(_questions(state.member(step.host), step.action, definitions[step.host]))
             for step in planned.steps
-            if _writes_late(step, state, manifests)
+            if _writes_late(step, state, definitions)
         }
     except InventoryError as error:
         return list(Refusal.all_of("file.uneditable", error))
@@ -65,12 +64,12 @@ def write_refusals(nr: Nornir, state: ClusterState, planned: Plan, manifests: Ma
     return refusals
 
 
-def _writes_late(step: Step, state: ClusterState, manifests: Mapping[str, str]) -> bool:
+def _writes_late(step: Step, state: ClusterState, definitions: Mapping[str, str]) -> bool:
     """Whether a step would find out too late that it cannot write. Without programs, an upgrade is a single push."""
     if step.action is not Action.UPGRADE_MEMBER:
         return step.action in TOO_LATE
     member = state.member(step.host)
-    return bool(member.form.can_install(manifests[step.host]))
+    return bool(member.form.can_install(definitions[step.host]))
 
 
 def _questions(member: MemberState, action: Action, text: str) -> Iterator[str]:

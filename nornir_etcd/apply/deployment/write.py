@@ -7,16 +7,16 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.deployment.await_member import await_member, not_started
 from nornir_etcd.apply.deployment.take_out import next_manifest, restart_taken_out
 from nornir_etcd.apply.task_host import member_state, remaining_problem, write_to_host
+from nornir_etcd.connect.route import ask_again
 from nornir_etcd.earlier_names import accepts_earlier_keywords
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.model import manifest as manifests
+from nornir_etcd.model import definition as definitions
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.new_texts import started_text
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, Layout
 from nornir_etcd.model.state import is_healthy
-from nornir_etcd.observe.connect import ask_again
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.rendering.expected import expected_text
 from nornir_etcd.signers.store import store_of
@@ -37,7 +37,7 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
     cluster: Cluster,
     observation: ClusterObservation | None = None,
     *,
-    first_start: manifests.FirstStart | None = None,
+    first_start: definitions.FirstStart | None = None,
     planned: str | None = None,
     take_out: bool = False,
     dry_run: bool | None = None,
@@ -75,12 +75,12 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
         text = _expected_text(task, member, cluster, observation, first_start)
     else:
         text = completed(planned, member, cluster, first_start)
-    diff = manifests.restart_diff(member.manifest, text, paths.manifest)
+    diff = definitions.restart_diff(member.definition, text, paths.definition)
     changed = bool(diff) or member.awaits_start
     if changed and not task.is_dry_run(dry_run):
         if diff:
             folder = [MakeDirectory(path, DIRECTORY_MODE) for path in member.form.folders]
-            kept = [*_role_files(member), *_kept_manifests(member, observation)]
+            kept = [*_role_files(member), *_kept_definitions(member, observation)]
             files = [_next_manifest(member, text)] if take_out else [*rewritten_files(member, text)]
             write_to_host(task, [*folder, *kept, *files])
             if take_out:
@@ -92,7 +92,7 @@ def write_manifest(  # noqa: PLR0913 - those of earlier releases, and the planne
 
 def _next_manifest(member: MemberState, text: str) -> Item:
     """Return the file that a restart puts in place of the manifest, with the access that `rewritten_files` gives."""
-    present = member.host.files[member.paths.manifest]
+    present = member.host.files[member.paths.definition]
     path = next_manifest(member.paths)
     if member.paths.foreign:
         return WriteFile(path, text.encode(), present.mode, owner=present.owner)
@@ -107,7 +107,7 @@ def rewritten_files(member: MemberState, text: str) -> list[RewriteFile]:
     paths = member.paths
     form = member.form
     *parts, last = form.files(text)
-    present = form.files(member.manifest) if member.manifest else ()
+    present = form.files(member.definition) if member.definition else ()
     starting_file = RewriteFile(
         last.path,
         last.content.encode(),
@@ -129,11 +129,11 @@ def _restart(task: Task, member: MemberState, text: str) -> None:
 
 
 def completed(
-    planned: str, member: MemberState, cluster: Cluster, first_start: manifests.FirstStart | None = None
+    planned: str, member: MemberState, cluster: Cluster, first_start: definitions.FirstStart | None = None
 ) -> str:
     """Return a planned text with what is only known when its step runs: a new CA, and the members of a first start."""
-    if (placeholder := manifests.fingerprint(None)) in planned:
-        planned = planned.replace(placeholder, manifests.fingerprint(store_of(cluster).read().trusted))
+    if (placeholder := definitions.fingerprint(None)) in planned:
+        planned = planned.replace(placeholder, definitions.fingerprint(store_of(cluster).read().trusted))
     return started_text(planned, member, first_start) if first_start and not member.has_data else planned
 
 
@@ -142,7 +142,7 @@ def _expected_text(
     member: MemberState,
     cluster: Cluster,
     observation: ClusterObservation | None,
-    first_start: manifests.FirstStart | None,
+    first_start: definitions.FirstStart | None,
 ) -> str:
     """Return the text that a plan would show, for a task that is called without one."""
     members = [MemberState.of(peer, observation.hosts[peer.name]) for peer in cluster.members] if observation else []
@@ -157,14 +157,14 @@ def _expected_text(
     )
 
 
-def _kept_manifests(member: MemberState, observation: ClusterObservation | None) -> list[Item]:
+def _kept_definitions(member: MemberState, observation: ClusterObservation | None) -> list[Item]:
     """Return the files that keep the replaced manifests.
 
     If the member has not started with the current manifest, a rollback still uses the one before it.
     """
     paths = member.paths
-    present = member.manifest
-    former = member.former_manifest
+    present = member.definition
+    former = member.former_definition
     if present is None:
         return []
     is_proven = (observation is None or is_healthy(observation.endpoints[member.name])) and not member.is_overdue
@@ -183,10 +183,10 @@ def path_aside(paths: Layout) -> str:
 
 def _role_files(member: MemberState) -> list[Item]:
     """Return what else a member made by the Ansible role needs: keep its manifest, hide its data from other users."""
-    if member.manifest is None or not is_roles(member):
+    if member.definition is None or not is_roles(member):
         return []
     paths = member.paths
-    items: list[Item] = [WriteFile(paths.roles_manifest, member.manifest.encode(), MANIFEST_MODE)]
+    items: list[Item] = [WriteFile(paths.roles_manifest, member.definition.encode(), MANIFEST_MODE)]
     data = member.host.files.get(paths.data)
     if data is not None and data.kind == "directory":  # a missing one is never created here
         items.append(MakeDirectory(paths.data, DIRECTORY_MODE))
@@ -213,8 +213,8 @@ def roll_back_member(
     """
     member = member_state(task, cluster, observation)
     paths = member.paths
-    former = member.former_manifest
-    if former is None or not manifests.image_of(former):
+    former = member.former_definition
+    if former is None or not definitions.image_of(former):
         raise StepFailed(
             "nothing to roll back to",
             host=member.name,
@@ -222,13 +222,13 @@ def roll_back_member(
             found="none",
             remedy="write the manifest by hand; the data directory was not touched",
         )
-    diff = manifests.restart_diff(member.manifest, former, paths.manifest)
+    diff = definitions.restart_diff(member.definition, former, paths.definition)
     if diff and not task.is_dry_run(dry_run):
-        failed = WriteFile(path_aside(paths), (member.manifest or "").encode(), MANIFEST_MODE)
+        failed = WriteFile(path_aside(paths), (member.definition or "").encode(), MANIFEST_MODE)
         write_to_host(task, [failed, *rewritten_files(member, former)])
         _restart(task, member, former)
-        ask_again(task.host, manifests.advertised_address(former, member.address) or member.address)
-        image = manifests.image_of(former)
+        ask_again(task.host, definitions.advertised_address(former, member.address) or member.address)
+        image = definitions.image_of(former)
         seconds = member.settings.etcd_start_timeout
         if actual := remaining_problem(lambda: _other_container(task, cluster, image), seconds, IMAGE_PAUSE):
             raise not_started(member, f"a new container of {image} within {seconds} s", actual)
@@ -246,7 +246,7 @@ def _other_container(task: Task, cluster: Cluster, image: str) -> str:
     member = member_state(task, cluster)
     host = member.host
     newest = member.host.container
-    if member.has_manifest and not isinstance(host.containers, Unknown) and not isinstance(host.images, Unknown):
+    if member.has_definition and not isinstance(host.containers, Unknown) and not isinstance(host.images, Unknown):
         new = (container for container in host.containers if container.created_ns / 1e9 >= member.written)
         if any(container.image_id == host.images.get(image) for container in new):
             return ""

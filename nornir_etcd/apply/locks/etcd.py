@@ -149,7 +149,7 @@ def write_lock(
 ) -> LeasedKey | Holder | str:
     """Write the key with a new lease, and return it, or who holds the lock. See `take_etcd_lock`."""
     lease = secrets.randbits(62) | 1
-    failure = _nobody()
+    failure = _no_member_error()
     for connect in members.values():
         try:
             key = _write_key(connect, holder, lease, seconds, timeout)
@@ -174,7 +174,7 @@ def read_lock(members: Mapping[str, Open], timeout: float) -> tuple[Holder | str
     """
     from nornir_etcd.etcd_client.lease import read_key  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
-    failure = _nobody()
+    failure = _no_member_error()
     for connect in members.values():
         try:
             with connect() as client:
@@ -182,7 +182,7 @@ def read_lock(members: Mapping[str, Open], timeout: float) -> tuple[Holder | str
         except NornirEtcdError as error:
             failure = error
             continue
-        return None if key is None or _is_void(key) else (_holder_of(key), key.lease)
+        return None if key is None or _is_stale(key) else (_holder_of(key), key.lease)
     raise failure
 
 
@@ -198,7 +198,7 @@ def _write_key(connect: Open, holder: Holder, lease: int, seconds: int, timeout:
     with connect() as client:
         grant(client, lease, ttl=seconds, timeout=timeout)
         key = put_key(client, KEY, value, lease=lease, mod_revision=0, timeout=timeout)
-        replaces = key and key.lease != lease and (_is_void(key) or _gives_way(_holder_of(key), holder))
+        replaces = key and key.lease != lease and (_is_stale(key) or _may_be_replaced(_holder_of(key), holder))
         if key is None or replaces:
             revision = key.mod_revision if key else 0
             key = put_key(client, KEY, value, lease=lease, mod_revision=revision, timeout=timeout)
@@ -207,17 +207,17 @@ def _write_key(connect: Open, holder: Holder, lease: int, seconds: int, timeout:
     return key if key.lease == lease else _holder_of(key)
 
 
-def _nobody() -> NornirEtcdError:
+def _no_member_error() -> NornirEtcdError:
     return NornirEtcdError("the lock in etcd", expected="a member that answers", found="none")
 
 
-def _is_void(key: LeasedKey) -> bool:
+def _is_stale(key: LeasedKey) -> bool:
     """Whether the key is a hold that has expired, or has no lease: one that was written by hand would never expire."""
     holder = _holder_of(key)
     return not key.lease or (isinstance(holder, Holder) and holder.until is not None and not holder.is_hold)
 
 
-def _gives_way(other: Holder | str, holder: Holder) -> bool:
+def _may_be_replaced(other: Holder | str, holder: Holder) -> bool:
     """Whether a run has lost the locks of its hosts to the holder, or the holder renews its own hold."""
     if not isinstance(other, Holder):
         return False

@@ -13,12 +13,12 @@ from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.etcd.urls import normal_url, urls_in
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
-from nornir_etcd.observe.connect import etcd_client
 
 RPC_TIMEOUT = 10.0
 """Seconds for a call. etcd itself gives up after 5 s plus two election time-outs (Config.ReqTimeout): 7 s by

@@ -103,9 +103,9 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
         kept=former_files(member) if certificates and paths.foreign else (),
     )
     if not is_dry_run:
-        if paths.foreign and member.manifest is not None:
+        if paths.foreign and member.definition is not None:
             write_to_host(
-                task, [WriteFile(paths.former, member.manifest.encode(), MANIFEST_MODE), _keep_as_it_is(paths)]
+                task, [WriteFile(paths.former, member.definition.encode(), MANIFEST_MODE), _keep_as_it_is(paths)]
             )
         if stop := form.stop():
             _run_removal(task, stop, PUSH_DEADLINE)
@@ -120,8 +120,8 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
 def _keep_as_it_is(paths: Layout) -> RunScript:
     """Return the script that keeps the manifest with its owner and mode, or its link, for when the host joins again."""
     functions = load_scripts("ssh/failing.sh", "ssh/rename.sh", work="clear")
-    call = shell_call("duplicate", paths.manifest, paths.cleared)
-    return RunScript(f"{functions}\n[ ! -e {quote(paths.manifest)} ] || {call}")
+    call = shell_call("duplicate", paths.definition, paths.cleared)
+    return RunScript(f"{functions}\n[ ! -e {quote(paths.definition)} ] || {call}")
 
 
 def _removable_files(member: MemberState) -> tuple[str, ...]:
@@ -186,7 +186,7 @@ def stop_script(paths: Layout, *, dry_run: bool) -> str:
         paths: file paths on the host.
         dry_run: only report.
     """
-    removed = (paths.manifest,) if paths.foreign else (paths.manifest, paths.former)
+    removed = (paths.definition,) if paths.foreign else (paths.definition, paths.former)
     return "\n".join([_functions(dry_run=dry_run), *(shell_call("remove", path) for path in removed)])
 
 
@@ -207,7 +207,7 @@ def clear_script(paths: Layout, clearance: Clearance, *, stopped: str, dry_run: 
     deletes = clearance.purge and clearance.identified
     lines = [_functions(dry_run=dry_run, purge=deletes)]
     if not dry_run:
-        lines.append(shell_call("refuse_running", paths.manifest, paths.data, stopped))
+        lines.append(shell_call("refuse_running", paths.definition, paths.data, stopped))
     links = {path: target for path, target in paths.links.items() if posixpath.basename(target) in certificates}
     lines += [shell_call("remove_link", path, target) for path, target in links.items()]
     lines += [shell_call("remove_file", paths.etcd, name) for name in certificates]

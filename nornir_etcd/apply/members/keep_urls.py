@@ -18,8 +18,8 @@ from nornir_etcd.ssh.push import WriteFile
 
 def keep_urls(task: Task, member: MemberState) -> None:
     """Keep the present text of a member before it is stopped, unless the former one has the same peer URLs."""
-    text = member.manifest
-    if text is not None and peer_urls_in(text, member) != peer_urls_in(member.former_manifest, member):
+    text = member.definition
+    if text is not None and peer_urls_in(text, member) != peer_urls_in(member.former_definition, member):
         _keep(task, member, text)
 
 
@@ -33,5 +33,5 @@ def keep_listed_urls(task: Task, state: ClusterState) -> None:
 def _keep(task: Task, member: MemberState, text: str) -> None:
     if task.is_dry_run():
         return
-    texts = {path_aside(member.paths): member.former_manifest, member.paths.former: text}
+    texts = {path_aside(member.paths): member.former_definition, member.paths.former: text}
     write_to_host(task, [WriteFile(path, kept.encode(), MANIFEST_MODE) for path, kept in texts.items() if kept])

@@ -6,12 +6,12 @@ from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.task_host import remaining_problem
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy, live_list
-from nornir_etcd.observe.connect import etcd_client
 from nornir_etcd.observe.member import observe_endpoint
 from nornir_etcd.plan.gate.links import successors
 from nornir_etcd.plan.gate.question import Question

@@ -8,15 +8,15 @@ from nornir_etcd.apply.apiserver.end import restarting
 from nornir_etcd.apply.deployment.await_member import HEALTH_PAUSE, await_member, await_restart
 from nornir_etcd.apply.deployment.write import write_manifest
 from nornir_etcd.apply.task_host import member_state, remaining_problem
+from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.versions import parse_version, ready_path, version_or_none
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import is_healthy
-from nornir_etcd.observe.connect import etcd_client, maybe
 from nornir_etcd.observe.member import observe_endpoint
-from nornir_etcd.unknown import Unknown
+from nornir_etcd.unknown import Unknown, maybe
 
 RPC_TIMEOUT = 10.0
 """Seconds to validate or enable a downgrade, which passes through the log of all members."""

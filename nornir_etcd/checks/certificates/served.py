@@ -87,7 +87,7 @@ def _exposed(check: Check, member: MemberState) -> Finding:
 @check.member("cert.served.client", BOTH, "critical", only=declared)
 def _served(check: Check, member: MemberState) -> Iterator[Finding]:
     """Does the port serve the certificate on the host?"""
-    if member.host.error is None and not member.has_manifest:
+    if member.host.error is None and not member.has_definition:
         return  # there is no etcd yet, so there is no certificate to serve
     port: Port = "client" if check.code.endswith("client") else "peer"
     if port not in pem.checked_ports(member):

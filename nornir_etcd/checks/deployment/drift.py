@@ -10,13 +10,13 @@ from nornir_etcd.checks.hosts import kubelet
 from nornir_etcd.checks.kinds import HOST, Check, Checks, ClusterState, Finding, MemberState, declared, managed
 from nornir_etcd.checks.members.membership import MEMBERS
 from nornir_etcd.etcd.flags import is_on
-from nornir_etcd.model.manifest import image_of, trusted_ca
+from nornir_etcd.model.definition import image_of, trusted_ca
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE
 from nornir_etcd.plan.data.progress import interruption
 from nornir_etcd.plan.data.space import stopped_for_defragmentation
 from nornir_etcd.plan.deployment.ansible_role import is_roles
-from nornir_etcd.plan.deployment.diffs import manifest_diffs
+from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY
 from nornir_etcd.plan.members.data_directory import data_refusals
@@ -72,7 +72,7 @@ check = Checks()
 
 def compared(facts: ClusterFacts, member: str) -> bool:
     """Only members that this program starts, or that others start with a text which it can change."""
-    return managed(facts, member) or (declared(facts, member) and facts.state.member(member).manifest is not None)
+    return managed(facts, member) or (declared(facts, member) and facts.state.member(member).definition is not None)
 
 
 @check.member("manifest.drift", HOST, "critical", only=compared)
@@ -82,19 +82,19 @@ def _manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - 
     The planner compares it in the same way. A difference that deploy would not change does not count.
     """
     if check.require(_text(member)) is None:
-        return check.critical(*_without_manifest(member, check.state))
+        return check.critical(*_without_definition(member, check.state))
     if fault := check.facts.uneditable.get(member.name):
         return check.warning(fault.reason, fault.remedy)
-    if member.name not in check.facts.manifests:
+    if member.name not in check.facts.definitions:
         return check.unknown("the manifest that deploy would write was not rendered")
-    path = member.paths.manifest
+    path = member.paths.definition
     check = check.showing(path=path)
-    diff = manifest_diffs(check.state, check.facts.manifests, frozenset({member.name})).get(member.name)
+    diff = definition_diffs(check.state, check.facts.definitions, frozenset({member.name})).get(member.name)
     if not diff:
         if member.is_overdue and member.awaits_start:
             return check.warning("the service was not restarted since its unit was changed", DEPLOY)
         return check.ok("deploy would not change the manifest")
-    if member.is_moving and member.has_manifest:
+    if member.is_moving and member.has_definition:
         return check.warning(f"its move to {member.form.title} is not finished", DEPLOY, diff=diff)
     origin = "is"
     remedy = f"{remedy_for(member, check.state)}, or copy the change to the inventory"
@@ -104,12 +104,12 @@ def _manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - 
     return check.warning(f"{path} {origin} not what deploy would write: {_summary(diff)}", remedy, diff=diff)
 
 
-def _without_manifest(member: MemberState, state: ClusterState) -> tuple[str, str]:
+def _without_definition(member: MemberState, state: ClusterState) -> tuple[str, str]:
     """Return why a host has no manifest, if that is known, and the remedy."""
     if stopped := stopped_for_defragmentation(member):
         return stopped.reason, stopped.remedy
     if member.is_taken_out:
-        move = f"mv {member.paths.taken_out} {member.paths.manifest}"
+        move = f"mv {member.paths.taken_out} {member.paths.definition}"
         remedy = f"run the interrupted command again, or on {member.name}: `{move}`"
         return "a restart has taken etcd's manifest out, and has not put it back yet", remedy
     if interrupted := interruption(state):
@@ -126,9 +126,9 @@ def _text(member: MemberState) -> Maybe[str | None]:
     """Return the manifest on the host; None if there is none."""
     if member.host.error is not None:
         return member.host.error
-    if member.manifest is None and not member.lacks_manifest:
-        return Unknown(f"{member.paths.manifest} could not be read")
-    return member.manifest
+    if member.definition is None and not member.lacks_definition:
+        return Unknown(f"{member.paths.definition} could not be read")
+    return member.definition
 
 
 def _summary(diff: str) -> str:
@@ -151,7 +151,7 @@ def _flags(check: Check) -> Finding:
     if unequal := _unequal(readable):
         if not check.state.cluster.declared:
             remedy = "make them the same in the members' manifests, one member at a time"
-        elif len({image_of(member.manifest or "") for member in check.state.on(readable)}) > 1:
+        elif len({image_of(member.definition or "") for member in check.state.on(readable)}) > 1:
             remedy = "run `nornir-etcd upgrade` first: the flags differ between releases"
         else:
             remedy = "set them once, in the members' group, and run `nornir-etcd deploy`"
@@ -167,7 +167,7 @@ def _shared_flags(member: MemberState) -> Maybe[dict[str, str]]:
     """Return the flags that must be the same on all members, by their names in the newest release."""
     flags = member.flags
     if isinstance(flags, Unknown):
-        return Unknown("there is no manifest on the host") if member.lacks_manifest else flags
+        return Unknown("there is no manifest on the host") if member.lacks_definition else flags
     renamed = {GATES.get(name, name.removeprefix("experimental-")): value for name, value in flags.items()}
     defaults = EQUAL_FLAGS | dict.fromkeys(GATES.values(), "false")
     shared = {name: renamed.get(name, default) for name, default in defaults.items()}
@@ -207,14 +207,14 @@ def _modes(check: Check, member: MemberState) -> Finding:
         **paths.modes,
         paths.ca: CERTIFICATE_MODE,
         **dict.fromkeys(paths.form.folders, DIRECTORY_MODE),
-        **({paths.manifest: paths.manifest_mode} if paths.manifest else {}),
+        **({paths.definition: paths.definition_mode} if paths.definition else {}),
         paths.data: DIRECTORY_MODE,
         paths.guard: DIRECTORY_MODE,
     }
     # Our Pod runs etcd as root, which can read data of any owner (DAC_OVERRIDE). Another tool's etcd may run as a
     # different user, who would lose access if root owned its files.
     owners: dict[str, str] = {}
-    if trusted_ca(host.texts.get(paths.manifest, "")):
+    if trusted_ca(host.texts.get(paths.definition, "")):
         of_etcd = (paths.data, paths.guard) if paths.user == "root" else (*paths.modes, paths.data, paths.guard)
         owners = dict.fromkeys(modes, ROOT) | dict.fromkeys(of_etcd, "" if paths.user == "root" else host.etcd_uid)
     listed = {paths.etcd, paths.manifests, paths.data}

@@ -14,7 +14,7 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.plan.data.space import stopped_for_defragmentation
 from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy, short_digest
 from nornir_etcd.plan.deployment.releases import remedy_for
-from nornir_etcd.plan.deployment.stopped import DEPLOY, masking, missing_manifest_remedy
+from nornir_etcd.plan.deployment.stopped import DEPLOY, masking, missing_definition_remedy
 from nornir_etcd.plan.members.data_directory import returning
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.report.figures import DAY, moment
@@ -49,7 +49,7 @@ def _running(check: Check, member: MemberState) -> Finding:
     runtime = member.form.runtime
     if member.is_moving and member.host.listens_on(CLIENT_PORT):
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
-        return check.warning(f"{member.starting_file} starts etcd, expected {member.paths.manifest}", remedy)
+        return check.warning(f"{member.starting_file} starts etcd, expected {member.paths.definition}", remedy)
     runs = container is not None and container.running
     stopped = None if runs or masking(member) else stopped_for_defragmentation(member)
     if stopped and not explain_crash(member, check.state)[0]:
@@ -73,9 +73,11 @@ def _nothing_starts(member: MemberState, state: ClusterState) -> Fault | None:
         return Fault("no etcd listens on its ports", "start it in the way in which it was started before")
     if masked := masking(member):
         return masked
-    if member.has_manifest:
+    if member.has_definition:
         return None
-    return Fault(f"there is no {member.paths.manifest}, so nothing starts etcd", missing_manifest_remedy(member, state))
+    return Fault(
+        f"there is no {member.paths.definition}, so nothing starts etcd", missing_definition_remedy(member, state)
+    )
 
 
 def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
@@ -105,7 +107,7 @@ def _second(check: Check, member: MemberState) -> Finding:
     if not member.starts_twice:
         return check.ok("no second etcd starts on this data")
     remedy = member.paths.other.form.disable_remedy
-    fault = f"{member.paths.manifest} and {member.paths.elsewhere} start etcd on the same data"
+    fault = f"{member.paths.definition} and {member.paths.elsewhere} start etcd on the same data"
     return check.critical(f"{fault}: after a restart of the host, either may win", remedy)
 
 

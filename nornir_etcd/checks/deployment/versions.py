@@ -54,7 +54,7 @@ def _floor(check: Check, member: MemberState) -> Finding:
 
 
 @check.member("version.bad", ENDPOINT, "critical", rule="; ".join(bad.source for bad in versions.KNOWN_BAD))
-def _bad(check: Check, member: MemberState) -> Finding:
+def _known_bugs(check: Check, member: MemberState) -> Finding:
     """Does the member run a release without known serious bugs?"""
     check, version = _version(check, member)
     bad = versions.known_bad(version)
@@ -70,7 +70,7 @@ def _program(check: Check, member: MemberState) -> Finding:
     """Does the service start again with the release that it runs?"""
     check.require(member.host.error or member.host.containers)
     running = member.other_release
-    on_disk = release_of(member.manifest or "")
+    on_disk = release_of(member.definition or "")
     container = member.host.container
     former = former_release(member)
     if former and not (container and container.running):

@@ -11,7 +11,7 @@ check = Checks()
 def _started_by_systemd(facts: ClusterFacts, name: str) -> bool:
     """Only hosts with systemd that have the member's file. Other findings report a missing file."""
     member = facts.state.member(name)
-    return has_systemd(member) and member.has_manifest
+    return has_systemd(member) and member.has_definition
 
 
 @check.member("host.boot", HOST, "warning", only=_started_by_systemd)

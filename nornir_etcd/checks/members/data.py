@@ -22,7 +22,7 @@ def _data(check: Check, member: MemberState) -> Finding:
     if fault := interruption(check.state) or next(data_refusals(member, check.state), None):
         return check.critical(fault.reason, fault.remedy)
     if data.state != "member":
-        message = "prepared for the first start" if member.has_manifest else "nothing is deployed"
+        message = "prepared for the first start" if member.has_definition else "nothing is deployed"
         return check.critical(f"there is no data: {message}", "run `nornir-etcd deploy`")
     check = check.showing(member=hexadecimal(data.node_id), cluster=hexadecimal(data.cluster_id))
     cluster_id, members = bootstrap_ids(check.state.cluster)

@@ -48,7 +48,7 @@ def parse_listeners(text: str) -> tuple[Listener, ...]:
     return tuple(sorted(listeners, key=lambda listener: (listener.port, listener.address))[:MOST])
 
 
-def still_there(listeners: tuple[Listener, ...], etcds: str) -> tuple[Listener, ...]:
+def without_ended_etcd(listeners: tuple[Listener, ...], etcds: str) -> tuple[Listener, ...]:
     """Return the sockets, without those of an etcd that has ended since.
 
     Args:

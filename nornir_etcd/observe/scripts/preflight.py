@@ -65,7 +65,7 @@ def host_details_script(paths: Layout, runtime: Runtime) -> str:
         folders=" ".join(paths.volumes),
         ancestors="|".join(_ancestors(paths)),
         manifests=paths.manifests,
-        manifest=paths.manifest,
+        manifest=paths.definition,
         leftovers=f"{paths.kube_base_dir}/tmp",  # noqa: S108 - kubeadm's own folder
         peer_port=PEER_PORT,
         probe_seconds=PROBE_SECONDS,

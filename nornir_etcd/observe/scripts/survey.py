@@ -160,7 +160,7 @@ def _listeners(output: HostOutput) -> Maybe[tuple[Listener, ...]]:
     sockets = output.read("ports", listeners.parse_listeners, "ports")
     if isinstance(sockets, Unknown) or "etcds" not in output:
         return sockets
-    return listeners.still_there(sockets, output["etcds"].stdout)
+    return listeners.without_ended_etcd(sockets, output["etcds"].stdout)
 
 
 def _run_of(process: Process | None, sockets: Maybe[tuple[Listener, ...]]) -> Container | None:

@@ -28,12 +28,12 @@ from typing import NamedTuple
 
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.cluster import Member
-from nornir_etcd.model.manifest import manifest_diff
+from nornir_etcd.model.definition import definition_diff
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.owners import Owners, Sorted, by_owner, endpoint_owners, place_of
+from nornir_etcd.plan.apiserver.owners import EndpointsByOwner, Owners, by_owner, endpoint_owners, place_of
 from nornir_etcd.plan.apiserver.reliance import apiserver_on, unknown_for_note
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Step, Waves
@@ -219,7 +219,7 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
                 yield f"{client}: --{FLAG}-overrides for {resource}: {fault}; set it by hand"
 
 
-def _unchanged(member: MemberState, endpoints: Sorted, state: ClusterState) -> str:
+def _unchanged(member: MemberState, endpoints: EndpointsByOwner, state: ClusterState) -> str:
     """Return why an API server's endpoints stay unchanged."""
     present = set(endpoints.named.values())
     if not present:
@@ -240,6 +240,6 @@ def servers_diff(state: ClusterState, stale: StaleClient) -> Maybe[str]:
     if kind != "file":
         return Unknown(f"{path}: expected a file, found {kind}")
     try:
-        return manifest_diff(text, pointed_at(text, stale.expected), path)
+        return definition_diff(text, pointed_at(text, stale.expected), path)
     except ValueError as error:
         return Unknown(f"{path}: {error}")

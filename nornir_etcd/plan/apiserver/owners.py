@@ -46,7 +46,7 @@ class Owners(NamedTuple):
         return (place.scheme, place.port) == ("https", self.cluster.members[0].client_port)
 
 
-class Sorted(NamedTuple):
+class EndpointsByOwner(NamedTuple):
     """The endpoints in a list, by owner.
 
     Attributes:
@@ -119,7 +119,7 @@ def place_of(url: str) -> Place | None:
     return Place(parts.scheme, str(mapped or address or host), port)
 
 
-def by_owner(member: Member, servers: Iterable[str], ownership: Owners) -> Sorted:
+def by_owner(member: Member, servers: Iterable[str], ownership: Owners) -> EndpointsByOwner:
     """Return the endpoints of a client on a member's host, by owner. A loopback address belongs to that member."""
     places = {url: place_of(url) for url in servers}
     named = {url: name for url, place in places.items() if place and (name := _name(member, place, ownership))}
@@ -134,7 +134,7 @@ def by_owner(member: Member, servers: Iterable[str], ownership: Owners) -> Sorte
     if named or leaving or former:  # beside members, an address with etcd's port counts as a former member's
         former += [url for url, place in etcds.items() if ip(place.host)]
     gone = tuple(url for url in unowned if url in former)
-    return Sorted(named, leaving, gone, tuple(url for url in unowned if url not in gone))
+    return EndpointsByOwner(named, leaving, gone, tuple(url for url in unowned if url not in gone))
 
 
 def _name(member: Member, place: Place, ownership: Owners) -> str:

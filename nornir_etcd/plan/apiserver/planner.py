@@ -4,9 +4,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from nornir_etcd.exceptions import argument
+from nornir_etcd.model.definition import definition_diff
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.kubeadm_config import NAME, etcd_servers, with_etcd_servers
-from nornir_etcd.model.manifest import manifest_diff
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.plan.actions import Action
@@ -58,10 +58,10 @@ def plan_apiservers(desired: Desired, state: ClusterState, _store: StoreContent)
         )
     if refusals:
         return Plan(refusals=tuple(refusals))
-    return Plan(endpoints.plan_clients(state, hosts, all_members=True), notes=tuple(_left_alone(desired, state)))
+    return Plan(endpoints.plan_clients(state, hosts, all_members=True), notes=tuple(_unchanged_notes(desired, state)))
 
 
-def _left_alone(desired: Desired, state: ClusterState) -> Iterator[str]:
+def _unchanged_notes(desired: Desired, state: ClusterState) -> Iterator[str]:
     """Yield which API servers keep their endpoints, and why."""
     by_host = reliance.endpoints_by_host(state)
     for member in state.on(desired.scope):
@@ -113,7 +113,7 @@ def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -
     if isinstance(config, str) and (is_requested or is_listed) and will_vote:
         try:
             servers = [member.client_url for member in state.members]
-            diff = manifest_diff(config, with_etcd_servers(config, servers), NAME)
+            diff = definition_diff(config, with_etcd_servers(config, servers), NAME)
         except ValueError as error:
             problem = str(error)
     if is_requested and (problem or not is_kubeadms):

@@ -11,7 +11,7 @@ from nornir_etcd.model.apiserver import EVERYWHERE, ApiServer
 from nornir_etcd.model.member_state import KUBELET_DELAY, MemberState
 from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.plan.apiserver.owners import Sorted, by_owner, endpoint_owners, place_of
+from nornir_etcd.plan.apiserver.owners import EndpointsByOwner, by_owner, endpoint_owners, place_of
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
 
@@ -39,7 +39,7 @@ def apiserver_on(member: MemberState) -> Maybe[ApiServer | None]:
     return apiserver.manifest or Unknown(f"it runs, and its manifest is not at {member.paths.apiserver_manifest}")
 
 
-def endpoints_by_host(state: ClusterState) -> dict[str, Sorted]:
+def endpoints_by_host(state: ClusterState) -> dict[str, EndpointsByOwner]:
     """Return the endpoints of each API server whose manifest is known, by its host."""
     ownership = endpoint_owners(state.cluster, (state.live,) if state.live else (), state.observation.hosts)
     return {
@@ -49,7 +49,7 @@ def endpoints_by_host(state: ClusterState) -> dict[str, Sorted]:
     }
 
 
-def endpoint_lists(state: ClusterState) -> dict[str, list[Sorted]]:
+def endpoint_lists(state: ClusterState) -> dict[str, list[EndpointsByOwner]]:
     """Return all lists of endpoints of each API server whose manifest is known, by its host.
 
     It needs each of them: with the etcd of --etcd-servers-overrides paused, kube-apiserver 1.34 fails /livez.
@@ -64,7 +64,7 @@ def endpoint_lists(state: ClusterState) -> dict[str, list[Sorted]]:
     }
 
 
-def _of_this_cluster(member: MemberState, endpoints: Sorted) -> Sorted:
+def _of_this_cluster(member: MemberState, endpoints: EndpointsByOwner) -> EndpointsByOwner:
     """Count a loopback endpoint as unknown if the host's member does not listen there: another cluster may."""
     listening = [place.host for place in map(place_of, member.flag("listen-client-urls").split(",")) if place]
     if not listening or any(is_loopback(host) or host in EVERYWHERE for host in listening):
@@ -94,7 +94,7 @@ def failing_without(state: ClusterState, hosts: Collection[str]) -> frozenset[st
     return frozenset(failing)
 
 
-def _only_member(endpoints: Sorted) -> str:
+def _only_member(endpoints: EndpointsByOwner) -> str:
     names = set(endpoints.named.values())
     return names.pop() if len(names) == 1 and not endpoints.unknown else ""
 
@@ -114,7 +114,7 @@ def overridden(state: ClusterState) -> dict[str, str]:
     }
 
 
-def _changeable(state: ClusterState) -> dict[str, list[Sorted]]:
+def _changeable(state: ClusterState) -> dict[str, list[EndpointsByOwner]]:
     """Return the lists of the API servers that could have more members."""
     keeps = {member.name for member in state.members if member.settings.etcd_apiserver_endpoints == "keep"}
     lists = endpoint_lists(state) if len(state.members) > 1 else {}

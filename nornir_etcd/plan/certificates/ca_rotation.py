@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.exceptions import argument
-from nornir_etcd.model.manifest import starts_alike, without_ca_fingerprint
+from nornir_etcd.model.definition import starts_alike, without_ca_fingerprint
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, no_quorum
 from nornir_etcd.pki.certificate import CertificateInfo, describe
@@ -68,10 +68,10 @@ def rotation_refusals(desired: Desired, state: ClusterState, content: StoreConte
         yield no_quorum(state, HEALTHY_FIRST)
         return
     for member in state.members:
-        expected = desired.manifests[member.name]
-        text = member.manifest
+        expected = desired.definitions[member.name]
+        text = member.definition
         if text is not None and not starts_alike(without_ca_fingerprint(text), without_ca_fingerprint(expected)):
-            fault = f"{member.paths.manifest}: differs in more than the CA"
+            fault = f"{member.paths.definition}: differs in more than the CA"
             yield Refusal("rotation.drift", member.name, fault, remedy="run `nornir-etcd deploy` first")
 
 

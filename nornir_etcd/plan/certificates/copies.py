@@ -221,7 +221,7 @@ def _expected(member: MemberState, state: ClusterState) -> dict[str, Copy | None
 def is_new(member: MemberState) -> bool:
     """Whether a host has not been a member yet: it lacks a certificate of etcd's, and anything that starts etcd."""
     served = (member.paths.certificate, member.paths.peer_certificate)
-    return any(map(member.host.lacks, served)) and member.lacks_manifest
+    return any(map(member.host.lacks, served)) and member.lacks_definition
 
 
 def is_kubesprays(member: MemberState) -> bool:

@@ -94,7 +94,7 @@ def plan_existing(
         for member in state.on(scope)
         if (lines := _differences(member, state, store, certificates, due))
     ]
-    return CertificatePlan(tuple(issue), tuple(place), tuple(_parted(renewed, scope)), notes=tuple(notes))
+    return CertificatePlan(tuple(issue), tuple(place), tuple(_shared_outside_scope(renewed, scope)), notes=tuple(notes))
 
 
 def inventory_lines(state: ClusterState) -> Iterator[str]:
@@ -193,7 +193,7 @@ def _cannot_sign(due: Sequence[ExistingCertificate], state: ClusterState, store:
     return None
 
 
-def _parted(certificates: Iterable[ExistingCertificate], scope: frozenset[str]) -> Iterator[Refusal]:
+def _shared_outside_scope(certificates: Iterable[ExistingCertificate], scope: frozenset[str]) -> Iterator[Refusal]:
     """Yield certificates that are also on hosts that may not change."""
     for certificate in certificates:
         if left_out := [host for host in certificate.hosts if host not in scope]:

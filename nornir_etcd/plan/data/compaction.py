@@ -18,7 +18,7 @@ from nornir_etcd.unknown import Unknown
 
 MINUTE = 60
 HOUR = 60 * MINUTE
-PATIENCE = 15 * MINUTE
+OVERDUE_SECONDS = 15 * MINUTE
 """Seconds after which a compaction is overdue. API servers compact every 5 min, and within 10 min if one of them fails
 (staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go). So does etcd in the mode revision (v3compactor)."""
 
@@ -69,7 +69,7 @@ def judge_compaction(state: ClusterState, scope: Collection[str], *, by_clients:
         return Compaction(reason=f"{few}; see what fills it with `nornir-etcd usage`")
     promises = [promise for member in state.members if (promise := _own_promise(member, state, history))]
     if by_clients:
-        promises.append(_Promise(PATIENCE, "that is left to the API servers (--etcd-compaction-interval)"))
+        promises.append(_Promise(OVERDUE_SECONDS, "that is left to the API servers (--etcd-compaction-interval)"))
     reason = "nothing else compacts it"
     if promises:
         promise = max(promises)
@@ -94,12 +94,12 @@ def _own_promise(member: MemberState, state: ClusterState, history: int) -> _Pro
         # In this mode, etcd keeps one revision for each nanosecond of a duration, so it never compacts.
         if not number:
             return None
-        patience = math.inf if history <= number else PATIENCE
+        patience = math.inf if history <= number else OVERDUE_SECONDS
     else:
         seconds = float(seconds_in(retention.removeprefix("+")) or 0) if number is None else number * HOUR
         if not seconds:
             return None
-        patience = seconds + min(seconds, HOUR) + PATIENCE  # the first compaction, and one interval
+        patience = seconds + min(seconds, HOUR) + OVERDUE_SECONDS  # the first compaction, and one interval
     flag = f"--{RETENTION}={retention}"
     if member.name == state.leader or not state.leader or state.member(state.leader).flag(RETENTION) == retention:
         return _Promise(patience, f"that is left to etcd's {flag}: lower it to keep less")

@@ -95,7 +95,7 @@ def _with_data(state: ClusterState, recovery: Recovery) -> list[MemberState]:
     return [member for member in members if member.name not in recovery.lost]
 
 
-def _able(state: ClusterState, recovery: Recovery) -> list[MemberState]:
+def _startable_members(state: ClusterState, recovery: Recovery) -> list[MemberState]:
     """Return the members that could start with their own data."""
     damaged = {source.member.name for source in _sources(state, recovery) if source.disk.log.damage}
     return [member for member in _with_data(state, recovery) if member.name not in damaged]
@@ -171,7 +171,7 @@ def _back(desired: Desired, state: ClusterState) -> Waves:
 
     For example, a host that was thought to be lost is back.
     """
-    able = _able(state, desired.get(Recovery))
+    able = _startable_members(state, desired.get(Recovery))
     stopped = [member for member in state.members if any(map(member.host.has, member.paths.kept))]
     if not stopped or len(able) <= len(state.members) // 2 or any(map(replaced_tokens, state.members)):
         return ()
@@ -232,7 +232,7 @@ def _refusals(desired: Desired, state: ClusterState) -> Iterator[Refusal]:
     yield from _voter_refusals(state, lost, voters)
     quorum = (len(voters) or len(state.members)) // 2 + 1
     with_data = _with_data(state, desired.get(Recovery))
-    if len(able := _able(state, desired.get(Recovery))) >= quorum:
+    if len(able := _startable_members(state, desired.get(Recovery))) >= quorum:
         names = ", ".join(member.name for member in able)
         fault = f"a quorum still has its data ({names})"
         yield Refusal("recover.needless", name, fault, remedy="start it with `nornir-etcd deploy`, and nothing is lost")

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from nornir_etcd.backups.manifest import Manifest
+from nornir_etcd.backups.manifest import BackupManifest
 
 BUMP = 1_000_000_000
 """How far the revision of a restored cluster is raised at least, so that it is above all that clients have seen.
@@ -29,7 +29,7 @@ class Restoration(NamedTuple):
     token: str
     size: int
     sha256: str
-    manifest: Manifest | None = None
+    manifest: BackupManifest | None = None
     file: str = ""
     newest: int = 0
     checksum: bool = True

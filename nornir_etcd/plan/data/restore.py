@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from datetime import timedelta
 
 from nornir_etcd.backups.line import break_text
-from nornir_etcd.backups.manifest import CONTROLLER, Manifest
+from nornir_etcd.backups.manifest import CONTROLLER, BackupManifest
 from nornir_etcd.etcd.flags import REQUEST_BYTES
 from nornir_etcd.etcd.urls import has_url
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
@@ -164,7 +164,7 @@ def stopping(members: Sequence[MemberState], change: str, reason: str) -> Waves:
 
 
 def _may_run(members: Sequence[MemberState]) -> list[MemberState]:
-    return [member for member in members if member.has_manifest or not member.host.is_idle]
+    return [member for member in members if member.has_definition or not member.host.is_idle]
 
 
 def undo_restore(state: ClusterState, *, lived: bool) -> Waves:
@@ -320,7 +320,7 @@ def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> I
         yield "no API server runs on these hosts: stop those that use this etcd elsewhere until the restore is complete"
 
 
-def _replaced_hosts(state: ClusterState, manifest: Manifest) -> Iterator[str]:
+def _replaced_hosts(state: ClusterState, manifest: BackupManifest) -> Iterator[str]:
     """Yield a warning if hosts of the backed-up cluster were replaced. Started again, they would form it once more."""
     expected = {member.peer_url for member in state.members}
     former = [member.name for member in manifest.members if not expected & set(member.peer_urls)]
@@ -329,7 +329,7 @@ def _replaced_hosts(state: ClusterState, manifest: Manifest) -> Iterator[str]:
         yield f"if {', '.join(former)} were replaced, keep them switched off until their disks are cleared: {why}"
 
 
-def _lost_urls(state: ClusterState, manifest: Manifest) -> Iterator[str]:
+def _lost_urls(state: ClusterState, manifest: BackupManifest) -> Iterator[str]:
     """Yield the members that had further peer URLs, which no file on their hosts has any more."""
     for member in state.members:
         former = {url for saved in manifest.members if member.peer_url in saved.peer_urls for url in saved.peer_urls}

@@ -85,7 +85,7 @@ def must_stop(status: MemberStatus) -> bool:
 
 def is_unfinished(member: MemberState) -> bool:
     """Whether a run has begun to stop a member for its defragmentation, and has not seen it answer again."""
-    return member.host.has(member.paths.defragmenting) and (member.has_manifest or member.is_taken_out)
+    return member.host.has(member.paths.defragmenting) and (member.has_definition or member.is_taken_out)
 
 
 def stopped_for_defragmentation(member: MemberState) -> Fault | None:

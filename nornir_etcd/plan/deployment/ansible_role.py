@@ -12,9 +12,9 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from nornir_etcd.model.definition import command_flags, image_of, trusted_ca
 from nornir_etcd.model.host_paths import FILES
 from nornir_etcd.model.in_place import FLAGS
-from nornir_etcd.model.manifest import command_flags, image_of, trusted_ca
 from nornir_etcd.model.paths import Layout
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.unknown import Unknown
@@ -104,10 +104,10 @@ def role_refusals(state: ClusterState) -> Iterator[Refusal]:
             yield Refusal("role.allowed_names", member.name, fault, remedy=f"remove it from the manifests, {in_turn}")
 
 
-def role_notes(state: ClusterState, manifests: Mapping[str, str]) -> tuple[str, ...]:
+def role_notes(state: ClusterState, definitions: Mapping[str, str]) -> tuple[str, ...]:
     """Return notes about members from the role: what deploy changes on them, and why.
 
-    `manifests` has the expected manifests by host; it is empty if manifests do not change.
+    `definitions` has the expected manifests by host; it is empty if manifests do not change.
     """
     roles = role_members(state)
     if not roles:
@@ -121,11 +121,11 @@ def role_notes(state: ClusterState, manifests: Mapping[str, str]) -> tuple[str, 
     separate = f"each member gets its own, signed by the same CA, in {paths.etcd}"
     recognised = f"{', '.join(member.name for member in roles)}: deployed by the Ansible role, {files}"
     certificates = f"certificates: {separate}, so that one rename switches all files; {links}"
-    return tuple(f"{state.name}: {line}" for line in (recognised, certificates, *_manifest_notes(roles, manifests)))
+    return tuple(f"{state.name}: {line}" for line in (recognised, certificates, *_manifest_notes(roles, definitions)))
 
 
-def _manifest_notes(roles: Sequence[MemberState], manifests: Mapping[str, str]) -> Iterator[str]:
-    if not manifests:
+def _manifest_notes(roles: Sequence[MemberState], definitions: Mapping[str, str]) -> Iterator[str]:
+    if not definitions:
         yield "they are served when deploy has replaced the manifests, one member at a time"
         return
     paths = roles[0].paths
@@ -137,7 +137,7 @@ def _manifest_notes(roles: Sequence[MemberState], manifests: Mapping[str, str]) 
     )
     hosts: dict[str, list[str]] = defaultdict(list)
     for member in roles:
-        for line in _changed(member.manifest or "", manifests[member.name]):
+        for line in _changed(member.definition or "", definitions[member.name]):
             hosts[line].append(member.name)
     for line, names in hosts.items():
         yield line if len(names) == len(roles) else f"{line} on {', '.join(names)}"
@@ -166,7 +166,7 @@ def _comparable_flags(manifest: str) -> dict[str, str]:
 
 def _flags(member: MemberState) -> dict[str, str]:
     """Return the flags of a member from the role; none for other members."""
-    ours = trusted_ca(member.manifest or "")  # avoids parsing the YAML of our own manifests
+    ours = trusted_ca(member.definition or "")  # avoids parsing the YAML of our own manifests
     flags = {} if ours or isinstance(member.flags, Unknown) else member.flags
     return flags if flags.get("cert-file") in member.paths.links else {}
 

@@ -2,20 +2,20 @@
 
 from collections.abc import Mapping
 
-from nornir_etcd.model.manifest import manifest_diff, restart_diff
+from nornir_etcd.model.definition import definition_diff, restart_diff
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 
 
-def manifest_diffs(state: ClusterState, manifests: Mapping[str, str], scope: frozenset[str]) -> dict[str, str]:
+def definition_diffs(state: ClusterState, definitions: Mapping[str, str], scope: frozenset[str]) -> dict[str, str]:
     """Return, by host, the diff between its manifest and the expected one, if the member has to start with that.
 
     The diff is empty if only a service has to be started.
     """
     diffs = {}
     for member in state.on(scope):
-        expected = manifests[member.name]
-        diff = restart_diff(member.manifest, expected, member.paths.manifest)
+        expected = definitions[member.name]
+        diff = restart_diff(member.definition, expected, member.paths.definition)
         if diff or member.awaits_start:
             diffs[member.name] = move_diff(member, expected) if member.is_moving else diff
     return diffs
@@ -25,7 +25,7 @@ def move_diff(member: MemberState, expected: str) -> str:
     """Return what a move changes on the host: what is stopped, whose files change their owner, and the new text."""
     paths = member.paths
     other = member.paths.other
-    text = f"# {other.form.title} is stopped and disabled; {other.manifest} is kept as {other.former}\n"
+    text = f"# {other.form.title} is stopped and disabled; {other.definition} is kept as {other.former}\n"
     if paths.user != "root":  # root in the Pod reads the files of all users
         text += f"# {paths.data} and the keys belong to the user {paths.user} after that\n"
-    return text + manifest_diff(member.manifest, expected, paths.manifest)
+    return text + definition_diff(member.definition, expected, paths.definition)

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from typing import Literal
 
 from nornir_etcd.etcd.versions import parse_version, version_or_none
+from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.host_paths import host_flags
-from nornir_etcd.model.manifest import FirstStart
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.new_texts import started_text
 from nornir_etcd.model.refusal import Refusal
@@ -47,7 +47,7 @@ def edit_refusals(desired: Desired, state: ClusterState, edited: Edited) -> Iter
         )
         return
     for member in state.on(desired.scope):
-        is_new = member in state.members and member.lacks_manifest and not member.host.has(member.paths.stopped)
+        is_new = member in state.members and member.lacks_definition and not member.host.has(member.paths.stopped)
         fault = desired.uneditable.get(member.name) if edited != "new hosts" or is_new else None
         if fault is None and edited == "release":
             fault = _release_fault(member)
@@ -60,14 +60,14 @@ def _release_fault(member: MemberState) -> Fault | None:
     release = parse_version(member.settings.etcd_version)
     if not member.hidden_by or version_or_none(present_version(member)) == release:
         return None
-    return Fault(f"{member.paths.manifest}: {member.hidden_by}", by_hand(member, {}, str(release)))
+    return Fault(f"{member.paths.definition}: {member.hidden_by}", by_hand(member, {}, str(release)))
 
 
 def join_refusals(planned: Plan, desired: Desired, state: ClusterState) -> Iterator[Refusal]:
     """Yield the hosts that could not start again after a plan has removed their members, or changed their URLs."""
     hosts = {step.host for step in planned.steps if step.action in _JOINING}
     for member in (member for member in state.members if member.name in hosts and member.paths.foreign):
-        if fault := desired.uneditable.get(member.name) or _join_fault(member, desired.manifests[member.name], state):
+        if fault := desired.uneditable.get(member.name) or _join_fault(member, desired.definitions[member.name], state):
             yield fault.refusal("file.uneditable", member.name)
 
 

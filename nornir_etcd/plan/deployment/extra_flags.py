@@ -9,7 +9,7 @@ from collections import defaultdict
 from nornir_etcd.etcd.flag_values import value_faults
 from nornir_etcd.etcd.flags import FlagFault, flag_faults
 from nornir_etcd.etcd.versions import parse_version
-from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan
@@ -26,10 +26,10 @@ def flag_refusals(desired: Desired, plan: Plan) -> list[Refusal]:
     hosts = defaultdict[FlagFault, list[str]](list)
     for member in desired.cluster.members:
         extra = member.settings.etcd_extra_args
-        if not extra or member.name not in changed or not desired.manifests.get(member.name):
+        if not extra or member.name not in changed or not desired.definitions.get(member.name):
             continue
         version = parse_version(member.settings.etcd_version)
-        flags = command_flags(desired.manifests[member.name])  # an upgrade may have translated the extra ones
+        flags = command_flags(desired.definitions[member.name])  # an upgrade may have translated the extra ones
         faults = [*flag_faults({name: value for name, value in flags.items() if name in extra}, version)]
         faults += [fault for fault in value_faults(flags, version) if fault.flag in extra]
         for fault in faults:

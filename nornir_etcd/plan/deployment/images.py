@@ -33,7 +33,7 @@ def pulls(state: ClusterState, hosts: frozenset[str]) -> tuple[Step, ...]:
 
 def _has_programs(member: MemberState) -> bool:
     """Whether a service that others have made has the programs of the expected release."""
-    text = member.manifest or ""
+    text = member.definition or ""
     return (
         member.form.has_programs
         and member.paths.foreign

@@ -14,8 +14,8 @@ from urllib.parse import urlsplit
 
 from nornir_etcd.etcd.urls import CLIENT_PORT, has_url
 from nornir_etcd.model.cluster import Member
+from nornir_etcd.model.definition import trusted_ca
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.manifest import trusted_ca
 from nornir_etcd.model.own_urls import PEER_URLS, lost_addresses
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.deployment.ansible_role import is_roles
@@ -80,7 +80,7 @@ def _process(member: MemberState, *, loopback: bool) -> Refusal | None:
     if listener is None:
         return None
     expected = member.settings.container_runtime
-    if member.has_manifest and re.search(_CONTAINER, listener.cgroup):
+    if member.has_definition and re.search(_CONTAINER, listener.cgroup):
         unlisted = f"a container that {runtime(expected).client} does not list (pid {listener.pid})"
         remedy = "set container_runtime to the runtime of the kubelet"
         return Refusal(
@@ -104,7 +104,7 @@ def _is_foreign(listener: Listener, member: MemberState) -> bool:
     if listener.process != "etcd" or not foreign_listeners([listener], containers):
         return False
     if isinstance(containers, Unknown):
-        return not member.has_manifest  # otherwise the runtime just does not answer
+        return not member.has_definition  # otherwise the runtime just does not answer
     runs = any(container.running for container in containers)
     in_another = not member.form.is_in_container and re.search(_CONTAINER, listener.cgroup)
     return not runs or bool(in_another) or is_of_a_unit(listener, member)
@@ -254,7 +254,7 @@ def unclaimed(member: MemberState) -> Refusal | None:
     This can be an etcd that others have stopped for a while, or a host that was reinstalled.
     """
     paths = member.paths
-    if not member.has_data or member.has_manifest or paths.foreign:
+    if not member.has_data or member.has_definition or paths.foreign:
         return None
     ours = (f"{paths.etcd}/..data", paths.former, paths.roles_manifest, *paths.links)
     if any(map(member.host.has, ours)):

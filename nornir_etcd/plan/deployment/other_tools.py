@@ -5,10 +5,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.versions import parse_version, version_or_none
+from nornir_etcd.model.definition import command_flags, definition_diff, image_of
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.in_place import replaced_by_packages
 from nornir_etcd.model.kubeadm_config import NAME, with_image_tag
-from nornir_etcd.model.manifest import command_flags, image_of, manifest_diff
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.paths import REMOVED
@@ -38,14 +38,14 @@ def tool_notes(members: Sequence[MemberState], desired: Desired) -> tuple[str, .
     if not members or isinstance(members[0].written_flags, Unknown):
         return ()
     first = members[0]
-    text = desired.manifests[members[0].name]
+    text = desired.definitions[members[0].name]
     old = command_flags(first.present or "")
     new = command_flags(text)
     flags = {name: new.get(name, "") for name in {**old, **new} if new.get(name) != old.get(name)}
     if first.settings.etcd_preset == "kubeadm":
         updates_config = desired.get(KubeadmConfig).gets_version
         return tuple(_of_kubeadm(first, flags, text, updates_config=updates_config))
-    is_kubesprays = KUBESPRAYS in first.form.parts(first.manifest or "", first.paths.manifest)
+    is_kubesprays = KUBESPRAYS in first.form.parts(first.definition or "", first.paths.definition)
     lines = _of_kubespray(first, flags, text) if is_kubesprays else ()
     return (*lines, *_on_services(members, desired), *replaced_by_packages(_packaged(members, desired)))
 
@@ -54,8 +54,8 @@ def _packaged(members: Iterable[MemberState], desired: Desired) -> dict[str, dic
     """Return the package of each file that changes, by host and path."""
     packages = {}
     for member in members:
-        texts = member.manifest or "", desired.manifests[member.name]
-        old, new = (member.form.parts(text, member.paths.manifest) for text in texts)
+        texts = member.definition or "", desired.definitions[member.name]
+        old, new = (member.form.parts(text, member.paths.definition) for text in texts)
         changed = {path: name for path, name in member.host.packages.items() if old.get(path) != new.get(path)}
         packages[member.name] = changed
     return packages
@@ -86,8 +86,8 @@ def _on_services(members: Iterable[MemberState], desired: Desired) -> Iterator[s
 def _replaced(members: Iterable[MemberState], desired: Desired) -> Iterator[tuple[MemberState, str]]:
     """Yield the services whose program is replaced, each with its new release."""
     for member in members:
-        expected = release_of(desired.manifests[member.name])
-        if expected and expected != release_of(member.manifest or ""):
+        expected = release_of(desired.definitions[member.name])
+        if expected and expected != release_of(member.definition or ""):
             yield member, expected
 
 
@@ -124,7 +124,7 @@ def _of_kubeadm(member: MemberState, flags: Mapping[str, str], text: str, *, upd
         names = ", ".join(f"--{name}" for name in flags)
         remedy = "put them into the ConfigMap kubeadm-config (etcd.local.extraArgs), or pass it --etcd-upgrade=false"
         yield f"the next `kubeadm upgrade` takes changes of flags back ({names}): {remedy}"
-    if not updates_config and image_of(text) != image_of(member.manifest or ""):
+    if not updates_config and image_of(text) != image_of(member.definition or ""):
         version = member.settings.etcd_version
         command = f"nornir-etcd upgrade --to {version} --update-kubeadm-config"
         why = f"`kubeadm join` starts new members with kubeadm's own release of etcd, not with {version}"
@@ -134,7 +134,7 @@ def _of_kubeadm(member: MemberState, flags: Mapping[str, str], text: str, *, upd
 def _of_kubespray(member: MemberState, flags: Mapping[str, str], text: str) -> Iterator[str]:
     """Its playbooks write the environment file and the unit again, and install the program of `etcd_version`."""
     variables = []
-    if (expected := release_of(text)) != release_of(member.manifest or ""):
+    if (expected := release_of(text)) != release_of(member.definition or ""):
         checksum = "and its etcd_binary_checksum, if kubespray does not know this release"
         variables.append(f"etcd_version: {expected} ({checksum})")
     if extra := [f"{variable_name(name)}: '{value}'" for name, value in flags.items() if value and name not in RENAMED]:
@@ -157,7 +157,7 @@ def with_kubeadm_config(planned: Plan, desired: Desired, state: ClusterState) ->
         fault = Fault(config.reason, "leave it out, or make kubectl work there")
         return Plan(refusals=(option_refusal(state, fault),))
     try:
-        diff = manifest_diff(config, with_image_tag(config, member.settings.etcd_image), NAME)
+        diff = definition_diff(config, with_image_tag(config, member.settings.etcd_image), NAME)
     except ValueError as error:
         return Plan(refusals=(option_refusal(state, Fault(str(error), "leave it out")),))
     if not diff:

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from nornir_etcd.etcd.versions import Version, parse_version, version_or_none
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.manifest import image_of
 from nornir_etcd.model.member_state import MemberState, known_status
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
@@ -68,7 +68,7 @@ def with_present_releases(state: ClusterState, *, upgrades: bool) -> Cluster:
 def has_older_program(member: MemberState) -> bool:
     """Whether another tool has put an older release on a member's disk than the one that still runs."""
     running = version_or_none(member.other_release)
-    on_disk = version_or_none(release_of(member.manifest or ""))
+    on_disk = version_or_none(release_of(member.definition or ""))
     return running is not None and (on_disk is None or on_disk < running)
 
 
@@ -80,7 +80,7 @@ def former_release(member: MemberState) -> Version | None:
     if not (member.paths.foreign and member.form.has_programs) or isinstance(images := member.host.images, Unknown):
         return None
     newest = max(filter(None, (version_or_none(image.rpartition(":")[2]) for image in images)), default=None)
-    return newest if newest and newest > (version_or_none(release_of(member.manifest or "")) or newest) else None
+    return newest if newest and newest > (version_or_none(release_of(member.definition or "")) or newest) else None
 
 
 def newest_release(state: ClusterState) -> Version | None:

@@ -27,7 +27,7 @@ BACK_OFF_ENDS = 600
 def restart_method(member: MemberState, state: ClusterState) -> RestartMethod:
     """Return how to restart a member. If something is not known, its manifest is only replaced."""
     is_serving = member.name in state.healthy - state.restarting
-    if not member.form.is_watched or not member.has_manifest or not is_serving:
+    if not member.form.is_watched or not member.has_definition or not is_serving:
         return "replace"
     failing = failing_without(state, {member.name})
     if member.name in failing:
@@ -48,7 +48,7 @@ def _can_be_renamed(member: MemberState) -> bool:
     volumes = member.host_details.volumes
     folders = (member.paths.manifests, member.paths.staging)
     mounts = set() if isinstance(volumes, Unknown) else {volumes[path].mount for path in folders if path in volumes}
-    return member.host.files[member.paths.manifest].kind != "link" and len(mounts) <= 1
+    return member.host.files[member.paths.definition].kind != "link" and len(mounts) <= 1
 
 
 def _is_backed_off(member: MemberState) -> bool:

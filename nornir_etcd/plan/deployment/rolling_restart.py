@@ -46,7 +46,7 @@ def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tup
             reason = moves.move_reason(member)
         elif member.has_data:
             reason = "the member is down and its manifest differs" if diff else "its service is stopped"
-        step = Step(member.name, action, reason, diff=diff, creates_manifest=member.manifest is None)
+        step = Step(member.name, action, reason, diff=diff, creates_definition=member.definition is None)
         if state.life == "live" and member.has_data:
             refused = refused or stop_refusal(member, state)
             if not member.is_surely_down:
@@ -122,7 +122,7 @@ def awaits(state: ClusterState, hosts: frozenset[str]) -> Iterator[Step]:
         elif member.is_restarting:
             reason = "the manifest was written, and the kubelet may still restart the member"
             yield Step(member.name, Action.AWAIT_RESTART, reason)
-        elif member.has_manifest and has_time and not is_healthy(member.endpoint):
+        elif member.has_definition and has_time and not is_healthy(member.endpoint):
             yield Step(member.name, Action.AWAIT_MEMBER, "the member was started before and does not answer yet")
 
 
@@ -159,7 +159,7 @@ def rolling(
         margin = str(margin_without(member, by_then))
         reason = f"{reason} ({role})"
         step = Step(member.name, member_action, reason, disruptive=True, margin=margin, diff=diff)
-        waves.append((replace(step, creates_manifest=member.manifest is None),))
+        waves.append((replace(step, creates_definition=member.definition is None),))
     return waves, list(filter(None, refusals))
 
 

@@ -12,11 +12,11 @@ from nornir_etcd.plan.step import Plan
 DEPLOY = "run `nornir-etcd deploy`"
 
 
-def missing_manifest_remedy(member: MemberState, state: ClusterState) -> str:
+def missing_definition_remedy(member: MemberState, state: ClusterState) -> str:
     """Return how a member without a manifest starts again. That of another tool may have more than the others'."""
     if not member.paths.foreign or not member.has_data or member.is_moving:
         return DEPLOY
-    back = f"put the file back at {member.paths.manifest}"
+    back = f"put the file back at {member.paths.definition}"
     if command := member.form.enable_command:
         back += f", and run `{command}` there"
     if _has_sibling(state):
@@ -24,16 +24,16 @@ def missing_manifest_remedy(member: MemberState, state: ClusterState) -> str:
     return f"{back}; if the file is lost, let the tool that built the cluster write it again"
 
 
-def unwritable_manifests(state: ClusterState) -> Iterator[Refusal]:
+def unwritable_definitions(state: ClusterState) -> Iterator[Refusal]:
     """Yield the members that others built whose manifest cannot be written: no host shows their flags and release."""
     for member in () if _has_sibling(state) else state.members:
-        if member.paths.foreign and member.has_data and member.lacks_manifest and not member.is_moving:
-            fault = f"{member.paths.manifest} is missing, and no other member shows how etcd is started"
-            yield Refusal("file.missing", member.name, fault, remedy=missing_manifest_remedy(member, state))
+        if member.paths.foreign and member.has_data and member.lacks_definition and not member.is_moving:
+            fault = f"{member.paths.definition} is missing, and no other member shows how etcd is started"
+            yield Refusal("file.missing", member.name, fault, remedy=missing_definition_remedy(member, state))
 
 
 def _has_sibling(state: ClusterState) -> bool:
-    return any(member.manifest for member in state.members)
+    return any(member.definition for member in state.members)
 
 
 def masking(member: MemberState) -> Fault | None:
@@ -64,4 +64,4 @@ def start_refusals(state: ClusterState, planned: Plan) -> Iterator[Refusal]:
             yield fault.refusal("member.masked", member.name)
     is_restoring = any(member.host.has(member.paths.stopped) for member in state.members)  # it keeps the manifests
     if started and not is_restoring:
-        yield from unwritable_manifests(state)
+        yield from unwritable_definitions(state)

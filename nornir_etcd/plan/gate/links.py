@@ -17,7 +17,7 @@ from nornir_etcd.model.member_state import MemberState, known_status
 from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.model.state import ClusterState, is_healthy
 from nornir_etcd.plan import live
-from nornir_etcd.plan.gate.question import SEE, Objection, Question, gravest
+from nornir_etcd.plan.gate.question import SEE, Objection, Question, main_objection
 from nornir_etcd.plan.gate.voters import staying
 from nornir_etcd.plan.ports import is_blocked, reaches
 from nornir_etcd.unknown import Unknown
@@ -94,7 +94,7 @@ def _running(question: Question, member_ids: Collection[int]) -> list[_Voter]:
 def parted_voters(question: Question) -> Objection | None:
     """Two of the voters that stay do not reach each other."""
     pairs = combinations(_running(question, staying(question)), 2)
-    objection = gravest([_broken(first, second, question) for first, second in pairs])
+    objection = main_objection([_broken(first, second, question) for first, second in pairs])
     if objection is None or objection.certainty != "certain":
         return objection
     return replace(objection, problem=f"the voters that stay must reach each other, and {objection.problem}")
@@ -106,7 +106,7 @@ def shut_out(question: Question) -> Objection | None:
     if voter is None or not is_healthy(voter.endpoint):
         return None
     needed = staying(question) if question.leads else {question.leader_id}  # any of them may lead afterwards
-    blocked = gravest([_blocked(voter, other, question.state) for other in _running(question, needed)])
+    blocked = main_objection([_blocked(voter, other, question.state) for other in _running(question, needed)])
     return blocked.within("it would not come back") if blocked else None
 
 
@@ -120,7 +120,7 @@ def _unfit_to_lead(candidate: _Voter, question: Question) -> Objection | None:
         for voter in voters.values()
         if voter.id != candidate.id and (is_healthy(voter.endpoint) or voter.id in reached)
     ]
-    return gravest([_broken(candidate, other, question) for other in others])
+    return main_objection([_broken(candidate, other, question) for other in others])
 
 
 def successors(question: Question) -> dict[int, Objection | None]:

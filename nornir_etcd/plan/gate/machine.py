@@ -15,7 +15,7 @@ from nornir_etcd.plan.apiserver.owners import place_of
 from nornir_etcd.plan.apiserver.reliance import apiserver_on, failing_without
 from nornir_etcd.plan.boot import boot_fault, starter_fault
 from nornir_etcd.plan.gate.links import SEE_THE_LOGS
-from nornir_etcd.plan.gate.question import Objection, Question, gravest
+from nornir_etcd.plan.gate.question import Objection, Question, main_objection
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
@@ -32,7 +32,7 @@ def _is_switched_off(member: MemberState) -> bool:
 
 def no_return(question: Question) -> Objection | None:
     """The member would not run again after the machine has started."""
-    return gravest(map(_no_return, question.state.on(question.hosts)))
+    return main_objection(map(_no_return, question.state.on(question.hosts)))
 
 
 def _no_return(member: MemberState) -> Objection | None:
@@ -46,8 +46,8 @@ def _no_return(member: MemberState) -> Objection | None:
 
 def _missing_file(member: MemberState) -> Objection | None:
     """Return that a member only runs because it was started before its manifest or its data went away."""
-    if member.lacks_manifest and member.present is None:
-        missing = f"there is no {member.paths.manifest}"
+    if member.lacks_definition and member.present is None:
+        missing = f"there is no {member.paths.definition}"
         if member.host.is_idle:  # something else has started this etcd
             return Objection(f"it is not known what starts it at boot: {missing}", certainty="unseen")
         return Objection(f"it would not come back: {missing}", "put that file back")
@@ -89,7 +89,7 @@ def other_etcds(question: Question) -> Objection | None:
     etcds = member.host.error or member.host.other_etcds
     if isinstance(etcds, Unknown):
         return Objection(f"it is not known which other etcds it carries: {etcds.reason}", READABLE, "unseen")
-    return gravest(
+    return main_objection(
         objection.within(f"it also carries {etcd.label}, which is not in the inventory")
         for etcd in etcds
         if (objection := _needed(etcd))

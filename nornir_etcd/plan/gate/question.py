@@ -34,7 +34,7 @@ class Objection(Fault):
     code: str = ""  # of its danger; the gate sets it
 
 
-def gravest(objections: Iterable[Objection | None]) -> Objection | None:
+def main_objection(objections: Iterable[Objection | None]) -> Objection | None:
     """Return the first objection that is certain; without one, the first of the others."""
     return min(filter(None, objections), key=lambda objection: objection.certainty != "certain", default=None)
 

@@ -125,7 +125,7 @@ def _is_being_stopped(member: MemberState) -> bool:
     """Whether somebody has taken the manifest of a running Pod away, and its kubelet has yet to act."""
     container = member.host.container
     is_running = container is not None and container.running
-    return is_running and member.form.is_watched and member.lacks_manifest and member.present is None
+    return is_running and member.form.is_watched and member.lacks_definition and member.present is None
 
 
 def margin(question: Question) -> Margin:

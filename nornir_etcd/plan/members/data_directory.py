@@ -7,22 +7,22 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
 from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.model.definition import TEMPLATE, advertised_address
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
-from nornir_etcd.model.manifest import TEMPLATE, advertised_address
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.model.own_urls import lost_addresses as new_addresses
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.origin import data_elsewhere, log_elsewhere, unclaimed
-from nornir_etcd.plan.deployment.stopped import unwritable_manifests
+from nornir_etcd.plan.deployment.stopped import unwritable_definitions
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.plan.unlisted import never_started, unlisted
 from nornir_etcd.texts.pod import container, pod, user_of
 from nornir_etcd.unknown import Unknown
 
 MOVE_AWAY = "if nobody needs it and no etcd runs on it, move it away"
-MIXED_UP = "check whether the hosts' addresses or their disks are mixed up"
+MIXED_UP_REMEDY = "check whether the hosts' addresses or their disks are mixed up"
 UNPROVEN = "without a quorum, nothing shows which data is right: find that out, and only then move the other aside"
 MEMBERS = "run `nornir-etcd members apply`"
 REMOVED = f"if others have removed it, remove it from the inventory too; otherwise {MEMBERS} to add it"
@@ -31,10 +31,10 @@ REMOVED = f"if others have removed it, remove it from the inventory too; otherwi
 def member_refusals(state: ClusterState, new: frozenset[str] = frozenset()) -> Iterator[Refusal]:
     """Yield every reason why this cluster must not be changed, one line each. `new` hosts that join are no reason."""
     yield from _list_refusals(state, new)
-    yield from unwritable_manifests(state)
+    yield from unwritable_definitions(state)
     for member in state.members:
         if member.host.error is None and member.name not in new:
-            yield from _stranded(member, state) or data_refusals(member, state)
+            yield from _remedy_without_quorum(member, state) or data_refusals(member, state)
 
 
 def moved_members(state: ClusterState) -> list[Refusal]:
@@ -58,13 +58,13 @@ def _moved_entry(member: MemberState, state: ClusterState) -> MemberInfo | None:
     return entry if entry is not None and not peer_urls & set(entry.peer_urls) else None
 
 
-def _stranded(member: MemberState, state: ClusterState) -> list[Refusal]:
+def _remedy_without_quorum(member: MemberState, state: ClusterState) -> list[Refusal]:
     """Return what to do if a member's address has changed but no quorum answers; otherwise nothing.
 
     Its peers connect to the old address until a quorum has agreed on a new one.
     """
-    path = member.paths.manifest
-    former = advertised_address(member.manifest or "", member.address)
+    path = member.paths.definition
+    former = advertised_address(member.definition or "", member.address)
     if state.live is not None or not member.has_data or former in {"", member.address}:
         return []
     if new_addresses(member):
@@ -134,7 +134,7 @@ def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]
             f"{directory} could not be read: {data.reason}",
             remedy="make it readable for root",
         )
-    elif lacks_log(data) and member.has_manifest:
+    elif lacks_log(data) and member.has_definition:
         why = "its first start was interrupted, or its log is lost"
         remedy = "see the container's log, then run the same command again"
         if member.entry is not None and not never_started(member.entry):  # a kubelet restarts it for ever
@@ -198,7 +198,7 @@ def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState)
         owner = state.owner_of_data(member)
         remedy = MOVE_AWAY
         if owner is not None and not any(other.entry == owner for other in state.on(state.healthy)):
-            remedy = f"member {owner.label} may need it: {MIXED_UP}"
+            remedy = f"member {owner.label} may need it: {MIXED_UP_REMEDY}"
         yield _foreign(member, data, f"{expected} cluster {hexadecimal(state.cluster_id)}", remedy)
 
 
@@ -225,7 +225,7 @@ def _doubtful_data(member: MemberState, data: DataDirectory, state: ClusterState
         return None
     bootstrapped = f"member {hexadecimal(member_ids[member.name])} of cluster {hexadecimal(cluster_id)}"
     if owners := [name for name, number in member_ids.items() if number == data.node_id and name != member.name]:
-        return _foreign(member, data, bootstrapped, f"{owners[0]} may need it: {MIXED_UP}")
+        return _foreign(member, data, bootstrapped, f"{owners[0]} may need it: {MIXED_UP_REMEDY}")
     hosts = [host for host in state.hosts if host.has_data and not host.replaced_cluster]
     disks = {host.name: host.data for host in hosts if not isinstance(host.data, Unknown)}
     if disagreement := _disagreement(member, disks, state):
@@ -269,10 +269,10 @@ def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
         yield Refusal("data.lost", member.name, fault, remedy=returning(member.name))
     elif member.is_prepared:
         return
-    elif member.has_manifest:
+    elif member.has_definition:
         remedy = MEMBERS if state.live else quorum_remedy(state)
         if all(host.host.error is None and not host.has_data for host in state.members):
-            new = f"to create a new cluster, move {member.paths.manifest} away on all hosts"
+            new = f"to create a new cluster, move {member.paths.definition} away on all hosts"
             remedy = f"restore a backup with `nornir-etcd restore`; {new}"
         yield Refusal("data.lost", member.name, f"{absent}, but the member has a manifest: {lost}", remedy=remedy)
     elif state.life == "starting":
@@ -280,18 +280,18 @@ def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
         yield Refusal("data.lost", member.name, f"{absent} {circumstance}", remedy=quorum_remedy(state))
 
 
-def ownership_refusals(state: ClusterState, manifests: Mapping[str, str]) -> Iterator[Refusal]:
-    """Yield why members would not start with the new `manifests`, because other users own their data. One line each.
+def ownership_refusals(state: ClusterState, definitions: Mapping[str, str]) -> Iterator[Refusal]:
+    """Yield why members would not start with the new `definitions`, because other users own their data. One line each.
 
     Some hardening guides give the data directory to a separate user (`chown etcd:etcd /var/lib/etcd`). Root in a
     container has only the capabilities from its manifest. Without DAC_OVERRIDE, it cannot read other users' files
     (https://man7.org/linux/man-pages/man7/capabilities.7.html).
     """
-    for member in state.on(manifests):
+    for member in state.on(definitions):
         owners = member.host.data_owners
         if not member.form.is_watched or isinstance(owners, Unknown):  # otherwise, each start sets the data's owner
             continue
-        user, reads_all = _user(manifests[member.name])
+        user, reads_all = _user(definitions[member.name])
         if not reads_all and (other_users := sorted(owners - {user})):
             fault = f"user ID {', '.join(map(str, other_users))} owns files that etcd could not read as user ID {user}"
             remedy = f"add DAC_OVERRIDE to the capabilities in {TEMPLATE}"

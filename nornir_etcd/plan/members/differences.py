@@ -13,6 +13,7 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_urls import (
     LISTEN_PEER_URLS,
+    absent_addresses,
     addresses_in,
     advertises,
     has_only_listed_urls,
@@ -20,7 +21,6 @@ from nornir_etcd.model.own_urls import (
     own_flags,
     peer_urls,
     runs_elsewhere,
-    unheld,
 )
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.live import LiveMember
@@ -158,8 +158,8 @@ def _unbindable(changes: Sequence[Change], hosts: Sequence[MemberState]) -> Iter
     joining = {change.name for change in changes if change.kind == "add"}
     for host in hosts:
         further = set(addresses_in(own_flags(host), [LISTEN_PEER_URLS])) - {host.address}
-        if host.name in joining and host.paths.foreign and (missing := unheld(sorted(further), host)):
-            source = "etcd's flags" if host.has_manifest else host.paths.former
+        if host.name in joining and host.paths.foreign and (missing := absent_addresses(sorted(further), host)):
+            source = "etcd's flags" if host.has_definition else host.paths.former
             fault = f"etcd is to listen at {', '.join(missing)}, which its host does not have"
             yield Refusal(
                 "member.unbindable",
@@ -220,7 +220,7 @@ def _with_data(host: MemberState, entry: LiveMember, differences: Differences) -
         differences.changes.append(change._replace(kind="update", takes=takes, frees=frees, runs=runs))
     elif runs_elsewhere(host):
         differences.changes.append(_settle(host, entry, "re-address"))
-    elif entry.healthy is False and host.lacks_manifest:
+    elif entry.healthy is False and host.lacks_definition:
         # If a repair was interrupted after it removed the manifest and before it renamed the data, the damage may
         # become visible only when the member runs again.
         differences.changes.append(_settle(host, entry, "start"))
@@ -236,7 +236,7 @@ def _settle(host: MemberState, entry: LiveMember, purpose: Purpose) -> Change:
 def _leaves(host: MemberState, entry: LiveMember | None, cluster_id: int, differences: Differences) -> None:
     """Evaluate a host that must no longer be a member."""
     data = host.data
-    has_files = host.has_manifest or (not host.paths.foreign and host.host.has(host.paths.etcd))
+    has_files = host.has_definition or (not host.paths.foreign and host.host.has(host.paths.etcd))
     if entry is not None:
         clears = not isinstance(data, Unknown)
         differences.changes.append(_remove(entry, "remove", host.name)._replace(clears=clears))
@@ -290,7 +290,7 @@ def _unlisted(entries: Sequence[LiveMember], differences: Differences, given_up:
 
 def _resume(host: MemberState, entry: LiveMember) -> Change:
     # A learner that runs without its own manifest is about to be stopped, as after a withdrawal. It must not vote.
-    stays = not host.lacks_manifest and not runs_elsewhere(host)
+    stays = not host.lacks_definition and not runs_elsewhere(host)
     runs = stays and entry.runs and not never_started(entry) and not host.has_just_crashed
     return Change("resume", "add", host.name, entry.id, host.peer_url, healthy=entry.healthy, runs=runs)
 
@@ -319,7 +319,7 @@ def _repair(host: MemberState, entry: LiveMember, damage: str = "") -> tuple[Cha
     """
     is_empty = not isinstance(host.data, Unknown) and host.data.state in {"absent", "empty", "guard"}
     removal = _remove(entry, "repair", host.name)
-    is_cleared = is_empty and host.lacks_manifest and not has_only_listed_urls(host)  # that step also keeps its URLs
+    is_cleared = is_empty and host.lacks_definition and not has_only_listed_urls(host)  # that step also keeps its URLs
     removal = removal._replace(damage=damage, clears=not is_cleared)
     addition = _add(host, "repair")
     return removal, addition._replace(damage=damage, takes=addition.takes | {hexadecimal(entry.id)})

@@ -170,13 +170,13 @@ def _in_scope(state: ClusterState, differences: Differences, scope: frozenset[st
     chosen = [change for change in differences.changes if change.name in scope or change.purpose == "failed join"]
     notes = differences.notes
     if left_out := [change for change in differences.changes if change not in chosen]:
-        refusals += _parted(chosen, left_out)
+        refusals += _unselected_dependencies(chosen, left_out)
         names = dict.fromkeys(change.name for change in left_out)
         notes = [*notes, f"left out by the selection: {', '.join(names)}"]
     return Differences(chosen, refusals, notes)
 
 
-def _parted(chosen: Sequence[Change], left_out: Sequence[Change]) -> Iterator[Refusal]:
+def _unselected_dependencies(chosen: Sequence[Change], left_out: Sequence[Change]) -> Iterator[Refusal]:
     """Yield changes that depend on another one that is not selected."""
     learner = next((change for change in left_out if change.kind == "resume" or change.removes_learner), None)
     for change in chosen:

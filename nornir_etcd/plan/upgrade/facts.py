@@ -12,7 +12,7 @@ from typing import Literal, NamedTuple, TypeVar
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.etcd.versions import Version, version_or_none
-from nornir_etcd.model.manifest import command_flags, hidden_by
+from nornir_etcd.model.definition import command_flags, hidden_by
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.releases import reported_release
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
@@ -155,21 +155,21 @@ def path_text(stages: Sequence[Version]) -> str:
     return " -> ".join(map(str, stages))
 
 
-def facts(state: ClusterState, manifests: Mapping[str, str]) -> Facts:
+def facts(state: ClusterState, definitions: Mapping[str, str]) -> Facts:
     """Return the known facts about a cluster besides its members' versions.
 
     Values of the whole cluster come from the members that report them. These must agree.
 
     Args:
         state: the state from a deep observation, which has the cluster's version and authentication.
-        manifests: text of each member's new manifest by host name, as returned by `render`.
+        definitions: text of each member's new manifest by host name, as returned by `render`.
     """
     endpoints = [(member.name, member.endpoint) for member in state.members]
     reported = {
         name: reported_release(name, "cluster version", endpoint.cluster_version) for name, endpoint in endpoints
     }
     return Facts(
-        expected_flags={name: command_flags(text) for name, text in manifests.items() if not hidden_by(text)},
+        expected_flags={name: command_flags(text) for name, text in definitions.items() if not hidden_by(text)},
         auth=_agreed({name: endpoint.auth for name, endpoint in endpoints}),
         cluster_version=_agreed(reported),
         downgrade=_agreed({name: _downgrade(name, endpoint.status) for name, endpoint in endpoints}),

@@ -11,7 +11,7 @@ from datetime import datetime, timedelta, timezone
 
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.exceptions import argument
-from nornir_etcd.model.manifest import image_of
+from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, no_quorum
@@ -21,7 +21,7 @@ from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data.backup import FRESH, sender
 from nornir_etcd.plan.data.backup_reason import OwnBackups, why_no_backup_counts
 from nornir_etcd.plan.deployment import ansible_role, images, moves, releases, rolling_restart
-from nornir_etcd.plan.deployment.diffs import manifest_diffs
+from nornir_etcd.plan.deployment.diffs import definition_diffs
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.members import data_directory
@@ -71,9 +71,9 @@ def _plan_members(desired: Desired, state: ClusterState) -> Plan:
     """Plan the change of every member to the version in the inventory."""
     begun = unfinished(desired, state)
     verdict = judge_upgrade(desired, state, begun)
-    diffs = manifest_diffs(state, desired.manifests, desired.scope)
+    diffs = definition_diffs(state, desired.definitions, desired.scope)
     # Differences other than the image are left to deploy.
-    differ = [member for member in state.on(diffs.keys() - begun) if member.manifest is not None]
+    differ = [member for member in state.on(diffs.keys() - begun) if member.definition is not None]
     ahead = {member.name for member in differ if not _has_image(member, desired)}
     if not begun | ahead:
         return Plan(notes=_nothing_to_do(state))
@@ -84,7 +84,7 @@ def _plan_members(desired: Desired, state: ClusterState) -> Plan:
     finishing = [_finish(member, state, diffs.get(member.name)) for member in state.on(begun)]
     refusals = [
         *(verdict.refusals if state.life == "live" else ()),  # the only member was checked when its change began
-        *_without_manifest(desired, state),
+        *_without_definition(desired, state),
         *unsafe,
         *rolling_restart.unprovable(state, begun | ahead),
     ]
@@ -127,7 +127,7 @@ def judge_upgrade(desired: Desired, state: ClusterState, begun: Collection[str] 
         del versions[name]
     expected = releases.expected_release(state)
     available = sorted(releases.tags(state))
-    return judge_change(versions, expected, facts(state, desired.manifests), available)
+    return judge_change(versions, expected, facts(state, desired.definitions), available)
 
 
 def unfinished(desired: Desired, state: ClusterState) -> frozenset[str]:
@@ -138,7 +138,7 @@ def unfinished(desired: Desired, state: ClusterState) -> frozenset[str]:
 
 def _has_image(member: MemberState, desired: Desired) -> bool:
     """Whether the manifest on a host has the expected image."""
-    return image_of(member.manifest or "") == image_of(desired.manifests[member.name])
+    return image_of(member.definition or "") == image_of(desired.definitions[member.name])
 
 
 def has_arrived(member: MemberState, state: ClusterState) -> bool:
@@ -162,13 +162,13 @@ def _runs_another_image(member: MemberState) -> bool:
     return images[expected] != container.image_id
 
 
-def _without_manifest(desired: Desired, state: ClusterState) -> list[Refusal]:
-    members = [member for member in state.on(desired.scope) if member.host.error is None and member.manifest is None]
+def _without_definition(desired: Desired, state: ClusterState) -> list[Refusal]:
+    members = [member for member in state.on(desired.scope) if member.host.error is None and member.definition is None]
     return [
         Refusal(
             "file.missing",
             member.name,
-            member.paths.manifest,
+            member.paths.definition,
             expected="the manifest of the member that runs",
             found="none",
             remedy="run `nornir-etcd deploy` first",

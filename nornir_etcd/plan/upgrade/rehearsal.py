@@ -10,7 +10,7 @@ from typing import Literal, NamedTuple
 from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, value_form
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.forms import reader_of
-from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
@@ -78,16 +78,16 @@ def _step(desired: Desired, host: str, action: Action) -> Step:
     return Step(host, action, f"{version} must start on {when}")
 
 
-def flags_for_copy(manifest: str, version: Version, folder: str) -> list[str]:
+def flags_for_copy(definition: str, version: Version, folder: str) -> list[str]:
     """Return the flags with which etcd starts on a copy: the member's new ones, as far as they work there.
 
     Args:
-        manifest: the member's new manifest or unit.
+        definition: the member's new manifest or unit.
         version: its release.
         folder: the data directory of the copy.
     """
-    flags = {name: value or "true" * (value_form(name) is BOOLEAN) for name, value in command_flags(manifest).items()}
-    strict = reader_of(manifest).strict_flags(manifest)
+    flags = {name: value or "true" * (value_form(name) is BOOLEAN) for name, value in command_flags(definition).items()}
+    strict = reader_of(definition).strict_flags(definition)
     flags = {name: value for name, value in flags.items() if name in strict or knows_flag(version, name)}
     is_plain = r"[^/$][^$]*"  # neither empty, nor a path, nor with a variable
     kept = {name: value for name, value in flags.items() if re.fullmatch(is_plain, value)}

@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping
 
 from nornir_etcd.etcd.urls import normal_url, urls_in
 from nornir_etcd.etcd.versions import Version, version_or_none
-from nornir_etcd.model.manifest import command_flags, image_of, manifest_diff, starts_alike, without_ca_fingerprint
+from nornir_etcd.model.definition import command_flags, definition_diff, image_of, starts_alike, without_ca_fingerprint
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
@@ -17,20 +17,20 @@ from nornir_etcd.plan.upgrade.policy import may_go_back
 from nornir_etcd.unknown import Unknown
 
 
-def undo_manifest(state: ClusterState, manifests: Mapping[str, str], host: str) -> Step | str:
+def undo_definition(state: ClusterState, definitions: Mapping[str, str], host: str) -> Step | str:
     """Return the step that restores a failed member's previous manifest, or why it cannot be restored.
 
     Args:
         state: the cluster's state from a deep observation after the failure.
-        manifests: expected manifests by host name.
+        definitions: expected manifests by host name.
         host: the failed member's host.
     """
     member = state.member(host)
-    if stays := _left_alone(member, state, manifests[host]):
+    if stays := _why_no_rollback(member, state, definitions[host]):
         return stays
     paths = member.paths
-    former = member.former_manifest or ""
-    present = member.manifest or ""
+    former = member.former_definition or ""
+    present = member.definition or ""
     if without_ca_fingerprint(former) == without_ca_fingerprint(present):
         return "not rolled back, since only the trusted CAs differ in its manifest; see its log"
     # A manifest that was replaced more than a day ago belongs to an earlier change.
@@ -49,7 +49,7 @@ def undo_manifest(state: ClusterState, manifests: Mapping[str, str], host: str) 
     to = _release_in(former)
     from_ = _release_in(present)
     failed = f"{from_} did not come up: back to {to}, from" if to != from_ else "it did not come up: back to"
-    diff = manifest_diff(present, former, paths.manifest)
+    diff = definition_diff(present, former, paths.definition)
     return Step(host, Action.ROLL_BACK_MEMBER, f"{failed} {paths.former}", margin=margin, diff=diff)
 
 
@@ -58,25 +58,25 @@ def by_hand(state: ClusterState, hosts: Collection[str]) -> str:
     members = [
         member
         for member in state.on(hosts)
-        if image_of(member.former_manifest or "")
-        and without_ca_fingerprint(member.former_manifest or "") != without_ca_fingerprint(member.manifest or "")
+        if image_of(member.former_definition or "")
+        and without_ca_fingerprint(member.former_definition or "") != without_ca_fingerprint(member.definition or "")
     ]
     if not members or any(_outdated(member, state) for member in members):
         return ""
     first = members[0]
     turn = f"on {', '.join(member.name for member in members)}, one at a time and each healthy before the next"
-    return f"to go back: {turn}: {first.form.by_hand(first.former_manifest or '')}"
+    return f"to go back: {turn}: {first.form.by_hand(first.former_definition or '')}"
 
 
-def _left_alone(member: MemberState, state: ClusterState, expected: str) -> str:
+def _why_no_rollback(member: MemberState, state: ClusterState, expected: str) -> str:
     """Return why there is nothing to roll back, or why that is unknown; otherwise empty."""
     again = "run the same command again"
     if member.host.error is not None:
         return f"not rolled back, since the host does not answer: {member.host.error.reason}; {again}"
-    if image_of(member.manifest or "") != image_of(expected):
-        return f"nothing to roll back: {member.paths.manifest} does not have the new image"
+    if image_of(member.definition or "") != image_of(expected):
+        return f"nothing to roll back: {member.paths.definition} does not have the new image"
     if has_arrived(member, state):
-        if not starts_alike(without_ca_fingerprint(member.manifest or ""), without_ca_fingerprint(expected)):
+        if not starts_alike(without_ca_fingerprint(member.definition or ""), without_ca_fingerprint(expected)):
             return "nothing to roll back: its files were not replaced, and it still answers"
         return f"not rolled back, since it now answers as expected; {again}"
     return ""
@@ -91,14 +91,14 @@ def _differs(former: str, present: str) -> bool:
 
 def _outdated(member: MemberState, state: ClusterState) -> str:
     """Return why a member can no longer start with its previous manifest; empty if it can."""
-    former = member.former_manifest or ""
+    former = member.former_definition or ""
     entry = member.entry
     url = command_flags(former).get("initial-advertise-peer-urls", "")
     if entry is not None and url and not set(map(normal_url, urls_in(url))) & set(entry.peer_urls):
         return f"the member is now at {', '.join(entry.peer_urls)}, and the former manifest has {url}"
     if member.has_other_data(former):
         return f"its data is in {member.paths.data}, and the former manifest starts etcd on other data"
-    from_ = _release_in(member.manifest or "")
+    from_ = _release_in(member.definition or "")
     to = _release_in(former)
     if from_ is None or to is None:
         return ""  # it has the same image: see _differs
@@ -106,9 +106,9 @@ def _outdated(member: MemberState, state: ClusterState) -> str:
     return str(refusal) if refusal else ""
 
 
-def _release_in(manifest: str) -> Version | None:
+def _release_in(definition: str) -> Version | None:
     """Return the release of a manifest's image, from its tag."""
-    return version_or_none(image_of(manifest).rpartition(":")[2])
+    return version_or_none(image_of(definition).rpartition(":")[2])
 
 
 def _keeps_protocol(state: ClusterState, former: Version) -> bool:

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.manifest import image_of
+from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.settings.addresses import image_tag, tag_like

@@ -13,9 +13,9 @@ LARGE = 32 * 1024 * 1024
 """Bytes below which a resource needs no advice: 1.6 % of etcd's default quota."""
 LOOP = 100
 """Revisions of a key from which it is written in a loop: one every 3 s between two compactions of an API server."""
-FEW = 20
+KEY_SHARE_DIVISOR = 20
 """A key is named if it has as much of a resource's former revisions as one of this many keys."""
-MUCH = 4
+NAMESPACE_SHARE_DIVISOR = 4
 """A namespace, or Helm, is named if it has one part in this many of a resource."""
 _NAME = "[a-z0-9][a-z0-9.-]*"
 """Only names that Kubernetes allows get into a command that people copy."""
@@ -44,7 +44,7 @@ def _about_revisions(resource: ResourceUsage, usage: UsageReport) -> str:
     if not usage.compact_revision:
         compaction = f"etcd was never compacted: {compaction}"
     key = resource.busiest
-    if key is None or key.revisions < LOOP or key.former_size * FEW < resource.former_size:
+    if key is None or key.revisions < LOOP or key.former_size * KEY_SHARE_DIVISOR < resource.former_size:
         return f"former revisions stay until etcd is compacted; {compaction}"
     loop = f"{key.key} has {key.revisions:,} revisions: look for a client that writes it in a loop"
     if resource.kubectl_name:
@@ -64,7 +64,7 @@ def _about_objects(resource: ResourceUsage, usage: UsageReport) -> str:
             f"or the client that writes below {resource.prefix}, and do not delete them in etcd itself"
         )
     first = max(resource.namespaces, key=lambda share: share.size, default=None)
-    stands_out = first and first.size * MUCH >= resource.size and re.fullmatch(_NAME, first.name)
+    stands_out = first and first.size * NAMESPACE_SHARE_DIVISOR >= resource.size and re.fullmatch(_NAME, first.name)
     scope = f" -n {first.name}" if first and stands_out else " -A" if first and first.name else ""
     if name == "events":
         return (
@@ -76,7 +76,11 @@ def _about_objects(resource: ResourceUsage, usage: UsageReport) -> str:
             "a node or a controller needs one lease, and those without an owner are never deleted: list them with "
             f"`kubectl get leases{scope}`, and delete those whose holder is gone"
         )
-    if name == "secrets" and _has_all_secrets(resource, usage) and usage.helm.size * MUCH >= resource.size:
+    if (
+        name == "secrets"
+        and _has_all_secrets(resource, usage)
+        and usage.helm.size * NAMESPACE_SHARE_DIVISOR >= resource.size
+    ):
         return (
             f"Helm keeps {usage.helm.key_count:,} revisions of releases in {size(usage.helm.size)}: list them with "
             "`kubectl get secrets -A -l owner=helm`, and keep fewer with `helm upgrade --history-max 3`"

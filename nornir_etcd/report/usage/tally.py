@@ -6,7 +6,7 @@ from heapq import heappush, heappushpop
 from typing import Any
 
 from nornir_etcd.etcd.keys import HELM, TOP, Place, StoredKey, key_text, place_of
-from nornir_etcd.etcd.prefixes import USUAL, Prefixes
+from nornir_etcd.etcd.prefixes import DEFAULT_PREFIXES, Prefixes
 from nornir_etcd.etcd.resources import kubectl_name
 from nornir_etcd.report.usage.model import OTHER, KeyUsage, ResourceUsage, Share, UsageReport
 
@@ -165,7 +165,10 @@ class Tally:
             prefix = bytes.fromhex(hexadecimal)
             flag = key_text(prefix[:-1] or prefix)
             is_plain = (
-                len(prefixes) == 1 or not prefix or prefix == USUAL[0] or (prefix in USUAL and uses[resource] == 1)
+                len(prefixes) == 1
+                or not prefix
+                or prefix == DEFAULT_PREFIXES[0]
+                or (prefix in DEFAULT_PREFIXES and uses[resource] == 1)
             )
             names[group] = {
                 "name": resource if is_plain else f"{resource} in {flag}",

@@ -20,7 +20,7 @@ from nornir_etcd.run.inventory import clusters_in, host_names
 from nornir_etcd.run.one_cluster import nornir_of, run_command
 from nornir_etcd.run.outcome import cluster_report
 from nornir_etcd.run.situation import Progress
-from nornir_etcd.runbooks.calling import as_meant, described
+from nornir_etcd.runbooks.calling import converted_arguments, described
 from nornir_etcd.runbooks.custom.session import Session
 from nornir_etcd.runbooks.custom.turns import MemberTurn
 
@@ -51,7 +51,7 @@ def _part(session: Session, function: Callable[..., Report], arguments: Mapping[
     inherited = {name: value for name, value in session.shared.items() if name in known}
     command = described(function, session.nr, **{**inherited, **arguments})
     run = session.run
-    options = run.options.with_arguments(as_meant(function, dict(arguments))).with_arguments(command.implies)
+    options = run.options.with_arguments(converted_arguments(function, dict(arguments))).with_arguments(command.implies)
     has_hosts = "hosts" in arguments or "hosts" in command.implies
     run = run._replace(
         options=options,
@@ -139,7 +139,7 @@ class PlannedCommand:
         session.end_steps()
         self._waves = self._change.carry_out(self._prepared)
         try:
-            while host := self._advance(stop=not session.may_go_on):
+            while host := self._advance(stop=not session.may_continue):
                 turn = MemberTurn(session, host, self._prepared.situation)
                 self._applying = turn
                 try:

@@ -51,7 +51,7 @@ def turns_of_hosts(session: Session, is_done: Callable[[str], bool]) -> Generato
     if not pending:
         return
     locks = Locks(etcd=keeps_its_lock)
-    if refusals := list(filter(None, [held(situation, locks), *_foreseen(session, situation, pending)])):
+    if refusals := list(filter(None, [held(situation, locks), *_predicted_refusals(session, situation, pending)])):
         raise session.refuse(*refusals)
     with _locked(session, situation, locks):
         while pending:
@@ -66,7 +66,7 @@ def turns_of_hosts(session: Session, is_done: Callable[[str], bool]) -> Generato
             session.end_if_failed()
             if pending and not session.run.dry_run:
                 situation = read_members(session)  # the leader may be another one by now
-                _ask_to_go_on(session, next_host(situation.state, pending))
+                _ask_to_continue(session, next_host(situation.state, pending))
 
 
 def _guarded(session: Session) -> Situation:
@@ -85,7 +85,7 @@ def _is_skipped(session: Session, host: str, is_done: Callable[[str], bool]) -> 
     return True
 
 
-def _foreseen(session: Session, situation: Situation, pending: list[str]) -> Iterator[Refusal | None]:
+def _predicted_refusals(session: Session, situation: Situation, pending: list[str]) -> Iterator[Refusal | None]:
     """Yield why the gate would end the loop on its way. If a member is down, the others depend on its turn."""
     down = [host for host in pending if host not in situation.state.healthy]
     for host in down or pending:
@@ -101,7 +101,7 @@ def _begin(turn: MemberTurn) -> None:
         turn.pass_gate()
 
 
-def _ask_to_go_on(session: Session, host: str) -> None:
+def _ask_to_continue(session: Session, host: str) -> None:
     pause = session.run.options.pause
     if pause is not None and not pause(f"{session.cluster.name}: next {host}"):
         session.is_stopped = True

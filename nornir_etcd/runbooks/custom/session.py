@@ -84,7 +84,7 @@ class Session:
         return self.applied.failed or any(part.stopped for part in self.parts)
 
     @property
-    def may_go_on(self) -> bool:
+    def may_continue(self) -> bool:
         """Whether another step may start."""
         return not (self.has_failed or self.is_stopped or self.run.interrupted())
 

@@ -69,7 +69,7 @@ class Node:
             *(MakeLink(path, target) for path, target in paths.links.items()),
             WriteFile(paths.ca, b"the cluster's", 0o644),
             WriteFile(paths.apiserver_key, b"the API server's", 0o600),
-            WriteFile(paths.manifest, b"etcd", 0o600),
+            WriteFile(paths.definition, b"etcd", 0o600),
             WriteFile(paths.former, b"former", 0o600),
         ]
         done = self.run(*build_script(items, f"{STAMP}-0011aabb"))

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.apply.deployment import await_member, write
-from nornir_etcd.model.manifest import FirstStart, starts_alike
+from nornir_etcd.model.definition import FirstStart, starts_alike
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.workspace import templates

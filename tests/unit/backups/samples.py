@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import pyrage
 
 from nornir_etcd.backups.archive import SourceFile, save_archive
-from nornir_etcd.backups.manifest import DATABASE, Manifest
+from nornir_etcd.backups.manifest import DATABASE, BackupManifest
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -28,7 +28,7 @@ def database(size: int = 200 * 1024) -> bytes:
     return data + hashlib.sha256(data).digest()
 
 
-def manifest(hours: float = 0, **changes: Any) -> Manifest:
+def manifest(hours: float = 0, **changes: Any) -> BackupManifest:
     """Return the manifest of a backup that was begun so many hours after TIME."""
     facts: dict[str, Any] = {
         "cluster": "east",
@@ -45,7 +45,7 @@ def manifest(hours: float = 0, **changes: Any) -> Manifest:
         "quota": 2 * 1024**3,
         "members": (),
     }
-    return Manifest(**facts | changes)
+    return BackupManifest(**facts | changes)
 
 
 def sources(content: bytes) -> list[SourceFile]:
@@ -58,7 +58,9 @@ def sources(content: bytes) -> list[SourceFile]:
     ]
 
 
-def stored(store: Store, recipients: Sequence[str] = (), hours: float = 0, content: bytes | None = None) -> Manifest:
+def stored(
+    store: Store, recipients: Sequence[str] = (), hours: float = 0, content: bytes | None = None
+) -> BackupManifest:
     """Store a backup."""
     return save_archive(store, manifest(hours), sources(database() if content is None else content), recipients)
 

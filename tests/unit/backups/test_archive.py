@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.backups.archive import SourceFile, fetch, save_archive, verify_archive
-from nornir_etcd.backups.catalogue import backups, manifest_of
+from nornir_etcd.backups.catalogue import backup_manifest_of, backups
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.manifest import DATABASE, File
 from nornir_etcd.exceptions import BackupDamaged, BackupError
@@ -42,7 +42,7 @@ def test_what_is_stored_comes_back_for_its_owner_alone(store: FolderStore, tmp_p
     identity = tmp_path / "key"
     saved = stored(store, [key_file(identity)] if encrypted else [])
     (found,) = backups(store, "east")
-    assert manifest_of(store, found) == saved
+    assert backup_manifest_of(store, found) == saved
     read: list[int] = []
     files = fetch(store, saved, identity, tmp_path / "out", read.append)
     assert {name: path.read_bytes() for name, path in files.items()} == {
@@ -70,7 +70,7 @@ def test_a_manifest_that_appears_after_an_error_keeps_its_archive(tmp_path: Path
     with pytest.raises(BackupError, match="found no answer"):
         stored(store)
     (found,) = backups(store, "east")
-    assert verify_archive(store, manifest_of(store, found), None, lambda _: None)
+    assert verify_archive(store, backup_manifest_of(store, found), None, lambda _: None)
 
 
 def test_a_restore_only_reads_the_store(store: FolderStore, tmp_path: Path) -> None:
@@ -192,7 +192,7 @@ def test_every_flipped_bit_of_a_manifest_is_found(store: FolderStore, tmp_path: 
     for place in range(0, len(whole), max(1, len(whole) // (10 * LEAST))):
         path.write_bytes(whole[:place] + bytes([whole[place] ^ 1]) + whole[place + 1 :])
         with pytest.raises(BackupDamaged):
-            manifest_of(store, saved.backup)
+            backup_manifest_of(store, saved.backup)
 
 
 def test_without_a_key_the_archive_alone_is_verified(store: FolderStore, tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.backups.archive import save_archive
-from nornir_etcd.backups.catalogue import Keep, backups, manifest_of, newest, proof_of, prune_backups, save_proof
+from nornir_etcd.backups.catalogue import Keep, backup_manifest_of, backups, newest, proof_of, prune_backups, save_proof
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.manifest import BackedUpMember, Backup, Proof
 from nornir_etcd.exceptions import BackupDamaged
@@ -40,7 +40,7 @@ def test_a_manifest_under_another_name_is_refused(store: FolderStore) -> None:
     first, second, _ = backups(store, "east")
     store.put(first.manifest, store.read(second.manifest))
     with pytest.raises(BackupDamaged, match="found that of east 20260102T040405Z"):
-        manifest_of(store, first)
+        backup_manifest_of(store, first)
 
 
 def test_a_proof_is_replaced_by_a_later_one(store: FolderStore) -> None:

@@ -13,7 +13,7 @@ from nornir_etcd.backups.archive import save_archive
 from nornir_etcd.backups.catalogue import Keep, backups, history_of, prune_backups, save_start
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.line import EMPTIED, RAISED, History, Present, present_of
-from nornir_etcd.backups.manifest import BackedUpMember, Break, KeySample, Line, Manifest
+from nornir_etcd.backups.manifest import BackedUpMember, BackupManifest, Break, KeySample, Line
 from nornir_etcd.plan.data.line import start_of
 from nornir_etcd.plan.data.restoration import BUMP, Restoration
 from nornir_etcd.run import changes, reading
@@ -41,16 +41,16 @@ FIRST, SECOND, THIRD, FOURTH = (f"20260102T0{hour}0405Z" for hour in range(3, 7)
 GAP = Break(after=SECOND, reason=EMPTIED)
 
 
-def earlier(hours: int, revision: int, **facts: Any) -> Manifest:
+def earlier(hours: int, revision: int, **facts: Any) -> BackupManifest:
     """Return the manifest of a release that did not record the line."""
     return manifest(hours, revision=revision, last_revision=revision, **{"members": MEMBERS, **facts})
 
 
-def recorded(hours: int, revision: int, *breaks: Break, **facts: Any) -> Manifest:
+def recorded(hours: int, revision: int, *breaks: Break, **facts: Any) -> BackupManifest:
     return earlier(hours, revision, line=Line(breaks=breaks, raft_index=1, sample=KeySample()), **facts)
 
 
-def store_with(folder: Path, *manifests: Manifest) -> FolderStore:
+def store_with(folder: Path, *manifests: BackupManifest) -> FolderStore:
     store = FolderStore(folder)
     for described in manifests:
         save_archive(store, described, sources(database(512)), ())
@@ -70,7 +70,7 @@ def running(cluster_id: str, revision: int) -> Present:
         (earlier(1, 90, cluster_id="cd"), True),
     ],
 )
-def test_backups_of_earlier_releases_are_judged_by_id_and_revision(later: Manifest, *, is_break: bool) -> None:
+def test_backups_of_earlier_releases_are_judged_by_id_and_revision(later: BackupManifest, *, is_break: bool) -> None:
     assert bool(History((earlier(0, 50), later)).breaks) == is_break
     assert RAISED == BUMP // 2
 
@@ -93,7 +93,7 @@ def test_another_cluster_of_the_same_name_is_no_break(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("new", [(earlier(2, 1), earlier(3, 99)), (recorded(2, 70, GAP), earlier(3, 99))])
-def test_a_new_line_is_shown_and_leaves_the_last_of_the_former(new: tuple[Manifest, ...], tmp_path: Path) -> None:
+def test_a_new_line_is_shown_and_leaves_the_last_of_the_former(new: tuple[BackupManifest, ...], tmp_path: Path) -> None:
     for name, content in {"config.yaml": CONFIG, "hosts.yaml": HOSTS, "groups.yaml": "etcd: {}\n"}.items():
         (tmp_path / name).write_text(content, encoding="utf-8")
     store = store_with(tmp_path / "backups", earlier(0, 40), earlier(1, 50), *new)

@@ -32,7 +32,7 @@ from hypothesis import strategies as st
 from nornir_etcd import usage
 from nornir_etcd.apply.data.restore_data import check_byte_order
 from nornir_etcd.backups.archive import ZstdCompressor
-from nornir_etcd.backups.catalogue import backups, manifest_of, named_backup
+from nornir_etcd.backups.catalogue import backup_manifest_of, backups, named_backup
 from nornir_etcd.backups.encryption import identities_in
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.snapshot import open_snapshot
@@ -336,5 +336,5 @@ def test_manifests_and_keys_are_read_as_windows_saves_them(tmp_path: Path, encod
     (tmp_path / "ssh").write_bytes(Ed25519PrivateKey.generate().private_bytes(*formats))
     for name in ("age", "ssh", manifest.backup.manifest):
         (tmp_path / name).write_text((tmp_path / name).read_text().rstrip(), encoding, newline="\r\n")
-    assert manifest_of(store, manifest.backup) == manifest
+    assert backup_manifest_of(store, manifest.backup) == manifest
     assert len(identities_in(tmp_path / "age", [recipient])) == len(identities_in(tmp_path / "ssh", ())) == 1

@@ -308,7 +308,7 @@ def kubeadm() -> World:
             f"{folder}/etcd/peer.crt": peer,
         }
         texts = {path: content.decode() for path, content in contents.items()}
-        manifest = layout(node.member.settings).manifest
+        manifest = layout(node.member.settings).definition
         texts[manifest] = node.manifest or ""
         host(world, node.name, texts=texts, files={manifest: FileState("file", 0o600, "0:0")})
         endpoint(world, node.name, served_client=server, served_peer=peer)

@@ -230,7 +230,8 @@ def _spoil(world: World, name: str) -> None:
         name,
         containers=(Container("c" * 64, "CONTAINER_EXITED", "p", 70, f"sha256:{name}", 1),),
         files={path: state._replace(mode=0o777) for path, state in seen.files.items()},
-        texts=seen.texts | {paths.manifest: seen.texts[paths.manifest].replace("interval=100", f"interval={name[-1]}")},
+        texts=seen.texts
+        | {paths.definition: seen.texts[paths.definition].replace("interval=100", f"interval={name[-1]}")},
         listeners=(Listener(2379, "::", 9, "nc"),),
         host_details=around,
     )

@@ -153,7 +153,7 @@ def with_program(on_disk: str) -> World:
     """Return services that run 3.5.30. The first one has this release on its disk."""
     world = deployed(etcd_deploy_mode="systemd", etcd_version="3.5.30-0")
     (container,) = world[1].containers()
-    path = layout(world[1].member.settings).manifest
+    path = layout(world[1].member.settings).definition
     unit = f"### {path}\n[Service]\nExecStart=/usr/local/bin/etcd\n### /usr/local/bin/etcd\netcd Version: {on_disk}\n"
     runs = "" if on_disk == "3.5.30" else "etcd:3.5.30"  # the host shows it only if the program was replaced
     host(world, "master-1", containers=(replace(container, image=runs),), texts={path: unit})

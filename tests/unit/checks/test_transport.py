@@ -102,7 +102,7 @@ def test_peers_that_got_tls_since_the_inventory_was_written_are_not_called_plain
 def test_a_second_url_without_tls_counts_if_other_hosts_reach_it(url: str, *, is_reported: bool) -> None:
     world = deployed()
     observation = world.observe()
-    path = world.state.members[0].paths.manifest
+    path = world.state.members[0].paths.definition
     texts = observation.hosts["master-1"].texts
     texts[path] = texts[path].replace("--listen-client-urls=", f"--listen-client-urls={url},")
     messages = [finding.message.partition(":")[0] for finding in transport.check(evidence(world, observation))]

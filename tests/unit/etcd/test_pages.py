@@ -34,7 +34,7 @@ def read(keys: list[bytes], size: int) -> list[tuple[list[bytes], int]]:
 @given(st.sets(st.lists(PARTS, min_size=1, max_size=6).map(b"".join), max_size=60), st.sampled_from([1, PAGE_BYTES]))
 def test_every_key_is_read_once_and_in_order(keys: set[bytes], size: int) -> None:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(pages, "CROWD", 3)
+        patch.setattr(pages, "MAX_RANGE_KEYS", 3)
         assert [key for answer, _ in read(sorted(keys), size) for key in answer] == sorted(keys)
 
 

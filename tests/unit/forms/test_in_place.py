@@ -13,9 +13,9 @@ from nornir_etcd.etcd.flags import flag_faults, translate_flags
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import load_clusters
+from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.in_place import as_found, kept, newest_tag, reasons, replaced_by_packages
 from nornir_etcd.model.kubeadm_config import with_image_tag
-from nornir_etcd.model.manifest import command_flags
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation, Process
 from nornir_etcd.model.own_urls import lost_addresses
@@ -64,7 +64,7 @@ def member(text: str, **data: Any) -> MemberState:
     settings = as_found(one, text)
     state = MemberState.of(one, HostObservation("cp1"))
     found = MemberState(**{**vars(one), "settings": settings}, host=state.host)
-    found.host.texts[found.paths.manifest] = text
+    found.host.texts[found.paths.definition] = text
     return found
 
 

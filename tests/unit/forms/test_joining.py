@@ -10,8 +10,8 @@ import pytest
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.lab.clusters.kubespray import ENVIRONMENT, HOST_UNIT
 from nornir_etcd.model.cluster import load_clusters
+from nornir_etcd.model.definition import FirstStart, command_flags
 from nornir_etcd.model.host_paths import host_flags
-from nornir_etcd.model.manifest import FirstStart, command_flags
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.settings import HostVariables
@@ -60,7 +60,7 @@ def joined(data: dict[str, Any], text: str, start: FirstStart | None, *names: st
     ]
     (cluster,), _ = load_clusters(hosts)
     first, second = (MemberState.of(member, HostObservation(member.name)) for member in cluster.members)
-    first.host.texts[first.paths.manifest] = text
+    first.host.texts[first.paths.definition] = text
     if former:
         second.host.texts[second.paths.former] = former
     return expected_text(second, cluster, templates={}, trusted=None, first_start=start, members=(first, second))

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from nornir_etcd.model.cluster import load_clusters
+from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.host_paths import host_flags
-from nornir_etcd.model.manifest import command_flags
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.new_texts import in_expected_form
 from nornir_etcd.model.observation import HostObservation

@@ -12,7 +12,7 @@ import pytest
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.forms.systemd import PROGRAM
-from nornir_etcd.model.manifest import UNIT_TEMPLATE, command_flags, image_of, trusted_ca
+from nornir_etcd.model.definition import UNIT_TEMPLATE, command_flags, image_of, trusted_ca
 from nornir_etcd.model.paths import layout
 from nornir_etcd.texts import unit
 from nornir_etcd.workspace import templates

@@ -49,7 +49,7 @@ def test_an_archive_of_docker_save_is_read_with_its_layers_held_to_what_they_unp
     image = only(pack(tmp_path / "a.tar", saved_files(made)))
     (build,) = image.builds
     assert (image.names, build.platform, build.config, image.index) == ((NAME,), AMD, made.id, b"")
-    assert [build.blobs[one.digest].read() for one in build.manifest.layers] == made.layers
+    assert [build.blobs[one.digest].read() for one in build.image_manifest.layers] == made.layers
     layers = json.loads(build.raw)["layers"]
     assert [one["digest"] for one in layers] == [f"sha256:{sha(one)}" for one in made.layers]
     assert {one["mediaType"].endswith("+gzip") for one in layers} == {zipped}
@@ -91,7 +91,7 @@ def test_a_layer_that_is_a_link_to_another_is_that_other(tmp_path: Path) -> None
     del files[second]
     path = pack(tmp_path / "a.tar", files, {second: f"../{first}"})
     assert [
-        build.blobs[one.digest].read() for build in only(path).builds for one in build.manifest.layers
+        build.blobs[one.digest].read() for build in only(path).builds for one in build.image_manifest.layers
     ] == made.layers
 
 

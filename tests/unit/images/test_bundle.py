@@ -40,7 +40,7 @@ def test_it_is_the_same_image_under_the_name_of_the_inventory_in_both_forms(tmp_
         (image,) = images_in(path)
         assert (image.names, [build.config for build in image.builds]) == ((WANTED.tagged,), [made.id])
         assert [
-            build.blobs[one.digest].read() for build in image.builds for one in build.manifest.layers
+            build.blobs[one.digest].read() for build in image.builds for one in build.image_manifest.layers
         ] == made.layers
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.model.manifest import TEMPLATE
+from nornir_etcd.model.definition import TEMPLATE
 from nornir_etcd.workspace import templates
 from tests.unit.builders import make_cluster
 from tests.unit.rendered import render

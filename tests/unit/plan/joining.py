@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberList, MemberStatus
 from nornir_etcd.model.cluster import Cluster, load_clusters, quorum
+from nornir_etcd.model.definition import FirstStart, command_flags, image_of
 from nornir_etcd.model.ids import bootstrap_ids
-from nornir_etcd.model.manifest import FirstStart, command_flags, image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, DataDirectory, EndpointObservation
 from nornir_etcd.model.state import cluster_state

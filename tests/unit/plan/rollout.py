@@ -15,7 +15,7 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.planner import judge_upgrade, unfinished
-from nornir_etcd.plan.upgrade.rollback import undo_manifest
+from nornir_etcd.plan.upgrade.rollback import undo_definition
 from tests.refusal_lines import as_line, as_lines
 from tests.unit.builders import NOW, STARTING
 from tests.unit.commands import UPGRADE, desired_by
@@ -115,7 +115,7 @@ def carry_out(world: World, step: Step) -> None:
 
 def roll_back(world: World, host: str) -> End:
     """Put back a member that did not come up, where that is allowed."""
-    back = undo_manifest(world.state, world.expected, host)
+    back = undo_definition(world.state, world.expected, host)
     if isinstance(back, str):
         return End("failed", back)
     carry_out(world, back)

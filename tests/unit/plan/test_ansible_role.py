@@ -181,7 +181,7 @@ def test_what_is_not_the_roles_is_not_taken_for_it(text: str) -> None:
     world = deployed()
     member = world.state.member("master-1")
     assert not is_roles(member)
-    assert not is_roles(replace(member, host=replace(member.host, texts={member.paths.manifest: text})))
+    assert not is_roles(replace(member, host=replace(member.host, texts={member.paths.definition: text})))
     assert not is_roles(replace(member, host=replace(member.host, texts={})))
     assert world.plan().notes == ()
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.definition import command_flags
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_lines
 from tests.unit.builders import EMPTY, GUARD, World, deployed

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.model.apiserver import parse_apiserver
-from nornir_etcd.model.manifest import trusted_ca
+from nornir_etcd.model.definition import trusted_ca
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.pki.certificate import trust_anchors
 from nornir_etcd.plan.certificates.ca_rotation import Rotation

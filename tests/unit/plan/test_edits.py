@@ -10,7 +10,7 @@ import pytest
 
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.model.in_place import as_found, kept, reasons
-from nornir_etcd.model.member_state import UNASKED, MemberState
+from nornir_etcd.model.member_state import NOT_QUERIED, MemberState
 from nornir_etcd.model.observation import ClusterObservation, FileState, HostObservation, Process
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.model.uneditable import IN_TURN, Uneditable, by_hand
@@ -50,7 +50,7 @@ def found(*texts: str | None, flags: dict[str, str] | None = None, **data: Any) 
         )
         for each, text in pairs
     }
-    return cluster_state(cluster, ClusterObservation(0.0, observed, dict.fromkeys(observed, UNASKED)))
+    return cluster_state(cluster, ClusterObservation(0.0, observed, dict.fromkeys(observed, NOT_QUERIED)))
 
 
 def member(text: str, flags: dict[str, str] | None = None, **data: Any) -> MemberState:

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
-from nornir_etcd.model.manifest import FirstStart, command_flags
+from nornir_etcd.model.definition import FirstStart, command_flags
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.model.state import joining_start

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.observation import FileState, Listener
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment import moves

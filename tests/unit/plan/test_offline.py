@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from nornir_etcd.etcd.versions import parse_version
-from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.observation import FileState, Kubelet, Manifests
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.offline.base import StartReading, tools_of

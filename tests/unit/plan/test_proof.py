@@ -201,5 +201,5 @@ def test_a_start_without_a_time_is_not_older_than_the_manifest() -> None:
     world[1].former = "another manifest"
     host(world, "master-1", containers=(replace(world[1].containers()[0], created_ns=0, attempt=1),))
     member = cluster_state(world.cluster, world.seen).member("master-1")
-    assert (member.is_older_than_manifest, member.is_overdue) == (False, False)
+    assert (member.is_older_than_definition, member.is_overdue) == (False, False)
     assert "1970" not in found(world, "container.restarts").message

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.backups.manifest import BackedUpMember, File, Manifest
+from nornir_etcd.backups.manifest import BackedUpMember, BackupManifest, File
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.ids import bootstrap_ids
 from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState
@@ -29,7 +29,7 @@ API = ApiServerState(
 KEPT = FileState("file", 0o600, "0:0")
 ABSENT = FileState("absent")
 CREATED = NOW - timedelta(hours=5)
-MANIFEST = Manifest(
+MANIFEST = BackupManifest(
     cluster="example",
     cluster_id="1",
     created_at=CREATED,

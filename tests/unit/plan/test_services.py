@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from nornir_etcd.model.manifest import UNIT_TEMPLATE
+from nornir_etcd.model.definition import UNIT_TEMPLATE
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState, HostObservation
 from nornir_etcd.runtimes.container import Container

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import date, datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any
 
-from nornir_etcd.model.manifest import manifest_diff
+from nornir_etcd.model.definition import definition_diff
 from nornir_etcd.report.model import (
     CertificateReport,
     ClusterReport,
@@ -120,7 +120,7 @@ def bootstrap_steps(hosts: dict[str, str], **rest: Any) -> list[StepReport]:
     )
     never = "the member has never started"
     new = {
-        name: manifest_diff(None, f"apiVersion: v1\nkind: Pod\nmetadata:\n  name: etcd  # {name}\n", MANIFEST)
+        name: definition_diff(None, f"apiVersion: v1\nkind: Pod\nmetadata:\n  name: etcd  # {name}\n", MANIFEST)
         for name in hosts
     }
     return [
@@ -170,7 +170,7 @@ def dry_run() -> Report:
             margin="2 of 3 voters stay, quorum 2: survives 0 more failures",
             status=StepStatus.PLANNED,
             seconds=0.0,
-            diff=manifest_diff(before, after, MANIFEST),
+            diff=definition_diff(before, after, MANIFEST),
         )
         for name in ("master-2", "master-3", "master-1")
     ]

@@ -17,7 +17,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.model.manifest import manifest_diff
+from nornir_etcd.model.definition import definition_diff
 from nornir_etcd.report import figures
 from nornir_etcd.report.attributes import CRITICAL_DAYS, QUOTA_PERCENT, RENEW_DAYS, attributes, days_tone
 from nornir_etcd.report.html import LEAST_WIDTH, draw_in_notebooks, timeline, to_html
@@ -428,7 +428,7 @@ def test_a_cluster_has_the_colour_of_its_worst_finding(
 
 
 def test_the_headers_of_a_diff_are_quiet_and_its_lines_are_not() -> None:
-    diff = manifest_diff("-- a\nb\n", "++ a\nb\n", "/etc/x")
+    diff = definition_diff("-- a\nb\n", "++ a\nb\n", "/etc/x")
     found = samples.finding("a.a", Severity.WARNING, "x", "m").model_copy(update={"evidence": {"diff": diff}})
     assert re.findall("<(small|del|ins)>(.*?)</", found._repr_html_()) == [
         ("small", "--- /etc/x"),

@@ -56,7 +56,7 @@ def test_a_store_that_hangs_ends_no_run_and_a_folder_of_another_user_is_not_ours
         answers.wait(20)
         raise BackupError("too late")
 
-    monkeypatch.setattr(backup_ages, "PATIENCE", 0.01)
+    monkeypatch.setattr(backup_ages, "STORE_WAIT_SECONDS", 0.01)
     monkeypatch.setattr(backup_ages, "backup_store", hang)
     found = reading(cluster)()
     assert isinstance(found, Unknown)
@@ -68,7 +68,7 @@ def test_a_store_that_hangs_ends_no_run_and_a_folder_of_another_user_is_not_ours
 
         return store_of
 
-    monkeypatch.setattr(backup_ages, "PATIENCE", 20)
+    monkeypatch.setattr(backup_ages, "STORE_WAIT_SECONDS", 20)
     monkeypatch.setattr(backup_ages, "backup_store", refused(PermissionError()))
     assert reading(cluster)() is None
     monkeypatch.setattr(backup_ages, "backup_store", refused(TimeoutError()))

@@ -10,7 +10,7 @@ import pytest
 from nornir_jinja2.plugins.tasks import template_string
 
 from nornir_etcd import WholeInventory, deploy, verify
-from nornir_etcd.model.manifest import TEMPLATE, UNIT_TEMPLATE
+from nornir_etcd.model.definition import TEMPLATE, UNIT_TEMPLATE
 from nornir_etcd.rendering import template
 from nornir_etcd.run import workers
 from nornir_etcd.run.inventory import clusters_in

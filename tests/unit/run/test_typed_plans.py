@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from nornir_etcd.backups.manifest import Manifest
+    from nornir_etcd.backups.manifest import BackupManifest
     from nornir_etcd.report.model import ClusterReport, Report
 
 
@@ -55,7 +55,7 @@ def restores(report: ClusterReport, name: str) -> bool:
     return any(name in step.reason for step in report.plan)
 
 
-def stored(folder: Path, hours: int) -> Manifest:
+def stored(folder: Path, hours: int) -> BackupManifest:
     manifest = samples.manifest(hours, cluster="example")
     return save_archive(FolderStore(folder / "backups"), manifest, samples.sources(SNAPSHOT), ())
 

@@ -27,7 +27,7 @@ from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
 from nornir_etcd.plan.step import Step
 from nornir_etcd.plan.upgrade.rehearsal import Rehearsal
-from nornir_etcd.plan.upgrade.rollback import undo_manifest
+from nornir_etcd.plan.upgrade.rollback import undo_definition
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import Severity, StepStatus
 from nornir_etcd.run import changes, one_cluster, outcome, reading, situation
@@ -101,7 +101,7 @@ class Ground:
             move_leader_first(name, state.healthy),
         ]
         if action == "roll-back-member":
-            known = [undo_manifest(self.world.state, self.world.expected, name)]  # type: ignore[list-item]  # else the test fails
+            known = [undo_definition(self.world.state, self.world.expected, name)]  # type: ignore[list-item]  # else the test fails
         self.world.carry_out_step(next(step for step in known if (step.host, step.action) == (name, action)))
         self.after.get(key, lambda: None)()
         if not self.world.nodes[name].up:
@@ -351,7 +351,7 @@ def test_a_long_path_advances_one_stage_per_run(monkeypatch: pytest.MonkeyPatch)
     world = deployed(etcd_version="3.4.35-0")
     found = look(monkeypatch, world, {"etcd_version": "3.6.14-0"})
     assert [member.settings.etcd_version for member in found.cluster.members] == ["3.5.36-0"] * 3
-    assert all("ikubeops/etcd:3.5.36-0" in text for text in found.desired.manifests.values())
+    assert all("ikubeops/etcd:3.5.36-0" in text for text in found.desired.definitions.values())
     assert found.notes == ("stage 1 of 2: 3.4.35 -> 3.5.36 -> 3.6.14; run the same command again for the next one",)
     assert reading.read_again(UPGRADE, found, deep=True).notes == found.notes, (
         "the second look, with the locks, is at the stage"

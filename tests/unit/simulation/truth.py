@@ -25,7 +25,7 @@ from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.cluster import quorum
-from nornir_etcd.model.manifest import image_of
+from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
@@ -156,7 +156,7 @@ class Truth(World):
                 past = endpoint.members._replace(members=endpoint.members.members[:-1])
                 endpoint = endpoint._replace(members=past)
             if node.name in self.touched:
-                path = layout(node.member.settings).manifest
+                path = layout(node.member.settings).definition
                 host.files[path] = host.files[path]._replace(mtime=NOW.timestamp() - node.container_age + 3600.0)  # type: ignore[index]
             host = replace(host, has_address=not self.is_one(node, view.moved))
             if self.is_one(node, view.no_ssh):

@@ -38,7 +38,7 @@ class Kubeadm(Tree):
         """Leave what kubeadm leaves."""
         for name in (*CERTIFICATES, *KEYS):
             self.write(f"{self.paths.ca_dir}/{name}", f"content of {name}\n".encode(), 0o600 if name in KEYS else 0o644)
-        self.write(self.paths.manifest, b"kind: Pod\n", 0o600)
+        self.write(self.paths.definition, b"kind: Pod\n", 0o600)
 
 
 @pytest.mark.parametrize("shell", SHELLS)
@@ -54,7 +54,7 @@ def test_certificates_are_read_and_of_keys_the_state_alone(shell: str, tmp_path:
     folder = paths.ca_dir
     assert seen.texts == {
         **{f"{folder}/{name}": f"content of {name}\n" for name in CERTIFICATES},
-        paths.manifest: "kind: Pod\n",
+        paths.definition: "kind: Pod\n",
     }
     assert set(seen.files) == set(paths.observed)
     assert {path: seen.files[path].mode for path in paths.keys} == {f"{folder}/{name}": 0o600 for name in KEYS}

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd.model.observation import ClockOffset, HostDetails, Listener, Volume
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput
-from nornir_etcd.observe.scripts.listeners import parse_listeners, still_there
+from nornir_etcd.observe.scripts.listeners import parse_listeners, without_ended_etcd
 from nornir_etcd.observe.scripts.preflight import clock_offset, parse_host_details
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.unknown import Unknown
@@ -100,8 +100,8 @@ def test_who_listens_is_read_with_its_container() -> None:
         Listener(2380, "0.0.0.0", 13, "my nc", " 0::/", 1000),  # noqa: S104 - what is read
         Listener(2381, "::1"),
     )
-    assert still_there(found, "/proc/12/comm:etcd\n") == found
-    assert still_there(found, "/proc/14/comm:etcd\n") == found[1:], "an etcd that has ended listens no longer"
+    assert without_ended_etcd(found, "/proc/12/comm:etcd\n") == found
+    assert without_ended_etcd(found, "/proc/14/comm:etcd\n") == found[1:], "an etcd that has ended listens no longer"
 
 
 def test_a_socket_whose_process_has_ended_meanwhile_is_left_out() -> None:

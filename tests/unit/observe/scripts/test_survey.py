@@ -93,7 +93,7 @@ class Tree:
         for path, target in paths.links.items():
             self.link(path, target)
         self.write(paths.ca, b"content of ca.pem\n")
-        self.write(paths.manifest, b"kind: Pod\n\n", 0o600)
+        self.write(paths.definition, b"kind: Pod\n\n", 0o600)
         self.write(f"{paths.guard}/wal/0000000000000000-0000000000000000.wal", wal(NODE_ID, CLUSTER_ID) + bytes(65536))
         (Path(paths.guard) / "snap").mkdir()
 
@@ -203,7 +203,7 @@ def test_a_deployed_host_is_read_whole(shell: str, tree: Tree) -> None:
     assert seen.files[f"{paths.etcd}/..data"].target == "..20261122"
     folder = seen.files[paths.etcd]
     assert (folder.kind, folder.mode, folder.sha256) == ("directory", 0o700, "")
-    manifest = seen.files[paths.manifest]
+    manifest = seen.files[paths.definition]
     assert (manifest.kind, manifest.mode) == ("file", 0o600)
     assert abs(seen.clock - manifest.mtime) < 60
     assert seen.texts == {
@@ -211,7 +211,7 @@ def test_a_deployed_host_is_read_whole(shell: str, tree: Tree) -> None:
         f"{paths.etcd}/etcd.pem": "content of etcd.pem\n",
         f"{paths.etcd}/ca.pem": "content of ca.pem\n",
         f"{paths.ca_dir}/etcd.pem": "content of etcd.pem\n",
-        paths.manifest: "kind: Pod\n\n",
+        paths.definition: "kind: Pod\n\n",
     }
     assert seen.data == DataDirectory("member", NODE_ID, CLUSTER_ID, ("member",))
     assert seen.container is not None
@@ -358,7 +358,7 @@ def invented_nothing(seen: HostObservation, whole: HostObservation) -> None:
 def test_a_file_that_could_not_be_read_is_not_taken_for_an_empty_one() -> None:
     usual = {"uid": (0, "0\n", ""), "clock": (0, "1\n", ""), "images": (0, "{}", "")}
     failed = {
-        f"text:{PATHS.manifest}": (1, "", f"cat: {PATHS.manifest}: Input/output error"),
+        f"text:{PATHS.definition}": (1, "", f"cat: {PATHS.definition}: Input/output error"),
         f"text:{PATHS.ca}": (0, "", ""),
     }
     assert Survey(PATHS, CONTAINERD, TOKEN).parse("h", answer(usual | failed)).texts == {PATHS.ca: ""}
@@ -409,20 +409,20 @@ HOSTILE = (
 @pytest.mark.parametrize("shell", SHELLS)
 def test_the_content_of_a_file_is_read_byte_for_byte_and_never_obeyed(shell: str, text: str, tree: Tree) -> None:
     tree.shell = shell
-    tree.write(tree.paths.manifest, text.encode())
+    tree.write(tree.paths.definition, text.encode())
     seen = tree.survey()
     assert seen.error is None
-    assert seen.texts[tree.paths.manifest] == text
+    assert seen.texts[tree.paths.definition] == text
 
 
 @settings(examples(25), suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(content=st.binary(max_size=300))
 def test_any_bytes_in_a_file_are_read_and_leave_the_rest_alone(content: bytes, tree: Tree) -> None:
-    tree.write(tree.paths.manifest, content)
+    tree.write(tree.paths.definition, content)
     seen = tree.survey()
     assert seen.error is None
-    assert seen.texts[tree.paths.manifest] == content.decode(errors="replace")
-    assert seen.files[tree.paths.manifest].sha256 == hashlib.sha256(content).hexdigest()
+    assert seen.texts[tree.paths.definition] == content.decode(errors="replace")
+    assert seen.files[tree.paths.definition].sha256 == hashlib.sha256(content).hexdigest()
     assert seen.data == DataDirectory("absent")
 
 

@@ -57,9 +57,9 @@ class Host:
         flag = f"--initial-advertise-peer-urls={self.advertised}"
         files = {paths.etcd: FileState("directory" if self.holds else "absent")}
         if self.stopped or self.advertised:
-            files[paths.manifest] = FileState("absent" if self.stopped else "file")
+            files[paths.definition] = FileState("absent" if self.stopped else "file")
         text = f"kind: Pod\nspec: {{containers: [{{name: etcd, args: ['{flag}']}}]}}"
-        texts = {paths.manifest: text} if self.advertised and not self.stopped else {}
+        texts = {paths.definition: text} if self.advertised and not self.stopped else {}
         containers = () if self.idle else NOT_READ
         host = HostObservation(self.name, files=files, texts=texts, data=self.data, containers=containers)
         return MemberState(self.name, urlsplit(self.peer_url).hostname or "", member.settings, host=host)

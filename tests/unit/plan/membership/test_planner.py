@@ -317,7 +317,7 @@ def test_who_owns_data_that_are_moved_away_does_not_matter() -> None:
     observation = world.observe()
     hosts = {name: replace(host, data_owners=frozenset({995})) for name, host in observation.hosts.items()}
     strict = {name: text.replace("add:\n", "drop:\n") for name, text in world.expected.items()}
-    wanted = expected(world)._replace(manifests=strict)
+    wanted = expected(world)._replace(definitions=strict)
     assert not plan_of(MEMBERS, wanted, replace(observation, hosts=hosts), world.store).refusals
 
 

@@ -15,8 +15,8 @@ from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.etcd.urls import host_in, normal_host, normal_url
 from nornir_etcd.model.cluster import Member, load_clusters
+from nornir_etcd.model.definition import advertised_address, command_flags
 from nornir_etcd.model.ids import cluster_id, member_id
-from nornir_etcd.model.manifest import advertised_address, command_flags
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory, FileState, HostObservation
 from nornir_etcd.model.own_urls import is_cut_off, peer_urls_in, url_flags
@@ -95,7 +95,7 @@ def host(shape: Shape, number: int, *, has: str = "manifest data", address: str 
         "data": DataDirectory("member", number, CLUSTER_ID) if "data" in has else DataDirectory("absent"),
     }
     member = MemberState.of(cluster.members[0], HostObservation(f"node{number}", **(observed | values)))
-    for name, path in (("manifest", member.paths.manifest), ("former", member.paths.former)):
+    for name, path in (("manifest", member.paths.definition), ("former", member.paths.former)):
         member.host.files[path] = FileState("file" if name in has else "absent")
         if name in has:
             member.host.texts[path] = pod(shape, number)
@@ -122,8 +122,8 @@ def test_a_healthy_member_needs_no_change_by_whichever_address_it_is_known(shape
         member = host(shape, 11, address=address)
         found = differences(member, entry(shape, 11))
         assert (found.changes, found.refusals, found.notes) == ([], [], [])
-        assert text_of(member) == member.manifest
-        assert advertised_address(member.manifest or "", address) == address
+        assert text_of(member) == member.definition
+        assert advertised_address(member.definition or "", address) == address
 
 
 @every_shape

@@ -71,10 +71,10 @@ def test_a_service_may_have_run_a_newer_release_whose_programs_are_still_there(
 ) -> None:
     (cluster,), _ = load_clusters([HostVariables("node1", "192.0.2.11", (("data", SERVICE),))])
     (member,) = cluster.members
-    text = f"### {layout(member.settings).manifest}\n### /usr/local/bin/etcd\netcd Version: 3.5.16\n"
+    text = f"### {layout(member.settings).definition}\n### /usr/local/bin/etcd\netcd Version: 3.5.16\n"
     host = HostObservation(
         "node1",
-        texts={layout(member.settings).manifest: text},
+        texts={layout(member.settings).definition: text},
         images=dict.fromkeys((f"etcd:{tag}" for tag in images), "5eed"),
     )
     assert former_release(MemberState.of(member, host)) == expected
@@ -172,7 +172,7 @@ def test_a_manifest_that_cannot_be_read_leaves_the_flags_unknown() -> None:
     world[1].manifest = "kind: Deployment"
     world[2].manifest = None
     world[3].error = DARK
-    path = layout(world[1].member.settings).manifest
+    path = layout(world[1].member.settings).definition
     assert told(world).present_flags == {
         "master-1": Unknown(f"{path}: expected the manifest of a Pod, found something else"),
         "master-2": Unknown(f"{path}: not there, or not readable"),

@@ -15,7 +15,7 @@ from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment.releases import downgrade_refusal, tag_of
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.planner import FRESH, judge_upgrade
-from nornir_etcd.plan.upgrade.rollback import by_hand, undo_manifest
+from nornir_etcd.plan.upgrade.rollback import by_hand, undo_definition
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.refusal_lines import as_line, as_lines
@@ -413,7 +413,7 @@ def test_a_hand_edited_manifest_of_a_member_that_runs_the_expected_image_is_left
 def test_a_member_without_a_manifest_is_refused() -> None:
     world = upgrading()
     world[1].manifest = None
-    path = layout(world[1].member.settings).manifest
+    path = layout(world[1].member.settings).definition
     assert (
         f"master-1: {path}: expected the manifest of the member that runs, found none; run `nornir-etcd deploy` first"
         in refused(world)
@@ -575,7 +575,7 @@ def failed(size: int = 3, number: int = 1, old: str = OLD, new: str = NEW, done_
 
 
 def back(world: World, number: int = 1) -> Step | str:
-    return undo_manifest(
+    return undo_definition(
         cluster_state(world.cluster, world.seen or world.observe()), world.expected, f"master-{number}"
     )
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.model.manifest import image_of
+from nornir_etcd.model.definition import image_of
 from nornir_etcd.plan.step import Plan
 from tests.effort import examples
 from tests.refusal_lines import as_lines

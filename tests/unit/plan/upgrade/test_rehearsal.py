@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nornir_etcd.etcd.versions import Version
-from nornir_etcd.model.manifest import command_flags
+from nornir_etcd.model.definition import command_flags
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.upgrade.rehearsal import Rehearsal, flags_for_copy
 from nornir_etcd.texts.unit import joined

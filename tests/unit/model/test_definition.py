@@ -15,12 +15,12 @@ from hypothesis import strategies as st
 from nornir_etcd.etcd.flags import OWN_FLAGS
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster, Member
-from nornir_etcd.model.manifest import (
+from nornir_etcd.model.definition import (
     TEMPLATE,
     FirstStart,
     command_flags,
+    definition_diff,
     first_start_of,
-    manifest_diff,
 )
 from nornir_etcd.settings import HostVariables, load_settings
 from nornir_etcd.workspace import templates
@@ -372,11 +372,11 @@ def test_a_diff_shows_a_new_file_a_changed_setting_and_nothing() -> None:
     old = text_of(cluster())
     new = text_of(cluster(etcd_snapshot_count=5000))
     path = "/etc/kubernetes/manifests/etcd.yaml"
-    assert manifest_diff(old, old, path) == ""
-    changed = manifest_diff(old, new, path)
+    assert definition_diff(old, old, path) == ""
+    changed = definition_diff(old, new, path)
     assert '-    - "--snapshot-count=10000"\n+    - "--snapshot-count=5000"\n' in changed
-    assert manifest_diff(None, new, path).startswith(f"--- /dev/null\n+++ {path}\n@@ -0,0 ")
-    assert manifest_diff(old.rstrip(), old, path)
+    assert definition_diff(None, new, path).startswith(f"--- /dev/null\n+++ {path}\n@@ -0,0 ")
+    assert definition_diff(old.rstrip(), old, path)
 
 
 def test_a_workspaces_template_wins_over_the_shipped_one(tmp_path: Path) -> None:
@@ -389,7 +389,7 @@ def test_a_workspaces_template_wins_over_the_shipped_one(tmp_path: Path) -> None
 def test_a_diff_never_shows_a_password() -> None:
     unit = "### /etc/systemd/system/etcd.service\nExecStart=/usr/local/bin/etcd\n"
     old, new = (f"{unit}### /etc/etcd.env\nETCDCTL_PASSWORD=hidden\nETCD_SNAPSHOT_COUNT={count}\n" for count in (1, 2))
-    found = manifest_diff(old, new, "/etc/systemd/system/etcd.service")
+    found = definition_diff(old, new, "/etc/systemd/system/etcd.service")
     assert "-ETCD_SNAPSHOT_COUNT=1\n+ETCD_SNAPSHOT_COUNT=2\n" in found
     assert "ETCDCTL_PASSWORD=***" in found
     assert "hidden" not in found

@@ -1,4 +1,7 @@
-"""Reads and compares the text that starts a member, in any form, and has its template's variables. Pure: no I/O."""
+"""Reads and compares definitions, and has the variables of their templates. Pure: no I/O.
+
+A member's definition is the text that starts it, in any form: the manifest of a static Pod, or a service's unit.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +66,7 @@ def template_variables(
     """Return the template's variables.
 
     Args:
-        member: the member that the manifest is for.
+        member: the member that the definition is for.
         cluster: its cluster.
         trusted: PEM of the CAs that the member trusts, as stored on its host; None if there is none yet.
         first_start: values for the first start; if None, those for a new cluster from the inventory.
@@ -98,56 +101,56 @@ def fingerprint(trusted: bytes | None) -> str:
 
 
 @lru_cache(maxsize=256)
-def trusted_ca(manifest: str) -> str:
-    """Return the fingerprint of the CAs in a member's manifest; empty if it has none."""
-    return reader_of(manifest).trusted_ca(manifest)
+def trusted_ca(definition: str) -> str:
+    """Return the fingerprint of the CAs in a member's definition; empty if it has none."""
+    return reader_of(definition).trusted_ca(definition)
 
 
-def without_ca_fingerprint(manifest: str) -> str:
-    """Return a manifest without the fingerprint of its CAs, for comparison with another manifest."""
-    return "\n".join(line for line in manifest.splitlines() if not _is_trusted_ca(line))
+def without_ca_fingerprint(definition: str) -> str:
+    """Return a definition without the fingerprint of its CAs, for comparison with another definition."""
+    return "\n".join(line for line in definition.splitlines() if not _is_trusted_ca(line))
 
 
 def _is_trusted_ca(line: str) -> bool:
     return line.strip().startswith((f"{static_pod.TRUSTED_CA}:", f"{systemd.TRUSTED_CA}="))
 
 
-def command_flags(manifest: str) -> dict[str, str]:
+def command_flags(definition: str) -> dict[str, str]:
     """Return the flags of etcd in the manifest of its static Pod or in the unit of its service, by name without dashes.
 
     Raises:
         ValueError: it is neither, or does not show them (`texts.arguments.Hidden`); the message has one line.
     """
-    return reader_of(manifest).flags(manifest)
+    return reader_of(definition).flags(definition)
 
 
-def hidden_by(manifest: str) -> str:
+def hidden_by(definition: str) -> str:
     """Return why a valid text does not show the flags of etcd, such as a script in between; otherwise empty."""
     try:
-        command_flags(manifest)
+        command_flags(definition)
     except ValueError as error:
         return str(error) if isinstance(error, Hidden) else ""
     return ""
 
 
-def advertised_address(manifest: str, preferred: str = "") -> str:
-    """Return the address for clients in a member's manifest: `preferred` if it has it; empty if there is none."""
+def advertised_address(definition: str, preferred: str = "") -> str:
+    """Return the address for clients in a member's definition: `preferred` if it has it; empty if there is none."""
     with suppress(ValueError):
-        addresses = [host_in(url) for url in urls_in(command_flags(manifest).get("advertise-client-urls", ""))]
+        addresses = [host_in(url) for url in urls_in(command_flags(definition).get("advertise-client-urls", ""))]
         return preferred if preferred in addresses else next(iter(addresses), "")
     return ""
 
 
-def first_start_of(manifest: str, member: Member) -> FirstStart | None:
-    """Return the values for a member's first start from a manifest; None if they are not for this member.
+def first_start_of(definition: str, member: Member) -> FirstStart | None:
+    """Return the values for a member's first start from a definition; None if they are not for this member.
 
     Args:
-        manifest: the manifest's text.
+        definition: the definition's text.
         member: the expected member. --initial-cluster must contain its name with its peer URL (VerifyBootstrap in
             etcd's server/config/config.go).
     """
     try:
-        flags = command_flags(manifest)
+        flags = command_flags(definition)
     except ValueError:
         return None
     initial_cluster = flags.get("initial-cluster", "")
@@ -159,12 +162,12 @@ def first_start_of(manifest: str, member: Member) -> FirstStart | None:
     return FirstStart(initial_cluster, joining=state == "existing")
 
 
-def image_of(manifest: str) -> str:
-    """Return the image of a manifest's etcd container; empty if it cannot be read.
+def image_of(definition: str) -> str:
+    """Return the image of a definition's etcd container; empty if it cannot be read.
 
     For a service that others have made, it only has the release as its tag.
     """
-    return reader_of(manifest).image(manifest)
+    return reader_of(definition).image(definition)
 
 
 def starts_alike(present: str, expected: str) -> bool:
@@ -180,12 +183,12 @@ def starts_alike(present: str, expected: str) -> bool:
 
 
 def restart_diff(old: str | None, new: str, path: str) -> str:
-    """Return `manifest_diff`, but only if the new text restarts the member; otherwise empty."""
-    return "" if old is not None and starts_alike(old, new) else manifest_diff(old, new, path)
+    """Return `definition_diff`, but only if the new text restarts the member; otherwise empty."""
+    return "" if old is not None and starts_alike(old, new) else definition_diff(old, new, path)
 
 
-def manifest_diff(old: str | None, new: str, path: str) -> str:
-    """Return the unified diff between a host's manifest and the expected one; empty if they match.
+def definition_diff(old: str | None, new: str, path: str) -> str:
+    """Return the unified diff between a host's definition and the expected one; empty if they match.
 
     For a service, each of its files has its own diff.
 
@@ -233,14 +236,14 @@ def _listen_urls(address: str) -> tuple[str, str]:
     return ",".join(clients), f"https://{host}:{PEER_PORT}"
 
 
-def require_safeguards(manifest: str, member: Member, trusted: bytes | None) -> None:
+def require_safeguards(definition: str, member: Member, trusted: bytes | None) -> None:
     """Reject a text if the user's own template has removed a safeguard: see `Form.missing_safeguard`.
 
     Raises:
         InventoryError: one is missing, or the text does not start etcd.
     """
     try:
-        missing = member.form.missing_safeguard(manifest, fingerprint(trusted))
+        missing = member.form.missing_safeguard(definition, fingerprint(trusted))
     except ValueError as error:
         missing = str(error)
     if missing:
