@@ -453,7 +453,9 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
     monkeypatch.setattr(reading, "observe", ground.observe)
     monkeypatch.setattr(reading, "observe_handshakes", lambda *given: given[-1])
     monkeypatch.setattr(situation, "named_ca", lambda *_: None)
-    monkeypatch.setattr(changes, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks({}, ("a note",))))
+    monkeypatch.setattr(
+        changes, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks(hosts={}, etcd=None, notes=("a note",)))
+    )
     monkeypatch.setitem(steps.FUNCTIONS, Action.SAVE_BACKUP, lambda task, **_: Result(task.host, result=saved))
 
     def run(**expected: Any) -> ClusterReport:
