@@ -478,7 +478,7 @@ def test_a_run_observes_and_plans_again_with_the_locks_then_applies_and_verifies
 ) -> None:
     events: list[Event] = []
     report = run_whole(events=events.append)
-    assert (report.outcome, as_lines(report.refusals), report.notes[0]) == ("changed", [], "a note")
+    assert (report.outcome, report.refusals, report.notes[0]) == ("changed", [], "a note")
     assert [step.id for step in report.plan if step.action == "upgrade-member"] == [
         f"master-{number}/upgrade-member" for number in (1, 3, 2)
     ]
