@@ -453,7 +453,9 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
     monkeypatch.setattr(reading, "observe", ground.observe)
     monkeypatch.setattr(reading, "observe_handshakes", lambda *given: given[-1])
     monkeypatch.setattr(situation, "named_ca", lambda *_: None)
-    monkeypatch.setattr(changes, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks({}, ("a note",))))
+    monkeypatch.setattr(
+        changes, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks(hosts={}, etcd=None, notes=("a note",)))
+    )
     monkeypatch.setitem(steps.FUNCTIONS, Action.SAVE_BACKUP, lambda task, **_: Result(task.host, result=saved))
 
     def run(**expected: Any) -> ClusterReport:
@@ -476,7 +478,7 @@ def test_a_run_observes_and_plans_again_with_the_locks_then_applies_and_verifies
 ) -> None:
     events: list[Event] = []
     report = run_whole(events=events.append)
-    assert (report.outcome, as_lines(report.refusals), report.notes[0]) == ("changed", [], "a note")
+    assert (report.outcome, report.refusals, report.notes[0]) == ("changed", [], "a note")
     assert [step.id for step in report.plan if step.action == "upgrade-member"] == [
         f"master-{number}/upgrade-member" for number in (1, 3, 2)
     ]
