@@ -29,7 +29,8 @@ def with_config(report: Report, config: Path) -> Report:
 
 
 def _with_option(part: _Part, option: str) -> _Part:
-    return part.model_copy(update={name: _completed(getattr(part, name), option) for name in ADVISING[type(part)]})
+    names = next(names for kind, names in ADVISING.items() if isinstance(part, kind))
+    return part.model_copy(update={name: _completed(getattr(part, name), option) for name in names})
 
 
 def _completed(value: str | Part | list[Any] | None, option: str) -> object:

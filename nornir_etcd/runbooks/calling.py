@@ -93,7 +93,7 @@ def with_arguments(
         if nornir and hasattr(nornir[0], "nornir"):
             return _no_task(nornir[0], function.__name__)
         report = function(*nornir, **converted_arguments(function, arguments, own))
-        from nornir_etcd.runbooks.printable import printable
+        from nornir_etcd.run.printable import printable
 
         return printable(report)
 

@@ -16,7 +16,7 @@ from nornir_etcd import load_workspace, verify
 from nornir_etcd.context.spelling import spelled_as_options
 from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import InventoryError, argument
-from nornir_etcd.run import look
+from nornir_etcd.run import reading
 from nornir_etcd.run.isolation import isolated
 from nornir_etcd.workspace import lay_out
 from tests.unit.builders import deployed
@@ -105,7 +105,7 @@ def test_the_thread_of_a_cluster_has_the_spelling_of_the_command(
     has_own_pool: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(look, "observe", lambda *_, **__: deployed().observe())
+    monkeypatch.setattr(reading, "observe", lambda *_, **__: deployed().observe())
     monkeypatch.setattr("nornir_etcd.run.all_clusters.check_access", lambda *_, **__: None)
 
     def notes(executor: Any) -> str:

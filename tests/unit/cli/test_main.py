@@ -405,7 +405,8 @@ def test_verify_loads_nothing_that_only_changes_or_other_commands_need(workspace
 def test_help_names_every_runbook(tmp_path: Path) -> None:
     done = run(PROGRAM, "--help", cwd=tmp_path)
     assert (done.code, done.err) == (0, "")
-    assert {path.stem for path in RUNBOOKS.glob("*.py")} <= set(done.out.split())
+    examples = {"patch", "kernels"}  # of users' own runbooks
+    assert {path.stem for path in RUNBOOKS.glob("*.py")} - examples <= set(done.out.split())
 
 
 def test_the_lab_has_its_own_help(tmp_path: Path) -> None:

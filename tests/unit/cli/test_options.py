@@ -14,7 +14,7 @@ from nornir.core.inventory import Defaults, Group, Groups, Host, Hosts, Inventor
 from nornir_etcd import runbooks
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.options import CommonOptions, arguments_for, check_command_options
-from nornir_etcd.cli.parameters import ALSO, NEEDS, offered
+from nornir_etcd.cli.parameters import ALSO, FOR_JOBS, JOBS, NEEDS, offered
 from nornir_etcd.cli.progress import ProgressProcessor
 from nornir_etcd.exceptions import InventoryError
 
@@ -177,7 +177,8 @@ def test_a_runbook_offers_every_option_that_applies_to_it_and_no_other(nr: Norni
     shown = {option.name: option.default.default for option in offered(runbook) if not option.default.hidden}
     no_options = {"ask", "offer", "executor", "results", *(() if name == "usage" else ["last"])}
     assert set(shown) - set(CommonOptions._fields) == keywords - no_options
-    session = {option for option in shown if option in CommonOptions._fields and (name, option) not in ALSO}
+    also = {*ALSO, *((job, option) for job in JOBS for option in FOR_JOBS)}
+    session = {option for option in shown if option in CommonOptions._fields and (name, option) not in also}
     assert session == {option for option in CommonOptions._fields if NEEDS.get(option, "events") in keywords}
     values = {option: shown.get(option) for option in keywords - {"ask", "offer", "last"}}
     assert set(given(nr, runbook=runbook, session=CommonOptions(only_changes=Path("none.json")), **values)) == keywords

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import re
 import shutil
 from datetime import timedelta
@@ -18,6 +17,7 @@ from nornir_etcd.report.document import from_json
 from nornir_etcd.report.model import BackupReport, ClusterReport, Outcome, Report
 from nornir_etcd.report.prometheus import VERIFICATIONS, to_prometheus
 from tests.public import commands
+from tests.unit.commands import command_of
 from tests.unit.program import ROOT
 from tests.unit.report import samples
 from tests.unit.report.test_prometheus import full, names, parsed
@@ -52,8 +52,8 @@ def series_in(path: Path) -> set[object]:
 
 
 def test_each_command_reports_under_its_own_name() -> None:
-    sources = (inspect.getsource(getattr(runbooks, name)) for name in runbooks.__all__)
-    assert sorted(name for source in sources for name in re.findall(r'Runbook\(\s*"(.+?)"', source)) == sorted(COMMANDS)
+    names = [command_of(name).name for name in runbooks.__all__ if name != "usage"]
+    assert sorted([*names, "usage"]) == sorted(COMMANDS)
 
 
 @pytest.mark.parametrize("first", WRITERS)

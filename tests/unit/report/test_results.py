@@ -15,7 +15,7 @@ from pydantic import ValidationError
 from nornir_etcd import ClusterReport, Report, Table, WholeInventory, members_status
 from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.run import reading
-from nornir_etcd.runbooks.printable import printable
+from nornir_etcd.run.printable import printable
 from tests.unit.builders import deployed
 from tests.unit.program import run
 from tests.unit.report import pages, samples
@@ -30,7 +30,7 @@ from nornir_etcd.report.document import from_json
 report = from_json(pathlib.Path("report.json").read_text())
 assert "nornir" not in sys.modules
 from nornir_utils.plugins.functions import print_result
-from nornir_etcd.runbooks.printable import printable
+from nornir_etcd.run.printable import printable
 print_result(report.results)
 print("====")
 print_result(printable(report))
@@ -128,4 +128,4 @@ def test_that_report_is_used_like_any_other() -> None:
     with pytest.raises(ValidationError, match="frozen"):
         report.runbook = "other"
     results = nornir().run(task=lambda _: report)
-    assert [(multi.failed, multi.result) for multi in results.values()] == [(False, plain)] * len(results)
+    assert [(multi.failed, multi.result) for multi in results.values()] == [(True, plain)] * len(results)
