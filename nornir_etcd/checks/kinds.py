@@ -170,6 +170,7 @@ class Check:
     evidence: Mapping[str, object] = field(default_factory=dict)  # of its findings
     doubts: list[Unknown] = field(default_factory=list)  # unknown values: with any, the answer is not ok
     plural_verb: str = ""  # of its findings
+    measure: str = ""  # of its findings
 
     @property
     def state(self) -> ClusterState:
@@ -187,10 +188,18 @@ class Check:
         """
         return replace(self, plural_verb=verb)
 
+    def measuring(self, measure: str) -> Check:
+        """Return this check for a message with figures. Reports show members with the same measure in one line."""
+        return replace(self, measure=measure)
+
     def ok(self, message: str, /, **evidence: object) -> Finding:
         """There is no problem. If something could not be read, the answer is unknown."""
         check = self.showing(**evidence)
-        return check.plural("").unknown(self.doubts[0]) if self.doubts else check.finding(Severity.OK, message)
+        return (
+            check.plural("").measuring("").unknown(self.doubts[0])
+            if self.doubts
+            else check.finding(Severity.OK, message)
+        )
 
     def advice(self, message: str, remedy: str, /, **evidence: object) -> Finding:
         """There is no problem, but something could be better."""
@@ -206,7 +215,8 @@ class Check:
 
     def at_most(self, limit: str, message: str, remedy: str, *, exceeded: bool) -> Finding:
         """Compare a measured value with its limit. Above the limit, this is a warning."""
-        return self.warning(f"{message}; expected at most {limit}", remedy) if exceeded else self.ok(message)
+        check = self.measuring(self.measure or self.code)
+        return check.warning(f"{message}; expected at most {limit}", remedy) if exceeded else check.ok(message)
 
     def unknown(self, why: Unknown | str, remedy: str = "", /, **evidence: object) -> Finding:
         """The question cannot be answered."""
@@ -251,6 +261,7 @@ class Check:
             subject=self.subject,
             message=message,
             plural_verb=self.plural_verb,
+            measure=self.measure,
             evidence={name: str(value) for name, value in self.evidence.items()},
             remedy=remedy,
         )

@@ -25,7 +25,7 @@ ALSO = {
 """The exceptions: runbooks, each with an option that it has anyway."""
 JOBS = ("maintain", "nightly")
 FOR_JOBS = ("lock", "quiet", "only_changes")
-"""The options for a timer, which these commands and all users' runbooks have."""
+"""The options for a timer, which these commands and users' own runbooks have."""
 
 
 def _annotated(runbook: Callable[..., Any]) -> dict[str, Parameter]:
@@ -80,7 +80,7 @@ def offered(runbook: Callable[..., Any]) -> list[Parameter]:
     if taken := sorted(session.keys() & set(own_arguments(runbook))):
         raise InventoryError(f"@runbook {runbook.__name__}: every script has the option {taken[0]}; rename it")
     for name, option in session.items():
-        is_for_jobs = name in FOR_JOBS and (runbook.__name__ in JOBS or hasattr(runbook, "steps"))
+        is_for_jobs = name in FOR_JOBS and (runbook.__name__ in JOBS or getattr(runbook, "is_job", False))
         if NEEDS.get(name) in {None, *arguments} or (runbook.__name__, name) in ALSO or is_for_jobs:
             options.setdefault(name, option)
     earlier = [name for name in EARLIER.get(runbook.__name__, ()) if name not in options]

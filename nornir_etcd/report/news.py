@@ -4,11 +4,10 @@ import re
 from collections.abc import Iterator
 
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.report.diff import differences, to_line
+from nornir_etcd.report.diff import FIGURE, differences, to_line
 from nornir_etcd.report.figures import moment
 from nornir_etcd.report.model import TASK, ClusterReport, Report, StepReport, StepStatus
 from nornir_etcd.report.parts import PROOF
-from nornir_etcd.report.problems import FIGURE
 from nornir_etcd.texts.harmless import harmless
 
 

@@ -3,7 +3,6 @@
 A problem is a finding with everything that follows from it. The same finding of several members is one problem.
 """
 
-import re
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from datetime import datetime
@@ -26,8 +25,6 @@ URGENCY = ("failed", "refused", "critical", "unknown", "warning", "changed", "pl
 """The words of `headline`, the most urgent first."""
 MOST_NAMES = 4
 """A headline counts more clusters than this instead of naming them."""
-FIGURE = r"\d[\d.]* ([KMG]iB|m?s\b|%)|\bof \d+|^\d+"
-"""Figures differ from member to member, although the finding is the same."""
 
 
 class Problem(NamedTuple):
@@ -99,7 +96,7 @@ def problems(cluster: ClusterData, *, include_ok: bool = False) -> list[Problem]
         if root is not finding:
             follows[_key(root)].append(finding)
         elif include_ok or finding.severity is not Severity.OK:
-            text = re.sub(FIGURE, "", _message(finding))
+            text = f"{finding.code} {finding.measure}" if finding.measure else _message(finding)
             is_of_cluster = finding.subject == cluster.name
             groups[finding.severity, text, finding.waiver, is_of_cluster].append(finding)
     found = [

@@ -38,7 +38,7 @@ def _size(check: Check, member: MemberState) -> Finding:
     status = check.status(member)
     quota = check.require(space.quota_of(member, check.state))
     if quota <= 0:
-        return check.ok(f"the database has {size(status.db_size)} and no quota", bytes=status.db_size)
+        return check.measuring("size").ok(f"the database has {size(status.db_size)} and no quota", bytes=status.db_size)
     percent = 100 * status.db_size / quota
     limit = member.settings.etcd_quota_warning_percent
     message = f"the database has {size(status.db_size)}, {percent:.0f} % of its quota"
@@ -49,7 +49,7 @@ def _size(check: Check, member: MemberState) -> Finding:
     if space.is_fragmented(member, status, check.state) and not space.unknown_release(status):
         remedy = defragment_remedy(member, status, check.facts)
     if percent >= CRITICAL_PERCENT:
-        return check.critical(f"{message}: at 100 % etcd rejects writes", remedy)
+        return check.measuring("share of the quota").critical(f"{message}: at 100 % etcd rejects writes", remedy)
     return check.at_most(f"{limit} %", message, remedy, exceeded=percent > limit)
 
 

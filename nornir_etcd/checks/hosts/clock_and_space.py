@@ -29,7 +29,7 @@ def _sudo(check: Check, member: MemberState) -> Finding:
     """Does sudo start commands quickly?"""
     seconds = f"{member.host.sudo_seconds:.0f} s for each command"
     remedy = f"find out why sudo takes {seconds}: its PAM modules, directory service or DNS on the host"
-    return check.advice(f"sudo takes {seconds}, and so every run is slow", remedy)
+    return check.measuring("time of sudo").advice(f"sudo takes {seconds}, and so every run is slow", remedy)
 
 
 @check.member("host.space", HOST, "critical", settings=fitness.SPACE_SETTINGS)
@@ -45,10 +45,12 @@ def _space(check: Check, member: MemberState) -> Finding:
     check, short = fitness.short_of_space(check, member, expected)
     if data in short:
         remedy = fitness.space_remedy(member, short, "delete files there: etcd stops when it cannot write its WAL")
-        return check.critical(f"too little space: {short[data]}", remedy)
+        return check.measuring(f"space in {data}").critical(f"too little space: {short[data]}", remedy)
     if short:
         remedy = fitness.space_remedy(member, short, "delete files there: certificates could not be renewed")
-        return check.warning(f"too little space: {', '.join(short.values())}", remedy)
+        return check.measuring(f"space in {', '.join(short)}").warning(
+            f"too little space: {', '.join(short.values())}", remedy
+        )
     quota = member.status.db_size_quota if member.status else 0
     return fitness.judge_growth(check, member, quota or settings.etcd_quota_backend_bytes)
 
@@ -66,6 +68,7 @@ def _leftovers(check: Check, member: MemberState) -> Finding:
     remedy = f"run `nornir-etcd backup create`, which saves the data; then {delete}"
     if check.state.life != "live" or member.name not in check.state.healthy:
         remedy = "keep them until the cluster is healthy: they contain its data"
+    check = check.measuring(f"size of {copies}")
     return check.warning(message, remedy, **{path: size(count) for path, count in sizes.items()})
 
 

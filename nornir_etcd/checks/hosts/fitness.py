@@ -86,12 +86,14 @@ def _compare_clock(check: Check, member: MemberState) -> Finding:
         if _is_off(difference)
     ]
     if apart:
+        check = check.measuring("offset of the clock")
         report = check.critical if check.facts.concern.written else check.warning
         remedy = "synchronise it with NTP (chrony, systemd-timesyncd) and wait until it is correct"
         return report(f"the clock is {', '.join(apart)}, expected within {CLOCK_LIMIT:g} s", remedy)
     if offset.most > CLOCK_LIMIT:
         fault = f"whether the clock is within {CLOCK_LIMIT:g} s of the controller's is not known"
         remedy = "run again when the connection is faster, or compare the clocks by hand"
+        check = check.measuring("offset of the clock")
         return check.unknown(f"{fault}: it is {offset.low:.1f} to {offset.high:.1f} s ahead", remedy)
     return check.ok(f"the clock agrees with the controller's and the other members' to {CLOCK_LIMIT:g} s")
 
@@ -207,6 +209,7 @@ def _space(check: Check, member: MemberState) -> Finding:
     check, short = short_of_space(check, member, expected)
     if short:
         remedy = "delete files there; etcd_free_data_bytes and etcd_free_config_bytes set how many bytes are expected"
+        check = check.measuring(f"space in {', '.join(short)}")
         return check.critical(f"too little space: {', '.join(short.values())}", space_remedy(member, short, remedy))
     if paths.data not in expected:
         return check.ok("there is enough space")
@@ -244,5 +247,5 @@ def judge_growth(check: Check, member: MemberState, quota: int) -> Finding:
     if (lacking := growth + member.settings.etcd_free_data_bytes - free) > 0:
         fault = f"{path} has {free // MIB} MiB free, and the database may grow by {growth // MIB} MiB to its quota"
         remedy = room_remedy(member, "enlarge the file system, or lower etcd_quota_backend_bytes", lacking)
-        return check.warning(fault, remedy)
+        return check.measuring(f"space to grow in {path}").warning(fault, remedy)
     return check.ok("there is enough space")

@@ -123,6 +123,7 @@ def _judge_round_trip(check: Check, trips: Mapping[str, Median], member: MemberS
     slowest = max(trips, key=lambda peer: trips[peer].seconds)
     worst = trips[slowest].seconds * 1000
     message = f"round trip to {slowest}: {duration(trips[slowest].seconds)} (median of {trips[slowest].samples})"
+    check = check.measuring(f"round trip to {slowest}")
     check = check.showing(**{peer: duration(median.seconds) for peer, median in sorted(trips.items())})
     remedy = (
         "look at the network between the members and at their load; if the distance is the cause, set "

@@ -49,6 +49,7 @@ class Finding(Part):
     subject: Annotated[str, Field(description="The member or cluster that it concerns")]
     message: str
     plural_verb: Annotated[str, Field(description="If the message begins with a verb: its plural, such as are")] = ""
+    measure: Annotated[str, Field(description="What the figures in the message measure; empty if it has none")] = ""
     evidence: Annotated[dict[str, str], Field(description="What was read, by name")] = {}
     remedy: Annotated[str, Field(description="What the operator can do; empty if nothing is needed")] = ""
     waiver: Annotated[Waiver | None, Field(description="Set if the finding is waived and no longer counts")] = None

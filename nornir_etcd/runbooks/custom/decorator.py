@@ -132,6 +132,7 @@ def _runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None) -> R
     run.__annotations__ = {name: parameter.annotation for name, parameter in parameters.parameters.items()}
     run.steps = steps  # type: ignore[attr-defined]  # for `run_steps`
     run.own_arguments = tuple(own)  # type: ignore[attr-defined]  # for the command line
+    run.is_job = options_of is None  # type: ignore[attr-defined]  # for the command line
     result: Runbook = with_arguments(run, own.keys())
     return result
 

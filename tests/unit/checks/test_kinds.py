@@ -7,8 +7,9 @@ from collections import Counter
 import pytest
 
 from nornir_etcd.checks import KINDS, VERIFY_KINDS
-from nornir_etcd.checks.kinds import BOTH, Kind
+from nornir_etcd.checks.kinds import BOTH, Check, Kind
 from nornir_etcd.settings.defaults import Settings
+from nornir_etcd.unknown import Unknown
 from tests.unit.builders import deployed
 from tests.unit.checks.seen import findings
 
@@ -41,3 +42,11 @@ def test_the_settings_of_a_kind_are_variables_and_its_rule_is_a_source(kind: Kin
 
 def test_what_a_healthy_cluster_has_is_declared() -> None:
     assert {code for code, _ in findings(deployed())} <= {kind.code for kind in VERIFY_KINDS}
+
+
+def test_a_value_with_a_limit_names_its_measure_and_a_doubt_has_none() -> None:
+    check = Check("member.slow", "master-1", None)  # type: ignore[arg-type]  # no fact is read
+    assert check.at_most("5 ms", "took 7 ms", "wait", exceeded=True).measure == "member.slow"
+    assert check.measuring("round trip").ok("took 1 ms").measure == "round trip"
+    check.maybe(Unknown("no answer"))
+    assert check.measuring("round trip").ok("took 1 ms").measure == ""

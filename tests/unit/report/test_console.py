@@ -255,6 +255,7 @@ def test_findings_that_differ_in_their_figures_alone_are_one_with_an_example() -
         samples.finding("member.slow", Severity.WARNING, name, f"a read took {number}.2 ms", "look at its disk")
         for number, name in enumerate(samples.HOSTS, 700)
     ]
+    slow = [finding.model_copy(update={"measure": "time of a read"}) for finding in slow]
     members = samples.second_deploy().clusters[0].members
     cluster = ClusterReport(name="example", outcome=Outcome.CHECKED, members=members, findings=slow)
     report = samples.report("verify", cluster)
