@@ -9,11 +9,13 @@ import time
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from nornir_netmiko.tasks import netmiko_send_command
+from nornir_utils.plugins.tasks.files import write_file
 
 import nornir_etcd
 from nornir_etcd import Outcome, Run, runbook
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
-from nornir_etcd.tasks import shell
+from nornir_etcd.tasks import etcd_status, shell
 from tests.contract.releases import programs
 from tests.faults.faults import NODES, wait_for
 from tests.lab import in_place
@@ -322,3 +324,26 @@ def test_the_other_cluster_on_a_machine_is_asked_locked_and_awaited(
         (refusal,) = restart(nr, hosts="node-1").clusters[0].refusals
         assert "it also carries events-node-1 of cluster events" in refusal
     assert answers == [Outcome.REFUSED]
+
+
+@pytest.mark.long
+def test_tasks_of_other_plugins_work_and_one_that_heeds_a_dry_run_shows_its_diff(
+    systemd_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    workspace = deployed(systemd_lab, tmp_path)
+    monkeypatch.chdir(tmp_path)
+
+    @runbook
+    def save_names(run: Run) -> None:
+        for member in run.one_at_a_time():
+            member.read(task=etcd_status)
+            name = member.read(task=netmiko_send_command, command_string="hostname").result.strip()
+            member.run(task=write_file, filename=f"{name}.txt", content=name, in_dry_run=True)
+
+    planned = save_names(workspace.nornir(), hosts="node-1", dry_run=True)
+    (step,) = (step for step in planned.plan if step.reason == "write_file")
+    assert (planned.clusters[0].outcome, step.status, "+node-1" in step.diff) == (Outcome.PLANNED, "planned", True)
+    assert not (tmp_path / "node-1.txt").exists()
+    done = save_names(workspace.nornir(), hosts="node-1")
+    assert (done.clusters[0].outcome, (tmp_path / "node-1.txt").read_text()) == (Outcome.CHANGED, "node-1")
+    assert done.results["node-1"].changed

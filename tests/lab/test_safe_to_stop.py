@@ -135,7 +135,7 @@ def test_of_three_that_ask_at_once_one_gets_the_hold_and_a_new_leader_does_not_e
 
 
 def test_the_play_of_the_page_restarts_one_host_after_the_other(workspace: Workspace) -> None:
-    """A lab host cannot reboot itself, so its member is stopped for 5 s instead."""
+    """Its member is stopped for 5 s in the place of a reboot."""
     lab = workspace.lab
     directory = workspace.directory
     stop = f"mv {MANIFEST} /root/; sleep 3; (setsid sh -c 'sleep 5; mv /root/etcd.yaml {MANIFEST}' >/dev/null 2>&1 &)"

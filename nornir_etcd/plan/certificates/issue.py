@@ -78,7 +78,7 @@ def plan_certificates(  # noqa: PLR0913 - the state, and what else the plan does
         store: content of the controller's folder.
         bootstrap: hosts whose data directory is prepared together with their files.
         moving: hosts whose member is about to get a new address in the live list.
-        required: whether the plan has no other purpose. Otherwise, it goes on without certificates of another tool
+        required: whether the plan has no other purpose. Otherwise, it continues without certificates of another tool
             that cannot be renewed.
     """
     if not state.cluster.managed:

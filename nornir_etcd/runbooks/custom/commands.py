@@ -88,7 +88,7 @@ def _add(session: Session, command: Command, report: ClusterReport) -> None:
 
 def run_whole(session: Session, function: Callable[..., Report], arguments: Mapping[str, Any]) -> ClusterReport:
     """Run a command, and add its report."""
-    session.end_if_failed(reading_goes_on=True)
+    session.end_if_failed(reading_continues=True)
     command, cluster, run = _part(session, function, arguments)
     if command.changes_hosts and not command.implies.get("dry_run"):
         session.before_change(command.name)
@@ -98,7 +98,7 @@ def run_whole(session: Session, function: Callable[..., Report], arguments: Mapp
     else:
         report = run_command(command, session.nr, session.inventory, cluster, run)
     _add(session, command, report)
-    session.end_if_failed(reading_goes_on=True)
+    session.end_if_failed(reading_continues=True)
     return report
 
 

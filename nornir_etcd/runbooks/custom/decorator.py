@@ -102,6 +102,8 @@ def _runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None) -> R
     common = _parameters(options_of or (_reading if reads_only else _changing))
     own = _own_parameters(steps, taken=common.keys() | _parameters(_changing).keys())
     reads_only = reads_only or "dry_run" not in common
+    if not reads_only:  # the gate is asked before the user's tasks, also between the steps of a command
+        common.setdefault("accept_unknown", _parameters(_changing)["accept_unknown"])
     parameters = Signature([*common.values(), *own.values()], return_annotation="Report")
 
     def run(nr: "Nornir", **arguments: Any) -> "Report":
@@ -117,9 +119,10 @@ def _runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None) -> R
             shared=for_commands(shared),
             reads_only=reads_only,
         )
+        of_command = {name: value for name, value in shared.items() if name != "accept_unknown"}
         command = Command(
             steps.__name__,
-            implies=described(options_of, nr, **shared).implies if options_of else {},
+            implies=described(options_of, nr, **of_command).implies if options_of else {},
             locks=None if reads_only else Locks(),
             sequence=partial(run_steps, call),
         )

@@ -154,12 +154,12 @@ class Run:
     ) -> AggregatedResult:
         """Run a task that changes nothing on all selected hosts at once, also in a dry run. See `Member.run`.
 
-        If it fails on a host, a runbook that only reads goes on, so that its checks can show why.
+        If it fails on a host, a runbook that only reads continues, so that its checks can show why.
         """
         from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 
         results = run_task(self._session, TaskCall(task, arguments, name, hide_output, reads=True), self.hosts)
-        self._session.end_if_failed(reading_goes_on=True)
+        self._session.end_if_failed(reading_continues=True)
         return results
 
     def on_all_hosts(

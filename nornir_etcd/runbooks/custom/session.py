@@ -1,4 +1,4 @@
-"""The state of a user's runbook on one cluster: what it has done so far, and whether it may go on."""
+"""The state of a user's runbook on one cluster: what it has done so far, and whether it may continue."""
 
 from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import ExitStack, closing
@@ -24,7 +24,7 @@ _Member = TypeVar("_Member")
 
 
 class Ended(BaseException):
-    """Ends a user's function. It is no `Exception`, so that their own `except Exception` does not go on."""
+    """Ends a user's function. It is no `Exception`, so that their own `except Exception` does not continue."""
 
 
 @dataclass
@@ -88,11 +88,11 @@ class Session:
         """Whether another step may start."""
         return not (self.has_failed or self.is_stopped or self.run.interrupted())
 
-    def end_if_failed(self, *, reading_goes_on: bool = False) -> None:
+    def end_if_failed(self, *, reading_continues: bool = False) -> None:
         """End the user's function unless another step may start. A runbook that only reads may outlast failures."""
         if self.run.interrupted():
             self.is_stopped = True
-        if self.is_stopped or (self.has_failed and not (reading_goes_on and self.reads_only)):
+        if self.is_stopped or (self.has_failed and not (reading_continues and self.reads_only)):
             raise Ended
 
     def before_change(self, what: str) -> None:
@@ -142,7 +142,7 @@ class Session:
         return ClusterReport(name=self.cluster.name, outcome=outcome, members=[], **fields)
 
     def refuse(self, *refusals: Refusal) -> Ended:
-        """Record why the runbook does not go on, and return the exception that ends it."""
+        """Record why the runbook does not continue, and return the exception that ends it."""
         self.add_part(self.part(Outcome.REFUSED, **refusal_fields(refusals, self.cluster.name)))
         return Ended()
 

@@ -58,7 +58,7 @@ def run_task(session: Session, call: TaskCall, hosts: Sequence[str]) -> Aggregat
     Raises:
         InventoryError: it is no function.
     """
-    session.end_if_failed(reading_goes_on=call.reads)
+    session.end_if_failed(reading_continues=call.reads)
     if not callable(call.task):
         raise InventoryError(
             f"task: expected a Nornir task, found {type(call.task).__name__}; for a command, use shell"

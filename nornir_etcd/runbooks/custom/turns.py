@@ -121,7 +121,7 @@ class MemberTurn:
         self.allowed = None
         session = self.session
         seconds = session.cluster.member(self.host).settings.etcd_start_timeout
-        step = step_report(Step(self.host, Action.AWAIT_MEMBER, "it must be healthy before the runbook goes on"))
+        step = step_report(Step(self.host, Action.AWAIT_MEMBER, "it must be healthy before the runbook continues"))
         step = step.model_copy(update={"id": session.new_step(self.host, step.action, step.action, "").id})
         self.situation.announce("step-started", host=self.host, step=step.id)
         started_at = datetime.now(tz=timezone.utc)
