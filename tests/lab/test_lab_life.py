@@ -232,10 +232,16 @@ def test_hosts_know_each_other_by_name(lab: Lab) -> None:
 
 def test_nothing_of_a_lab_listens_outside_its_own_network(lab: Lab) -> None:
     machine = Path("/proc/self/ns/net").readlink()
-    paths = (Path(f"/proc/{pid}/ns/net") for pid in processes.marked_processes(lab.name))
-    inside = proc.read_each(Path.readlink, paths)
-    assert inside
-    assert machine not in inside
+
+    def place(folder: Path) -> str:
+        """Only what switches a host on runs outside, and it has no socket."""
+        if (folder / "ns/net").readlink() != machine:
+            return "inside"
+        has_socket = any(str(file.readlink()).startswith("socket:") for file in (folder / "fd").iterdir())
+        return "power" if b"host/power.py" in (folder / "cmdline").read_bytes() and not has_socket else "outside"
+
+    folders = (Path(f"/proc/{pid}") for pid in processes.marked_processes(lab.name))
+    assert set(proc.read_each(place, folders)) == {"inside", "power"}
 
 
 @pytest.mark.long

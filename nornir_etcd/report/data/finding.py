@@ -49,12 +49,12 @@ class Finding(Part):
     subject: Annotated[str, Field(description="The member or cluster that it concerns")]
     message: str
     plural_verb: Annotated[str, Field(description="If the message begins with a verb: its plural, such as are")] = ""
-    measure: Annotated[str, Field(description="What the figures in the message measure; empty if it has none")] = ""
     evidence: Annotated[dict[str, str], Field(description="What was read, by name")] = {}
     remedy: Annotated[str, Field(description="What the operator can do; empty if nothing is needed")] = ""
     waiver: Annotated[Waiver | None, Field(description="Set if the finding is waived and no longer counts")] = None
     cause: Annotated[Cause | None, Field(description="Set if the finding follows from another one")] = None
     since: Annotated[datetime | None, Field(description="When it began, if the members' logs show it")] = None
+    measure: Annotated[str, Field(description="What the figures in the message measure; empty if it has none")] = ""
 
     @property
     def counts(self) -> bool:
