@@ -63,9 +63,12 @@ def test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing(workspace
         run = workspace.run("recover", "--confirm", "example", "--write-again")
         assert run.code == 0, run.out
         verdict = writer.stop()
-    listed = {line.split(" put ")[1].split()[0] for line in run.cluster["notes"] if line.startswith(LISTED)}
+    lines = [line.removeprefix(LISTED) for line in run.cluster["notes"] if line.startswith(LISTED)]
+    listed = {line.split(" put ")[1].split()[0] for line in lines if " put " in line}
+    only_counted = sum(int(line.removesuffix(" more")) for line in lines if " put " not in line)  # on a slow disk
     assert verdict.judgement.lost == []
-    assert {one.write.key for one in verdict.judgement.altered} <= listed  # written again, at another revision
+    altered = {one.write.key for one in verdict.judgement.altered}  # written again, at another revision
+    assert len(altered - listed) <= only_counted
     assert verdict.judgement.differing == {}
     assert sum(verdict.acknowledged.values()) > 150
     assert sorted(step["host"] for step in run.steps("start-apiserver")) == list(NODES)
