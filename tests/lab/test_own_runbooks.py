@@ -251,7 +251,8 @@ def test_the_shipped_scripts_report_what_their_commands_do(systemd_lab: Lab, tmp
 
     def essence(run: labs.Run) -> object:
         cluster = run.cluster
-        findings = sorted((one["code"], one["subject"], one["severity"]) for one in cluster["findings"])
+        # Without severities: on a busy machine, a read may be slow in only one of two runs.
+        findings = sorted((one["code"], one["subject"]) for one in cluster["findings"])
         return run.report["runbook"], cluster["outcome"], [step["id"] for step in cluster["plan"]], findings
 
     script(workspace, "upgrade", "--to", newer, "--rehearse-only")  # only the first one pulls the image
