@@ -251,8 +251,11 @@ def test_the_shipped_scripts_report_what_their_commands_do(systemd_lab: Lab, tmp
 
     def essence(run: labs.Run) -> object:
         cluster = run.cluster
-        # Without severities: on a busy machine, a read may be slow in only one of two runs.
-        findings = sorted((one["code"], one["subject"]) for one in cluster["findings"])
+        # A measured value, such as the time of a read, may pass its limit in only one of two runs.
+        findings = sorted(
+            (one["code"], one["subject"], "measured" if one["measure"] else one["severity"])
+            for one in cluster["findings"]
+        )
         return run.report["runbook"], cluster["outcome"], [step["id"] for step in cluster["plan"]], findings
 
     script(workspace, "upgrade", "--to", newer, "--rehearse-only")  # only the first one pulls the image
