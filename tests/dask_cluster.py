@@ -42,7 +42,7 @@ def client_environment(ca: str, cert: str, key: str) -> dict[str, str]:
 
 @contextmanager
 def dask_cluster(folder: Path, workers: Sequence[tuple[Path, str]]) -> Iterator[Dask]:
-    """Run them as docs/fleets.md shows. Each worker has a workspace and a site."""
+    """Run them as docs/how-to/workers.md shows. Each worker has a workspace and a site."""
     cert, key = certificate(folder)
     common = ("--no-dashboard", "--host", "127.0.0.1", "--dashboard-address", "127.0.0.1:0", "--protocol", "tls")
     common += ("--tls-ca-file", cert, "--tls-cert", cert, "--tls-key", key)

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from nornir.core import Nornir
-from nornir.core.inventory import Hosts, Inventory
+from nornir.core.inventory import Host, Hosts, Inventory
 
 from nornir_etcd.checks import SUBJECTS
 from nornir_etcd.context.spelling import current_options, spelled_as_options
@@ -144,7 +144,7 @@ class OtherProcesses:
             surveyed={name: value for name, value in run.surveyed.items() if name == cluster.name},
             clusters=(),
         )
-        site = str(self._inventory.hosts[cluster.members[0].name].get("site") or "")
+        site = site_of(self._inventory.hosts[cluster.members[0].name])
         checks = tuple(map(SUBJECTS.index, self._command.checks))
         digests = _digests(cluster, self._inventory, run.templates)
         command = self._command._replace(checks=())
@@ -213,6 +213,12 @@ def _loaded(job: Job) -> tuple[Nornir, Cluster, dict[str, str]]:
 @lru_cache(maxsize=1)
 def _workspace(path: str, _token: str) -> Nornir:
     return load_workspace(path)
+
+
+def site_of(host: Host) -> str:
+    """Return the variable `site` of a host. NetBox's inventory puts its whole record of the site there."""
+    site = host.get("site")
+    return str((site.get("slug") if isinstance(site, Mapping) else site) or "")
 
 
 def _digests(cluster: Cluster, inventory: Inventory, texts: Mapping[str, str]) -> dict[str, str]:

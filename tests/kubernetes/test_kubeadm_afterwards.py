@@ -1,4 +1,4 @@
-"""kubeadm keeps working on a control plane that nornir-etcd has changed, as docs/from-kubeadm.md describes it."""
+"""kubeadm keeps working on a control plane that nornir-etcd has changed: see docs/how-to/from-kubeadm.md."""
 
 from __future__ import annotations
 

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import os
-import re
-import subprocess
 from typing import TYPE_CHECKING
 
 import pytest
 
 from nornir_etcd.lab.clusters import KINDS, build
+from tests.lab import pages
 from tests.lab.conftest import lab_of
 from tests.lab.kubeadm_again import join
-from tests.lab.workspace import PROGRAM, Workspace
-from tests.unit.program import ROOT
+from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -82,7 +79,6 @@ def test_a_member_that_kubeadm_adds_later_stays_and_is_taken_in(wiped_wide_lab: 
     assert workspace.deploy().cluster["outcome"] == "unchanged"
 
 
-PAGES = {"kubeadm": "from-kubeadm.md", "kubespray": "from-kubespray.md"}
 OF_THE_ROLE = {"file.mode", "cert.sans", "cert.shared"}
 """The role has one certificate for all hosts, which names none of them, and leaves its key readable by everyone."""
 
@@ -110,21 +106,8 @@ def test_every_other_cluster_is_unchanged_after_adopt(built: Lab, amiss: set[str
     assert workspace.deploy("--dry-run").cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.parametrize(("built", "page"), PAGES.items(), indirect=["built"], ids=list(PAGES))
-def test_the_commands_of_the_page_work(built: Lab, page: str, tmp_path: Path) -> None:
-    text = (ROOT / "docs" / page).read_text(encoding="utf-8")
-    (block,) = re.findall(r"^```sh\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
-    options = f"--key {built.key_file} --yes"
-    typed = block.replace("root@10.0.0.1", f"root@{built.nodes[0].address} {options}")
-    done = subprocess.run(  # noqa: S603 - what the page tells its readers to type
-        ["bash", "-eu", "-c", typed],  # noqa: S607 - as above
-        cwd=tmp_path,
-        env={**os.environ, "PATH": f"{PROGRAM.parent}:{os.environ['PATH']}"},
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        timeout=300,
-        check=False,
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert "nothing to change" in done.stdout
+@pytest.mark.parametrize("built", ["kubeadm", "kubespray"], indirect=True)
+def test_the_commands_of_the_start_page_work(built: Lab, tmp_path: Path) -> None:
+    host = f"root@{built.nodes[0].address} --key {built.key_file} --yes"
+    printed = pages.play(pages.sections("start.md")["Adopt a cluster"], tmp_path, {"root@10.0.0.1": host})
+    assert "nothing to change" in printed

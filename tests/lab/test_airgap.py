@@ -125,7 +125,7 @@ def site(closed: Lab, tmp_path: Path) -> Iterator[Site]:
 
 
 def make_private(lab: Lab) -> None:
-    """Give the registry a login and an empty storage, and the hosts that login, as docs/airgap.md tells it."""
+    """Give the registry a login and an empty storage, and the hosts that login, as docs/how-to/registry.md tells it."""
     folder = lab.root("registry") / "etc/docker/registry"
     (folder / "config.yml").write_text(REGISTRY_CONFIG)
     (folder / "htpasswd").write_text(f"{USER}:{bcrypt.hashpw(PASSWORD.encode(), bcrypt.gensalt(4)).decode()}\n")

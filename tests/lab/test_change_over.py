@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
 NODES = ("node-1", "node-2", "node-3")
-PAGE = Path(__file__).parents[2] / "docs" / "from-the-role.md"
+PAGE = Path(__file__).parents[2] / "docs" / "how-to" / "from-the-role.md"
 
 
 @pytest.fixture

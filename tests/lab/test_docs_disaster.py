@@ -1,42 +1,28 @@
-"""Each disaster of docs/disaster.md, made on lab hosts, and what a user types then."""
+"""Each disaster of docs/incidents/disaster.md, made on lab hosts, and what a user types then."""
 
 from __future__ import annotations
 
 import inspect
-import os
 import re
 import shutil
-import subprocess
 from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.lab import pages
 from tests.lab.conftest import fresh
-from tests.lab.workspace import ETCDCTL, PROGRAM, Workspace
-from tests.unit.program import ROOT
+from tests.lab.workspace import ETCDCTL, Workspace
 
 if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.costly]
 
-PAGE = (ROOT / "docs" / "disaster.md").read_text(encoding="utf-8")
-SECTIONS = {
-    title: re.findall(r"^```(\w*)\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
-    for title, text in re.findall(r"^## ([^\n]+)\n(.*?)(?=^## |\Z)", PAGE, re.DOTALL | re.MULTILINE)
-}
-
+PAGE = "incidents/disaster.md"
 
 # All disasters hit the same cluster within minutes, and a kubelet may count each restart that repairs one.
 MANY_RESTARTS = {"etcd_restarts_warning": 20}
 NO_LEADER = f"""until {ETCDCTL} endpoint status -w fields | grep -q '"Leader" : 0$'; do sleep 0.2; done"""
-
-
-def shape(line: str) -> str:
-    """A line without what differs between two runs: numbers, times, IDs, names of hosts, and the width of columns."""
-    line = re.sub(r"\b[0-9]{8}T[0-9]{6}Z\b", "TIME", line.strip())
-    line = re.sub(r"[0-9]+(\.[0-9]+)*", "N", line)
-    return " ".join(line.split())
 
 
 @pytest.fixture(scope="module")
@@ -50,27 +36,7 @@ def workspace(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Workspace:
 
 def play(workspace: Workspace, title: str) -> None:
     """Type each block of a section, and hold what it prints to the block after it."""
-    said = ""
-    environment = {**os.environ, "PATH": f"{PROGRAM.parent}:{os.environ['PATH']}", "COLUMNS": "200"}
-    for language, block in SECTIONS[title]:
-        if language == "sh":
-            done = subprocess.run(  # noqa: S603 - what the page tells its readers to type
-                ["bash", "-eu", "-o", "pipefail", "-c", block],  # noqa: S607 - as above
-                cwd=workspace.directory,
-                env=environment,
-                stdin=subprocess.DEVNULL,
-                capture_output=True,
-                text=True,
-                timeout=300,
-                check=False,
-            )
-            said = done.stdout + done.stderr
-            assert done.returncode == 0, said
-            encrypt(workspace)
-        else:
-            lines = iter([shape(line) for line in said.splitlines()])
-            for expected in filter(None, map(shape, block.splitlines())):
-                assert any(line.startswith(expected) for line in lines), f"expected {expected!r}, found\n{said}"
+    pages.play(pages.sections(PAGE)[title], workspace.directory, after_each=lambda: encrypt(workspace))
 
 
 def encrypt(workspace: Workspace) -> None:
@@ -139,4 +105,4 @@ def test_every_disaster_ends_with_the_data(workspace: Workspace) -> None:
 
 def test_the_page_has_no_other_section() -> None:
     told = inspect.getsource(test_every_disaster_ends_with_the_data)
-    assert [title for title in SECTIONS if f'"{title}"' not in told] == []
+    assert [title for title in pages.sections(PAGE) if title and f'"{title}"' not in told] == []

@@ -1,4 +1,4 @@
-"""Each example of docs/python.md, run on the hosts of a lab as a user runs it."""
+"""Each example of the pages in docs/python/, run on the hosts of a lab as a user runs it."""
 
 from __future__ import annotations
 
@@ -24,7 +24,10 @@ if TYPE_CHECKING:
 
 pytestmark = [pytest.mark.lab, pytest.mark.costly]
 
-PAGE = (ROOT / "docs" / "python.md").read_text(encoding="utf-8")
+PAGE = "\n".join(
+    (ROOT / "docs" / "python" / name).read_text(encoding="utf-8")
+    for name in ("scripts.md", "tasks.md", "extend.md", "notebooks.md")
+)
 EXAMPLES = dict(re.findall(r"^## ([^\n]+)\n(?:(?!^## ).)*?^```python\n(.*?)^```", PAGE, re.DOTALL | re.MULTILINE))
 SAID = {
     "Verify, and set the exit code": (1, "cert.expiring"),
@@ -34,12 +37,12 @@ SAID = {
     "Interrupt a run": (0, "deploy: 3 of 3 members healthy, nothing changed"),
     "Save a backup": (0, ".tar.zst\n"),
     "Use tables": (0, "node-1  10."),
+    "Report only what has changed": (0, ""),
     "Add your own tasks": (0, "leader, load "),
     "Read and write keys": (0, "<KeyValue '/example/greeting': 5 bytes, version 1, "),
     "Add your own check": (1, "acme.revisions"),
     "Add your own output format": (0, ""),
-    "Report only what has changed": (0, ""),
-    "Work in a notebook": (0, "log of node-1: the last 15 messages in "),
+    "Show progress and a log": (0, "log of node-1: the last 15 messages in "),
 }
 """The exit code of each example, and what it prints."""
 

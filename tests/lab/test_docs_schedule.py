@@ -1,4 +1,4 @@
-"""docs/schedule.md, typed on a host with systemd: by root, and by an operator whose key has a passphrase."""
+"""docs/how-to/schedule.md, typed on a host with systemd: by root, and by an operator whose key has a passphrase."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
-PAGE = (ROOT / "docs" / "schedule.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "how-to" / "schedule.md").read_text(encoding="utf-8")
 BLOCKS = {
     title: re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
     for title, text in re.findall(r"^## ([^\n]+)\n(.*?)(?=^## |\Z)", PAGE, re.DOTALL | re.MULTILINE)

@@ -1,4 +1,4 @@
-"""`safe-to-stop` on lab hosts: its answers, its holds, and the examples of docs/reboots.md."""
+"""`safe-to-stop` on lab hosts: its answers, its holds, and the examples of docs/how-to/reboot.md."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
-PAGE = (Path(__file__).parents[2] / "docs/reboots.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[2] / "docs/how-to/reboot.md").read_text(encoding="utf-8")
 CHANGE = ("--set", "etcd_snapshot_count=5000")
 
 

@@ -1,4 +1,4 @@
-"""docs/architecture.md names functions and folders that are there."""
+"""docs/project/architecture.md names functions and folders that are there."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 import nornir_etcd
 
 PACKAGE = Path(nornir_etcd.__file__).parent
-PAGE = (PACKAGE.parent / "docs" / "architecture.md").read_text(encoding="utf-8")
+PAGE = (PACKAGE.parent / "docs" / "project" / "architecture.md").read_text(encoding="utf-8")
 DECISIONS = re.findall(r"^\| .+\? \| `([\w.]+)` \|$", PAGE, re.MULTILINE)
 assert DECISIONS, "no table of decisions in the page: pytest would skip the test of its rows"
 

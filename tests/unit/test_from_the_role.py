@@ -12,7 +12,7 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.settings import Settings
 from tests.unit.builders import make_cluster
 
-PAGE = Path(__file__).parents[2] / "docs" / "from-the-role.md"
+PAGE = Path(__file__).parents[2] / "docs" / "how-to" / "from-the-role.md"
 ROLE = {
     *("etcd_deploy_mode", "etcd_data_dir", "etcd_version", "kube_base_dir", "ca_dir", "registry", "registry_project"),
     *("etcd_image", "container_runtime", "etcd_initial_cluster", "deploy_name", "generate_certs_dir"),

@@ -1,4 +1,4 @@
-"""README and guide have the same structure and commands as their translations, and the program has the commands."""
+"""README and start page have the structure and commands of their translations. All pages name real commands."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     from markdown_it.token import Token
 
 READMES = (ROOT / "README.md", ROOT / "README.zh-CN.md")
-GUIDES = (ROOT / "docs" / "guide.md", ROOT / "docs" / "guide.zh-CN.md")
-PAGES = (*READMES, *sorted((ROOT / "docs").glob("*.md")))
+STARTS = (ROOT / "docs" / "start.md", ROOT / "docs" / "start.zh-CN.md")
+PAGES = (*READMES, *sorted((ROOT / "docs").rglob("*.md")))
 ELSEWHERE = ("http://", "https://")
 
 FOREIGN = {"--etcd-servers"}
@@ -106,6 +106,10 @@ class Block:
     kind: str  # an HTML tag, with the language where it is a code block, or "text", or "code": one line of it
     kept: tuple[str, ...] = ()  # what a translation keeps: commands, what is set as code, targets of links
     words: str = ""  # what it translates
+
+
+def page_id(path: Path) -> str:
+    return str(path.relative_to(ROOT))
 
 
 def parse(page: str) -> list[Token]:
@@ -215,7 +219,7 @@ def every_option(command: Any) -> set[str]:
     return {*parameters(command)}.union(*(every_option(one) for one in getattr(command, "commands", {}).values()))
 
 
-@pytest.mark.parametrize("pages", [READMES, GUIDES], ids=["readme", "guide"])
+@pytest.mark.parametrize("pages", [READMES, STARTS], ids=["readme", "start"])
 def test_the_translation_has_what_the_original_has(pages: tuple[Path, Path]) -> None:
     assert differences(*(page.read_text(encoding="utf-8") for page in pages)) == []
 
@@ -272,7 +276,7 @@ def test_what_was_copied_and_not_translated_is_named_by_its_lines() -> None:
 
 
 def test_each_page_begins_with_a_link_to_its_translation() -> None:
-    for path, other in (READMES, READMES[::-1], GUIDES, GUIDES[::-1]):
+    for path, other in (READMES, READMES[::-1], STARTS, STARTS[::-1]):
         first_line = path.read_text(encoding="utf-8").splitlines()[2]
         assert f"]({other.name})" in first_line
 
@@ -284,7 +288,7 @@ def local_targets(path: Path) -> set[str]:
     return {str((path.parent / target).resolve().relative_to(ROOT)) for target in local}
 
 
-@pytest.mark.parametrize("path", PAGES, ids=lambda path: path.name)
+@pytest.mark.parametrize("path", PAGES, ids=page_id)
 def test_every_file_that_a_page_leads_to_is_there(path: Path) -> None:
     assert [target for target in local_targets(path) if not (ROOT / target).is_file()] == []
 
@@ -300,7 +304,7 @@ def test_the_source_distribution_has_both_and_what_they_lead_to(tmp_path: Path) 
 
 
 @pytest.mark.costly
-@pytest.mark.parametrize("path", PAGES, ids=lambda path: path.name)
+@pytest.mark.parametrize("path", PAGES, ids=page_id)
 def test_the_program_has_every_command_with_its_options(path: Path) -> None:
     lines = [line for line in shell_lines(path.read_text(encoding="utf-8")) if line.startswith("nornir-etcd ")]
     assert lines or path not in READMES
@@ -323,13 +327,13 @@ def test_what_the_program_does_not_know_is_named(line: str, word: str) -> None:
     assert wrong(line) == word
 
 
-@pytest.mark.parametrize("path", [*READMES, *GUIDES], ids=lambda path: path.name)
+@pytest.mark.parametrize("path", [*READMES, *STARTS], ids=page_id)
 def test_every_option_that_a_page_names_is_one_of_some_command(path: Path) -> None:
     named = set(re.findall(r"(?<![\w-])--[a-z][a-z-]*", path.read_text(encoding="utf-8")))
     assert named - FOREIGN - every_option(program()) == set()
 
 
-@pytest.mark.parametrize("path", READMES, ids=lambda path: path.name)
+@pytest.mark.parametrize("path", READMES, ids=page_id)
 def test_make_has_every_target_that_a_readme_names(path: Path) -> None:
     targets = set(re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE))
     lines = shell_lines(path.read_text(encoding="utf-8"))

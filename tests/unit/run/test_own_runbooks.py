@@ -189,7 +189,7 @@ def test_a_script_has_its_parameters_as_options_also_on_workers(tmp_path: Path, 
 
 
 def test_the_page_names_all_that_a_runbook_can_call() -> None:
-    page = (ROOT / "docs" / "runbooks.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "python" / "runbooks.md").read_text(encoding="utf-8")
     for kind in (Run, Member, Plan):
         (rows,) = re.findall(rf"^\| `{kind.__name__}` \|.*\n.*\n((?:\|.*\n)+)", page, re.MULTILINE)
         named = set(re.findall(r"`(\w+)", " ".join(row.split(" | ")[0] for row in rows.splitlines())))
