@@ -35,6 +35,7 @@ ANSWER_LIMIT = 1024 * 1024
 """Maximum bytes to read from a response."""
 _BROKEN = (OSError, HTTPException, ValueError, OverflowError, MemoryError)
 """Errors caused by an invalid response. The last two mean that its length is larger than the memory."""
+_PARTIAL_CONTENT = 206
 _UNAUTHORIZED = 401
 _REFUSALS = {_UNAUTHORIZED, 403}
 _HOSTS = {"docker.io": "registry-1.docker.io"}
@@ -62,6 +63,8 @@ class RegistryAnswer(NamedTuple):
     @property
     def is_html(self) -> bool:
         """Whether it is an HTML page, and not a redirect, for which some registries add one."""
+        if self.status == _PARTIAL_CONTENT:  # a part of a layer can begin with any byte
+            return False
         kind = str(self.headers.get("Content-Type", "")).lower()
         return not self.is_redirect and (kind.startswith("text/html") or self.body.lstrip()[:1] == b"<")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import tarfile
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 import pytest
@@ -49,3 +50,17 @@ def test_the_programs_of_the_hosts_platform_come_out_of_an_image_in_parts(
         found = tar.extractfile(entry)
         assert found is not None
         assert (entry.name, found.read()) == ("etcd", etcd)
+
+
+def test_a_part_of_a_layer_may_begin_like_a_web_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    etcd = program(content=b"<" * 1_500_000)
+    images = images_in(pack(tmp_path / "image", saved_files(make(contents=[etcd]))))
+    with registry(tmp_path / "registry") as server:
+        image = choose(parse_reference(f"{server.address}/etcd:3.5.16-0"), images)
+        with closing(Registry(server.address, ca=server.ca)) as target:
+            push_image(target, image, lambda _: None)
+        monkeypatch.setenv("SSL_CERT_FILE", str(server.ca))
+        packed, _ = from_image(image.reference, "linux/amd64")
+    with tarfile.open(packed) as tar:
+        assert tar.getmember("etcd").size == len(etcd)
