@@ -23,7 +23,12 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 FORMER, LATER = LAST_STEP
-IN_THE_LAB = {"master-": "node-", "3.5.36-0": LATER, "init . --yes": "init copy && cd copy && nornir-etcd init . --yes"}
+IN_THE_LAB = {
+    "master-": "node-",
+    "3.5.36-0": LATER,
+    "rotate-ca": "rotate-ca --set etcd_ca=dedicated",
+    "init . --yes": "init copy && cd copy && nornir-etcd init . --yes",
+}
 WAIVERS = [{"code": code, "reason": "a lab"} for code in sorted(OF_ANY_LAB)]
 SETTINGS = {"etcd_waivers": WAIVERS, "etcd_restarts_warning": 20, "etcd_quota_backend_bytes": 16 * 2**20}
 
