@@ -1,1 +1,1 @@
-"""Measurements on lab hosts, not tests: `make bench` runs them and writes docs/performance.md."""
+"""Measurements on lab hosts, not tests: `make bench` runs them and writes docs/project/performance.md."""

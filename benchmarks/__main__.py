@@ -1,4 +1,9 @@
-"""Measure the parts that you name, or all of them. Each saves its figures and writes its table when it ends."""
+"""Measure the parts that you name, or all that have a table in docs/project/performance.md.
+
+When a part ends, it saves every run in benchmarks/results/ and rewrites its table; commit both, and the plot. Text
+outside the page's HTML comments stays. Sizes are rounded to clusters of three. A run that fails is repeated, and the
+table reports it. The third failure in a row ends the benchmark.
+"""
 
 from __future__ import annotations
 
@@ -14,14 +19,14 @@ from typing import Any
 
 from benchmarks import compare, imports, restarts, scale, tables, usage
 from benchmarks.cost import run
-from benchmarks.figures import ANSIBLE, MEMBERS, OURS, PYINFRA, RESULTS, load, save
+from benchmarks.figures import ANSIBLE, MEMBERS, OURS, PYINFRA, RESULTS, load, read, save
 from benchmarks.page import with_block
 from benchmarks.rivals import BIN
 from benchmarks.subject import on_new_lab
 
 ROOT = Path(__file__).parent.parent
-PAGE = ROOT / "docs/performance.md"
-ALL = "--hosts 3 30 --scale 10 100 1000 3000 5000 --restarts --imports --usage"
+PAGE = ROOT / "docs/project/performance.md"
+ALL = "--hosts 3 30 --scale 10 100 1000 3000 5000 --imports --usage"
 
 
 def main() -> None:
@@ -39,20 +44,17 @@ def main() -> None:
             _draw()
     if options.restarts:
         with on_new_lab(MEMBERS) as subject:
-            setting = _setting()
-            pauses = restarts.measure(subject.lab, subject)
-        save("restarts", {"setting": setting, "runs": {case: row._asdict() for case, row in pauses.items()}}, RESULTS)
-        _write("restarts", f"{setting}. One run.\n\n{restarts.table(pauses)}")
+            print(restarts.table(restarts.measure(subject.lab, subject)))
     if options.imports:
         setting = _setting()
         seconds = imports.measure()
         save("imports", {"setting": setting, "runs": seconds}, RESULTS)
-        _write("imports", f"{setting}. Runs: {imports.RUNS}.\n\n{imports.table(seconds)}")
+        _write_imports()
     if options.usage:
         setting = _setting()
         (subject_text, runs) = usage.measure(options.runs)
         save("usage", {"setting": f"{setting}, {subject_text}", "runs": runs}, RESULTS)
-        _write("usage", f"{setting}, {subject_text}. Runs: {options.runs}.\n\n{usage.tables(runs)}")
+        _write_usage()
     if options.redraw:
         _redraw()
 
@@ -62,10 +64,10 @@ def _options() -> argparse.Namespace:
     numbers: dict[str, Any] = {"type": int, "nargs": "+", "default": [], "metavar": "N"}
     parser.add_argument("--hosts", **numbers, help="compare the four programs on labs of these sizes")
     parser.add_argument("--scale", **numbers, help="run verify with inventories of these sizes")
-    parser.add_argument("--restarts", action="store_true", help="restart members beside API servers")
+    parser.add_argument("--restarts", action="store_true", help="only print the pauses of stand-ins for API servers")
     parser.add_argument("--imports", action="store_true", help="measure imports; needs no root")
     parser.add_argument("--usage", action="store_true", help="count a million keys; needs no root, and 15 GiB of disk")
-    parser.add_argument("--redraw", action="store_true", help="write the plot and its tables from the saved figures")
+    parser.add_argument("--redraw", action="store_true", help="write the plot and the tables from the saved figures")
     parser.add_argument("--runs", type=int, default=5, help="rounds of --hosts, --scale and --usage (default: 5)")
     options = parser.parse_args()
     if options.runs < 1:
@@ -97,6 +99,19 @@ def _write(name: str, text: str) -> None:
     print(f"\n{text}\n", flush=True)
 
 
+def _write_imports() -> None:
+    saved = read("imports", RESULTS)
+    seconds = saved["runs"]
+    _write("imports", f"{saved['setting']}. Runs: {len(seconds['packages'])}.\n\n{imports.table(seconds)}")
+
+
+def _write_usage() -> None:
+    saved = read("usage", RESULTS)
+    figures = saved["runs"]
+    runs = len(figures[f"{usage.LIVE} s"])
+    _write("usage", f"{saved['setting']}. Runs: {runs}.\n\n{usage.tables(figures)}")
+
+
 def _draw() -> None:
     plot = PAGE.with_suffix(".svg")
     run([BIN / "python", "-m", "benchmarks.plot", RESULTS, plot], ROOT)
@@ -112,6 +127,8 @@ def _redraw() -> None:
         _write("scale", tables.scale(sizes))
     if labs or sizes:
         _draw()
+    _write_imports()
+    _write_usage()
 
 
 if __name__ == "__main__":

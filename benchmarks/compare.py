@@ -36,7 +36,7 @@ def measure(hosts: int, runs: int, setting: str) -> Figures:
             OURS: bare_start([str(PROGRAM), "verify"], subject.directory, RARE_COLLECTIONS),
             PYINFRA: bare_start(pyinfra.command("verify"), pyinfra.directory),
         }
-        # Those whose ratios have aims run next to each other.
+        # The closest rivals run right before and after ours, so that their ratios see the same load.
         programs: dict[str, Subject | Rival | Floor] = {FLOOR: floor, OURS: subject, PYINFRA: pyinfra, ANSIBLE: ansible}
         for _ in range(runs):
             for who, program in programs.items():

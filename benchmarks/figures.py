@@ -68,11 +68,17 @@ def save(name: str, content: dict[str, Any], folder: Path) -> None:
     (folder / f"{name}.json").write_text(json.dumps(rounded) + "\n", encoding="utf-8")
 
 
+def read(name: str, folder: Path) -> dict[str, Any]:
+    """Return what a part has saved."""
+    content: dict[str, Any] = json.loads((folder / f"{name}.json").read_text(encoding="utf-8"))
+    return content
+
+
 def load(part: str, folder: Path) -> list[Figures]:
     """Return the saved figures of `compare` or `scale`, fewest hosts first."""
     saved = []
     for path in folder.glob(f"{part}-*.json"):
-        content = json.loads(path.read_text(encoding="utf-8"))
+        content = read(path.stem, folder)
         for sides in content["runs"].values():
             sides.update({who: [Cost(**cost) for cost in costs] for who, costs in sides.items()})
         saved.append(Figures(**content))

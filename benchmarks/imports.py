@@ -65,7 +65,7 @@ def table(seconds: dict[str, list[float]]) -> str:
     for what, values in seconds.items():
         ratio = median(value / packages for value, packages in zip(values, seconds["packages"], strict=True))
         rows.append([what, spread(values), f"{ratio:.2f}"])
-    return markdown(["imports", "CPU s", "ratio"], rows)
+    return markdown(["imports", "CPU, s", "ratio to packages"], rows)
 
 
 def _loaded(python: str, command: Sequence[str], directory: Path) -> list[str]:

@@ -15,7 +15,6 @@ import yaml
 from benchmarks.cost import SECONDS, retried, sshd_pids
 from benchmarks.figures import FLEET, MEMBERS, OURS, START, WITH_SSH, WITHOUT_SSH, Figures
 from benchmarks.subject import Subject, on_new_lab
-from benchmarks.tables import THOUSAND_CLUSTERS
 from nornir_etcd.lab import Node
 
 if TYPE_CHECKING:
@@ -28,6 +27,7 @@ OPTIONS = {WITHOUT_SSH: ("--no-ssh",), WITH_SSH: ()}
 STREAMED = ("--output", "fleet.jsonl")
 MOST_RUNS = {500: 3, 2000: 1}
 """From this number of hosts on, at most this number of runs."""
+THOUSAND_CLUSTERS = 1000 * MEMBERS
 REAL = "cluster-0"
 DOMAIN = "lab.test"
 """The certificates have a wildcard for it, so that they name every alias."""

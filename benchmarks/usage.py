@@ -195,12 +195,15 @@ def tables(figures: Figures) -> str:
     def middle(name: str) -> str:
         return f"{median(figures[name]):.1f}"
 
-    costs = [["source", "memory, MiB", "with 1 % of the keys", "s", "reading the file, s", "ratio"], ["---"] * 6]
+    costs = [
+        ["source", "memory, MiB", "with 1 % of the keys", "time, s", "only reading the file, s", "ratio"],
+        ["---"] * 6,
+    ]
     for source in SOURCES:
         read = f"{source} read s"
         file = [middle(read), ratio(f"{source} s", read)] if read in figures else ["", ""]
         costs.append([source, *(middle(f"{source} {name}") for name in ("MiB", "small MiB", "s")), *file])
-    headings = ["client", "median: ratio", *(f"{figure}, ms" for figure in FIGURES)]
+    headings = ["client", "ratio of medians", *(f"{figure}, ms" for figure in FIGURES)]
     clients = [headings, ["---"] * len(headings)]
     for client in dict.fromkeys(name.partition(":")[0] for name in figures if ":" in name):
         pairs = (f"{middle(f'{client}: {name} alone')} → {middle(f'{client}: {name} beside')}" for name in FIGURES)

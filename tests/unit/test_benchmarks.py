@@ -1,4 +1,4 @@
-"""The benchmark's tables and page, from made-up figures. Nothing is measured here."""
+"""The benchmark's tables and page, from made-up and saved figures. Nothing is measured here."""
 
 from dataclasses import asdict
 from pathlib import Path
@@ -13,6 +13,7 @@ from benchmarks.figures import (
     OURS,
     PROGRAMS,
     PYINFRA,
+    RESULTS,
     START,
     WITHOUT_SSH,
     Cost,
@@ -22,7 +23,7 @@ from benchmarks.figures import (
 )
 from benchmarks.page import with_block
 
-PAGE = Path(__file__).parents[2] / "docs/performance.md"
+PAGE = Path(__file__).parents[2] / "docs/project/performance.md"
 
 
 def compared(hosts: int, ours: list[float], others: list[float], imports: float = 0.5) -> Figures:
@@ -46,18 +47,12 @@ def row(table: str, start: str) -> list[str]:
 
 def test_a_ratio_is_the_median_of_the_rounds_and_not_of_the_medians() -> None:
     table = tables.comparison(compared(3, ours=[1, 2, 9], others=[2, 1, 10]))
-    assert row(table, "verify: wall") == ["1", "0.90 (0.50 to 2.00)", "met"]
-    assert row(table, "second deploy: wall") == ["0.5", "0.90 (0.50 to 2.00)", "**not met**"]
+    assert row(table, "verify | pyinfra")[:3] == ["pyinfra", "2.00 (1.00 to 10.00)", "0.90"]
 
 
-@pytest.mark.parametrize(("hosts", "expected"), [(3, False), (15, True), (30, True)])
-def test_only_many_clusters_have_an_aim_against_the_first_deploy_of_pyinfra(hosts: int, expected: bool) -> None:
-    assert ("first deploy: wall, ours / pyinfra" in tables.comparison(compared(hosts, [1], [1]))) is expected
-
-
-def test_imports_that_cost_more_than_the_run_meet_no_aim() -> None:
-    table = tables.comparison(compared(3, ours=[2], others=[0.4]))
-    assert row(table, "verify: CPU beyond imports")[-1] == "**not met**"
+def test_the_cpu_beyond_imports_is_divided_by_the_hosts() -> None:
+    table = tables.comparison(compared(3, ours=[2], others=[1], imports=0.5))
+    assert [row(table, f"verify | {who}")[5] for who in PROGRAMS] == ["500", "", "167", ""]
 
 
 def test_discarded_attempts_are_reported() -> None:
@@ -66,19 +61,14 @@ def test_discarded_attempts_are_reported() -> None:
     assert "discarded and repeated: nornir-etcd 2." in tables.comparison(figures)
 
 
-@pytest.mark.parametrize(("seconds", "result"), [(0.005, "met"), (0.0119, "met"), (0.0121, "**not met**")])
-def test_flat_means_that_no_larger_size_costs_a_fifth_more_for_each_host(seconds: float, result: str) -> None:
-    table = tables.scale([scaled(9, 1), scaled(99, 0.01), scaled(999, seconds), scaled(5001, 0.005)])
-    assert row(table, "without SSH: CPU a host")[-1] == result
+def test_the_cost_of_a_host_leaves_out_the_run_with_one_cluster() -> None:
+    assert row(tables.scale([scaled(3000, 0.015)]), "without SSH")[5:7] == ["15.0", "15.0"]
 
 
-def test_an_aim_without_runs_is_not_measured() -> None:
-    table = tables.scale([scaled(99, 0.01)])
-    assert [row(table, aim)[-1] for aim in ("without SSH: CPU", "with SSH: CPU", "1,000")] == ["not measured"] * 3
-
-
-def test_the_cpu_of_a_thousand_clusters_includes_the_start() -> None:
-    assert row(tables.scale([scaled(3000, 0.015)]), "1,000 clusters") == ["15", "15.32", "**not met**"]
+def test_the_page_has_the_saved_figures() -> None:
+    page = PAGE.read_text(encoding="utf-8")
+    saved = [*map(tables.comparison, load("compare", RESULTS)), tables.scale(load("scale", RESULTS))]
+    assert [table for table in saved if table not in page] == []
 
 
 def test_saved_figures_load_with_the_fewest_hosts_first(tmp_path: Path) -> None:
@@ -89,7 +79,7 @@ def test_saved_figures_load_with_the_fewest_hosts_first(tmp_path: Path) -> None:
     assert load("scale", tmp_path) == []
 
 
-@pytest.mark.parametrize("name", ["plot", "compare-3", "compare-30", "scale", "imports", "restarts"])
+@pytest.mark.parametrize("name", ["plot", "compare-3", "compare-30", "scale", "imports", "usage"])
 def test_a_part_replaces_only_its_own_block_of_the_page(name: str) -> None:
     page = PAGE.read_text(encoding="utf-8")
     before = page.partition(f"<!-- {name} -->")[0]
