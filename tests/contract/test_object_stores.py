@@ -310,7 +310,7 @@ def answering(status: int, body: str) -> Iterator[str]:
 
 @pytest.mark.long
 def test_a_large_database_takes_little_memory(server: Rclone) -> None:
-    """Measured with 2 GiB in docs/performance.md."""
+    """Measured with 2 GiB in docs/project/performance.md."""
     words = ["-m", "benchmarks.backup_memory", "96", f"s3://{BUCKET}/some", server.url]
     done = subprocess.run([sys.executable, *words], cwd=ROOT, check=True, timeout=LIFETIME, capture_output=True)  # noqa: S603 - our own
     figures = json.loads(done.stdout)

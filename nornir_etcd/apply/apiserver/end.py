@@ -57,7 +57,8 @@ def restarting(task: Task, cluster: Cluster, observation: ClusterObservation | N
         yield False
     finally:
         # It waits up to 60 s for open watches, and the kubelet starts the next one only after that. Killed earlier,
-        # the next one would open its port without etcd, and the kubelet's call would hang again.
+        # the next one would open its port without etcd, and the kubelet's call would hang again. Taking its
+        # manifest out instead is no quicker: it then takes 30 s to stop.
         with suppress(NornirEtcdError):
             kill = runtime(pod.member.settings.container_runtime).kill(pod.containers[0].id)
             run_script(task.host, task.nornir.config, kill, deadline=PUSH_DEADLINE, purpose="end of the API server")

@@ -18,7 +18,8 @@ from nornir_etcd.unknown import Maybe, Unknown
 ENDED_FIRST = 20
 LEFT_RUNNING = 70
 """Seconds without an answer from such an API server when its member restarts: if it is ended first, and as with
-`kubeadm upgrade`. docs/restarts.md has the measurements."""
+`kubeadm upgrade`. docs/project/performance.md has the measurements, and `apply.apiserver.end` the reasons for the
+order."""
 
 
 _NOT_KNOWN = "whether one runs is not known"
