@@ -8,7 +8,7 @@ STAMP := $(VENV)/.installed
 # Without compiled modules, each start of Python compiles this project again, and the tests start it very often.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help setup packages demo demo-down unit test faults bench check format lock pythons ranges clean
+.PHONY: help setup packages demo demo-down unit test faults bench docs check format lock pythons ranges clean
 
 help:
 	@echo 'make demo        create three test hosts on this machine and deploy a three-member etcd cluster (as root)'
@@ -17,8 +17,9 @@ help:
 	@echo 'make test        run the tests that guard each change, also on test hosts (as root, 26 minutes)'
 	@echo 'make faults      try every fault at every moment, every release and every kind of cluster (as root, for hours)'
 	@echo '                 in parts of half an hour at most: PART=list shows them, PART=3,5-7 runs these, AGAIN=failed repeats'
-	@echo 'make bench       measure speed and scale, and write docs/performance.md (as root; one part: BENCH="--hosts 3")'
-	@echo 'make check       check format, lint and types'
+	@echo 'make bench       measure speed and scale, and write docs/project/performance.md (as root; its parts: BENCH=--help)'
+	@echo 'make docs        build the manual into site/; open site/index.html, which needs no network'
+	@echo 'make check       check format, lint and types, and build the manual'
 	@echo 'make lock        update requirements.lock, which pins all packages'
 	@echo 'make pythons     run quick tests on the other Python versions that pyproject.toml names'
 	@echo 'make ranges      test the lowest and the newest versions that pyproject.toml allows'
@@ -62,7 +63,11 @@ bench: setup packages
 	.ci/uv pip install --quiet --compile-bytecode --python $(VENV)/.bench --require-hashes -r benchmarks/requirements.lock
 	$(BIN)/python -m benchmarks $(BENCH)
 
-check: setup
+# With -m, the hooks in docs/site/ can import each other. The theme warns of MkDocs 2, which pyproject.toml excludes.
+docs: setup
+	NO_MKDOCS_2_WARNING=1 $(BIN)/python -m mkdocs build
+
+check: docs
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(BIN)/mypy
@@ -84,4 +89,4 @@ ranges: setup
 	@.ci/ranges
 
 clean:
-	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .faults demo
+	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .faults demo site
