@@ -6,8 +6,6 @@ use_directory_urls: false  # a browser does not open the index.html of a folder 
 exclude_docs: |
   *.py
   __pycache__/
-  /generator/
-  /site/
 
 validation:
   omitted_files: warn
@@ -32,6 +30,7 @@ theme:
     - navigation.tabs
     - navigation.tabs.sticky
     - search.highlight
+    - toc.integrate
   palette:
     - media: "(prefers-color-scheme: light)"
       scheme: default
@@ -39,6 +38,9 @@ theme:
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
       primary: blue grey
+
+extra_css:
+  - site/style.css
 
 plugins:
   - search:
