@@ -23,7 +23,7 @@ class PackagePage(MetadataHookInterface):
             readme = re.sub(r"(\]\()(?!https?:|#)", rf"\1{home}/blob/HEAD/", readme)
             metadata["urls"] = {
                 "Homepage": home,
-                "Documentation": f"{home}/blob/HEAD/docs/guide.md",
+                "Documentation": f"{home}/blob/HEAD/docs/README.md",
                 "Changelog": f"{home}/blob/HEAD/CHANGELOG.md",
                 "Issues": f"{home}/issues",
                 "Source": home,

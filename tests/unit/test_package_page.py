@@ -86,7 +86,7 @@ def test_links_are_absolute_in_a_wheel_from_the_clone_and_in_one_from_the_sdist(
     page = message_from_string(metadata)
     assert page.get_all("Project-URL") == [
         f"Homepage, {HOME}",
-        f"Documentation, {HOME}/blob/HEAD/docs/guide.md",
+        f"Documentation, {HOME}/blob/HEAD/docs/README.md",
         f"Changelog, {HOME}/blob/HEAD/CHANGELOG.md",
         f"Issues, {HOME}/issues",
         f"Source, {HOME}",
@@ -94,5 +94,5 @@ def test_links_are_absolute_in_a_wheel_from_the_clone_and_in_one_from_the_sdist(
     words = [word for block in MarkdownIt().parse(str(page.get_payload())) for word in block.children or ()]
     assert [word.attrs["src"] for word in words if word.type == "image"] == [f"{HOME}/raw/HEAD/docs/report.svg"]
     links = [str(word.attrs["href"]) for word in words if word.type == "link_open"]
-    assert f"{HOME}/blob/HEAD/docs/guide.md#create-a-new-cluster" in links
+    assert f"{HOME}/blob/HEAD/docs/README.md#concepts" in links
     assert all(link.startswith("https://") for link in links)
