@@ -6,7 +6,15 @@ A check is a function. The first line of its docstring is the question that it a
 
     @check.member("member.errors", ENDPOINT, "critical")
     def _errors(check: Check, member: MemberState) -> Finding:
-        '''Does the member report no errors?'''
+        '''Does the member report no errors?
+
+        Cause: etcd lists its alarms, and a missing leader, as errors in its status.
+
+        Remedy: See `cluster.alarm` and `cluster.leader`, and the member's log.
+        '''
+
+The reference of findings is made from the docstrings of this package's checks. Each has the paragraphs "Cause:" and
+"Remedy:", and "Severity:" if it has a threshold to explain or several severities.
 
 `nornir-etcd checks` prints all kinds. `checks/plugins.py` has the checks of users and of other packages.
 """
@@ -62,6 +70,7 @@ class Kind(NamedTuple):
         rule: the source of the rule; empty if the rule is obvious.
         only: decides which subjects it applies to.
         of_member: whether its subject is a member, and not the cluster.
+        description: the rest of the check's docstring.
     """
 
     code: str
@@ -72,6 +81,7 @@ class Kind(NamedTuple):
     rule: str = ""
     only: Only = always
     of_member: bool = False
+    description: str = ""
 
 
 class KindOptions(TypedDict, total=False):
@@ -295,7 +305,8 @@ class Checks:
     def _declare(self, kind: Kind, function: Function) -> Function:
         """Add a check. It replaces one with the same code, as when a cell of a notebook runs twice."""
         self.kinds[:] = [other for other in self.kinds if other.code != kind.code]
-        self.kinds.append(kind._replace(asks=(function.__doc__ or "").partition("\n")[0]))
+        question, _, description = (function.__doc__ or "").partition("\n")
+        self.kinds.append(kind._replace(asks=question, description=description))
         self._functions[kind.code] = function
         return function
 

@@ -14,7 +14,18 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.model import Finding, Severity, Waiver
 from nornir_etcd.settings.waivers import EVERY, WaiverRule
 
-KIND = Kind("waiver.expired", "Is every waiver still valid?", NOTHING, "warning", settings=("etcd_waivers",))
+KIND = Kind(
+    "waiver.expired",
+    "Is every waiver still valid?",
+    NOTHING,
+    "warning",
+    settings=("etcd_waivers",),
+    description="""
+    Cause: The date in `until` of a waiver has passed, so its finding counts again.
+
+    Remedy: Correct what the waiver accepted and remove it from `etcd_waivers`, or set a later date.
+    """,
+)
 
 
 def rules(cluster: Cluster) -> tuple[WaiverRule, ...]:

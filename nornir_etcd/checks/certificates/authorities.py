@@ -79,7 +79,16 @@ def _ca_path(member: MemberState, port: Port) -> str:
 def _expiring(check: Check) -> Finding:
     """How long are the CAs valid?
 
-    The CA that expires first counts. In a bundle, only CAs that have signed a certificate in use count, if known.
+    The CA that expires first counts. In a bundle, only the CAs that have signed a certificate in use count.
+
+    Severity: warning with fewer days left than `etcd_ca_warning_days`; critical with fewer than
+    `etcd_ca_critical_days`, or if it has expired.
+
+    Cause: The CA is near the end of its lifetime. Renewing certificates does not extend it, and they all expire with
+    it.
+
+    Remedy: Run `nornir-etcd certs rotate-ca` while the CA is valid. If `etcd_ca` is `cluster`, set it to `dedicated`
+    first. If another tool manages the certificates, replace the CA by hand.
     """
     cas: list[tuple[CertificateInfo, str]] = []
     for member in check.state.members:
@@ -119,6 +128,12 @@ def _shared(check: Check) -> Finding:
     """Does etcd have its own CA?
 
     etcd accepts every client whose certificate chains to its CA. So this should not be a CA that also signs for others.
+
+    Cause: etcd trusts the general CA of Kubernetes. So a kubelet's client certificate can read and write all data in
+    etcd.
+
+    Remedy: Set `etcd_ca` to `dedicated` and run `nornir-etcd certs rotate-ca`. If another tool manages the
+    certificates, give etcd its own CA with that tool.
     """
     shared: dict[str, str] = {}  # path of the general CA by member
     for member in check.state.members:
@@ -139,7 +154,15 @@ def _shared(check: Check) -> Finding:
 
 @check.cluster("ca.unequal", HOST, "critical", only=_trusts_a_ca)
 def _unequal(check: Check) -> Finding:
-    """Do all members trust the same CA?"""
+    """Do all members trust the same CA?
+
+    Severity: critical if the members have no CA in common; otherwise warning.
+
+    Cause: The CA file was changed on only some hosts, for example by a rotation that is not finished.
+
+    Remedy: If `ca.rotation` is reported too, run `nornir-etcd certs rotate-ca`. Otherwise put the same CA file on every
+    member. Restart one member at a time, and wait until it is healthy.
+    """
     trust = {member.name: check.maybe(_trust(member, check.state)) for member in check.state.members}
     bundles = {name: marks for name, marks in trust.items() if marks is not None}
     check = check.showing(**{name: ", ".join(sorted(mark[:16] for mark in marks)) for name, marks in bundles.items()})
@@ -158,6 +181,10 @@ def _rotation(check: Check) -> Finding:
     """Is every CA rotation finished?
 
     During a rotation, members correctly trust two CAs, but only until it ends.
+
+    Cause: `nornir-etcd certs rotate-ca` was interrupted, or waits for you to confirm that the clients are ready.
+
+    Remedy: Run `nornir-etcd certs rotate-ca` again. It continues, or shows what it waits for.
     """
     authority = check.facts.authority
     if authority is None:

@@ -35,13 +35,22 @@ def _any_with_files(facts: ClusterFacts, _cluster: str) -> bool:
 
 
 def _needs_client_certificate(facts: ClusterFacts, _cluster: str) -> bool:
-    """Only clusters that the controller asks with a client certificate."""
+    """Only clusters that the controller connects to with a client certificate."""
     return any(member.tls("client") == "mutual" for member in facts.state.members)
 
 
 @check.member("cert.placed", HOST, "critical", only=managed)
 def _placed(check: Check, member: MemberState) -> Finding:
-    """Does the host have the certificate that the controller issued?"""
+    """Does the host have the certificate that the controller issued?
+
+    Severity: critical if the host has no certificate; warning if it has another one; unknown if the controller's folder
+    has none for this member.
+
+    Cause: A renewal was interrupted or made from another copy of the workspace, or the file was replaced on the host.
+
+    Remedy: Run `nornir-etcd certs`, which installs the issued certificate. If the certificate is still that of the
+    Ansible role, run `nornir-etcd deploy`.
+    """
     issued_pem = check.facts.issued.get(member.name)
     if issued_pem is None and is_roles(member):
         return check.warning("the certificate on the host is the one that the Ansible role placed", DEPLOY)
@@ -61,9 +70,15 @@ def _placed(check: Check, member: MemberState) -> Finding:
 
 @check.member("cert.exposed", HOST, "critical", only=_with_files)
 def _exposed(check: Check, member: MemberState) -> Finding:
-    """Do the files that all users of the host can read contain no private keys?
+    """Are the certificate files that all users of the host can read free of private keys?
 
     Earlier releases copied a CA's file to the hosts unchanged, including its key if it contained one.
+
+    Cause: A certificate file also holds a private key, and all users of the host can read it.
+
+    Remedy: Treat the key as stolen. For a CA's key, run `nornir-etcd certs`, which removes it from the host if the
+    controller has it too, and then `nornir-etcd certs rotate-ca`. Move any other key to a file that only root can read,
+    and replace it.
     """
     host = member.host
     paths = present_layout(member)
@@ -86,7 +101,15 @@ def _exposed(check: Check, member: MemberState) -> Finding:
 @check.member("cert.served.peer", BOTH, "critical", only=declared)
 @check.member("cert.served.client", BOTH, "critical", only=declared)
 def _served(check: Check, member: MemberState) -> Iterator[Finding]:
-    """Does the port serve the certificate on the host?"""
+    """Does the port serve the certificate on the host?
+
+    Severity: critical; warning while the member still runs with the Ansible role's manifest.
+
+    Cause: etcd was started with another certificate file than its manifest or unit names now.
+
+    Remedy: Check which file the running etcd uses. If the manifest is still that of the Ansible role, run
+    `nornir-etcd deploy`.
+    """
     if member.host.error is None and not member.has_definition:
         return  # there is no etcd yet, so there is no certificate to serve
     port: Port = "client" if check.code.endswith("client") else "peer"
@@ -111,6 +134,11 @@ def _shared(check: Check) -> Finding:
     """Does each member have its own certificate?
 
     If several members share one, a key stolen from one host impersonates all of them.
+
+    Cause: One certificate was copied to several hosts, as the Ansible role does.
+
+    Remedy: Run `nornir-etcd deploy`, which gives each member its own. If another tool manages the certificates, issue
+    one for each member with that tool.
     """
     hosts: dict[str, set[str]] = defaultdict(set)
     for member in filter(pem.checked_ports, check.state.members):
@@ -144,6 +172,14 @@ def _expiring(check: Check, member: MemberState) -> Finding:
     """How long are the certificates of the client and the peer port valid?
 
     The certificate that expires first counts: peers that cannot connect are as bad as clients that cannot.
+
+    Severity: warning with fewer days left than `etcd_renew_days`; critical with fewer than `etcd_cert_critical_days`,
+    or if it has expired.
+
+    Cause: Nothing has renewed the certificate, for example because the nightly job does not run.
+
+    Remedy: Run `nornir-etcd certs renew`. It restarts no member, and also works after the certificates have expired.
+    Without an inventory or mutual TLS, renew it with the tool that issued it.
     """
     leaves = pem.member_certificates(check, member)
     if not leaves:
@@ -168,7 +204,16 @@ def _judge_lifetime(check: Check, info: CertificateInfo, name: str) -> Finding:
     settings=("etcd_renew_days", "etcd_cert_critical_days"),
 )
 def _controller(check: Check) -> Finding:
-    """How long is the controller's client certificate for etcd valid?"""
+    """How long is the controller's client certificate for etcd valid?
+
+    Severity: warning with fewer days left than `etcd_renew_days`; critical with fewer than `etcd_cert_critical_days`,
+    or if it has expired.
+
+    Cause: Nothing has renewed the certificate, for example because the nightly job does not run.
+
+    Remedy: Run `nornir-etcd certs renew`. If you passed the certificate with `--cert`, renew it with the tool that
+    issued it.
+    """
     if check.facts.client is None:
         return check.unknown("the controller has no client certificate for etcd")
     info = check.require(pem.parsed_pem(check.facts.client, describe, "its file"))
@@ -177,7 +222,13 @@ def _controller(check: Check) -> Finding:
 
 @check.member("cert.chain", ENDPOINT, "critical", only=authorities.with_ca, rule=RULES)
 def _chain(check: Check, member: MemberState) -> Finding:
-    """Are the certificates signed by the CA that etcd and the controller trust?"""
+    """Are the certificates signed by the CA that etcd and the controller trust?
+
+    Cause: The certificate was issued by another CA, or the CA was replaced on the host or on the controller.
+
+    Remedy: Find out whether the certificate or the CA is right. Run `nornir-etcd certs` to issue the certificate again,
+    or restore the CA that signed it.
+    """
     faults: defaultdict[str, list[str]] = defaultdict(list)
     for port in pem.checked_ports(member):
         leaves = pem.port_certificates(check, member, port)
@@ -205,6 +256,13 @@ def _usages(check: Check, member: MemberState) -> Finding:
     """Do the certificates allow use by servers, clients and peers?
 
     This checks the extended key usages. etcd uses its serving certificate also to connect to its peers.
+
+    Severity: critical; warning if only the client port's certificate lacks clientAuth, which etcd's gRPC gateway needs.
+
+    Cause: The certificate was issued with a profile for only servers, or only clients.
+
+    Remedy: Run `nornir-etcd certs`. If another tool issues the certificates, use a profile with serverAuth and
+    clientAuth.
     """
     leaves = pem.member_certificates(check, member)
     usages = {"mutual": ("serverAuth", "clientAuth"), "server": ("serverAuth",)}
@@ -222,7 +280,15 @@ def _usages(check: Check, member: MemberState) -> Finding:
 
 @check.member("cert.sans", ENDPOINT, "critical", only=pem.with_certificates, settings=("etcd_extra_sans",), rule=RULES)
 def _sans(check: Check, member: MemberState) -> Finding:
-    """Do the certificates contain the member's name and address?"""
+    """Do the certificates contain the member's name and address?
+
+    Severity: critical if the member's address is missing; warning for any other name.
+
+    Cause: The member's address or `etcd_extra_sans` has changed, or the certificate is that of another member.
+
+    Remedy: Run `nornir-etcd certs`, which issues a certificate with all names. Without an inventory or mutual TLS,
+    issue it again with the tool that issued it.
+    """
     leaves = pem.member_certificates(check, member)
     expected = [member.address]
     # The others are those that `certs` issues. If only the endpoint is known, there is only an address.

@@ -30,7 +30,14 @@ def _lacks_tls(facts: ClusterFacts, _cluster: str) -> bool:
 
 @check.cluster("tls.missing", NOTHING, "warning", only=_lacks_tls, rule=RULES)
 def _missing(check: Check) -> Finding:
-    """Do all ports use TLS, and require a certificate of clients and peers?"""
+    """Do all ports use TLS, and require a certificate from clients and peers?
+
+    Cause: etcd was set up with http:// URLs or self-signed certificates, or does not require certificates from clients
+    or peers.
+
+    Remedy: Set up mutual TLS by hand, also for all clients. If the network protects etcd well enough, accept the
+    finding in `etcd_waivers`.
+    """
     gaps = _gaps(check.state)
     everyone = [member.name for member in check.state.members]
     texts = [gap if names == everyone else f"{gap} ({', '.join(names)})" for gap, names in gaps.items()]
@@ -96,7 +103,13 @@ def _has_other_scheme(facts: ClusterFacts, member: str) -> bool:
 
 @check.member("tls.peer_scheme", ENDPOINT, "critical", only=_has_other_scheme, settings=("etcd_peer_tls",))
 def _peer_scheme(check: Check, member: MemberState) -> Finding:
-    """Does the member's peer URL have the scheme that the inventory expects?"""
+    """Does the member's peer URL have the scheme that the inventory expects?
+
+    Cause: TLS between the members was turned on or off after the inventory was written.
+
+    Remedy: If the change is intended, run `nornir-etcd adopt` again with a new `--directory`. Otherwise undo it on the
+    hosts.
+    """
     url = _other_peer_url(member, check.state)
     expected, found = ("https", "http") if is_plain(url) else ("http", "https")
     remedy = "if that is intended, run `nornir-etcd adopt` again with a new --directory"

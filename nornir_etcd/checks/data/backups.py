@@ -25,7 +25,11 @@ check = Checks()
 def _age(check: Check) -> Findings:
     """Is the newest backup recent?
 
-    Without etcd_backup_warning_hours, every age is ok, and a cluster without backups has no finding.
+    If `etcd_backup_warning_hours` is 0, every age is ok, and a cluster without backups has no finding.
+
+    Cause: The scheduled backup does not run or fails, or it writes to another store.
+
+    Remedy: Run `nornir-etcd backup create`, and check the log of the scheduled backup.
     """
     settings = check.state.members[0].settings
     hours = settings.etcd_backup_warning_hours
@@ -45,7 +49,12 @@ def _age(check: Check) -> Findings:
 
 @check.cluster("backup.proven", NOTHING, "advice", only=declared)
 def _proven(check: Check) -> Findings:
-    """Was a backup restored successfully, as a rehearsal?"""
+    """Has a test restore (a rehearsal) proven that a backup works?
+
+    Cause: No backup in the store was rehearsed, that is, restored into a temporary etcd as a test.
+
+    Remedy: Run `nornir-etcd backup check --rehearse`. It does not change the cluster.
+    """
     newest = check.facts.backups
     if newest is None or isinstance(newest, Unknown) or newest.begun is None:
         return ()  # backup.age reports it
@@ -58,9 +67,15 @@ def _proven(check: Check) -> Findings:
 
 @check.cluster("backup.line", NOTHING, "warning", only=declared)
 def _line(check: Check) -> Findings:
-    """Does the cluster continue the data of its backups?
+    """Is the cluster's data a continuation of the data in its backups?
 
     Without a quorum, this only compares the backups with each other.
+
+    Cause: The cluster was created again, or its data was replaced by other means than this program, so it may lack data
+    that the backups have.
+
+    Remedy: To get the former data back, run the `nornir-etcd restore` command in the finding. If the present data is
+    right, run `nornir-etcd backup create --accept-new-line`.
     """
     newest = check.facts.backups
     if newest is None or isinstance(newest, Unknown) or not newest.history.manifests:

@@ -34,7 +34,15 @@ SLOW_DISK = (
 
 @check.member("member.db.size", ENDPOINT, "critical", settings=QUOTA_SETTINGS, rule=QUOTA_RULE)
 def _size(check: Check, member: MemberState) -> Finding:
-    """Is the database well below its quota?"""
+    """Is the database well below its quota?
+
+    Severity: warning above `etcd_quota_warning_percent` of the quota; critical from 95 %.
+
+    Cause: Clients store too much, old revisions are not compacted, or the file has much free space inside.
+
+    Remedy: Run `nornir-etcd maintain` if the finding advises it. Otherwise see what fills the database with
+    `nornir-etcd usage`, or raise `etcd_quota_backend_bytes` and run `nornir-etcd deploy`.
+    """
     status = check.status(member)
     quota = check.require(space.quota_of(member, check.state))
     if quota <= 0:
@@ -55,7 +63,16 @@ def _size(check: Check, member: MemberState) -> Finding:
 
 @check.member("member.db.fragmentation", ENDPOINT, "warning", settings=FREE_SPACE_SETTINGS, rule=DEFRAG_RULE)
 def _fragmentation(check: Check, member: MemberState) -> Finding:
-    """Does the database file have little free space that defragmentation would release?"""
+    """Does the database file have little free space that defragmentation would release?
+
+    Severity: warning if the free space is above both settings. The percentage is 45 by default, or 0 if you change only
+    the bytes. If the database is near its quota (see `member.db.size`), more than 10 % of the file is enough.
+
+    Cause: Compaction frees pages inside the file, but the file never shrinks by itself.
+
+    Remedy: Run `nornir-etcd maintain`, which defragments one member at a time. The finding adds the options that your
+    cluster needs.
+    """
     status = check.status(member)
     free = status.db_size - status.db_size_in_use
     settings = member.settings
@@ -70,7 +87,12 @@ def _fragmentation(check: Check, member: MemberState) -> Finding:
 
 @check.member("member.errors", ENDPOINT, "critical")
 def _errors(check: Check, member: MemberState) -> Finding:
-    """Does the member report no errors?"""
+    """Does the member report no errors?
+
+    Cause: etcd lists its alarms, and a missing leader, as errors in its status.
+
+    Remedy: See `cluster.alarm` and `cluster.leader`, and the member's log.
+    """
     status = check.status(member)
     if status.errors:
         fault = f"reports errors: {'; '.join(' '.join(error.split()) for error in status.errors)}"
@@ -81,14 +103,29 @@ def _errors(check: Check, member: MemberState) -> Finding:
 
 @check.member("member.disk.fsync", ENDPOINT, "warning", settings=FSYNC_SETTINGS, rule=DISK)
 def _fsync(check: Check, member: MemberState) -> Finding:
-    """Does the disk sync the WAL fast enough?"""
+    """Does the disk sync the WAL fast enough?
+
+    Severity: warning if the 99th percentile between two readings of the member's metrics is above the limit. The three
+    slowest samples never count. If there is only the figure since the member's start, the finding is ok.
+
+    Cause: The disk is too slow for etcd, or other programs keep it busy.
+
+    Remedy: Give etcd an SSD of its own, or reduce the other load on the disk.
+    """
     latency = check.require(member.endpoint.metrics).wal_fsync
     return _judge_latency(check, "fsync of the WAL", latency, member.settings.etcd_wal_fsync_warning_ms)
 
 
 @check.member("member.disk.commit", ENDPOINT, "warning", settings=COMMIT_SETTINGS, rule=DISK)
 def _commit(check: Check, member: MemberState) -> Finding:
-    """Does the disk commit the database fast enough?"""
+    """Does the disk commit the database fast enough?
+
+    Severity: warning above the limit, measured like `member.disk.fsync`.
+
+    Cause: The disk is too slow for etcd, or other programs keep it busy.
+
+    Remedy: Give etcd an SSD of its own, or reduce the other load on the disk.
+    """
     latency = check.require(member.endpoint.metrics).backend_commit
     return _judge_latency(check, "commit of the database", latency, member.settings.etcd_backend_commit_warning_ms)
 
@@ -110,6 +147,11 @@ def _storage_version(check: Check) -> Finding:
 
     The storage version follows the cluster's version, which is its members' lowest minor version. Releases before 3.6
     have no storage version. If the cluster contains such a release, no member has one.
+
+    Cause: A downgrade was enabled and not finished.
+
+    Remedy: Check the downgrade's state with `etcdctl endpoint status`. Finish the downgrade, or cancel it with
+    `etcdctl downgrade cancel`.
     """
     minors = {name: _minor(status.version) for name, status in check.facts.statuses.items()}
     if unread := [member.name for member in check.state.members if not minors.get(member.name)]:
@@ -138,7 +180,14 @@ def _minor(text: str) -> tuple[int, int] | None:
 
 @check.cluster("cluster.alarm", ENDPOINT, "critical", rule=QUOTA_RULE)
 def _alarms(check: Check) -> Iterator[Finding]:
-    """Are there no alarms?"""
+    """Are there no alarms?
+
+    Cause: NOSPACE: a database has reached its quota, and etcd rejects writes. CORRUPT: a member's data differs from
+    that of the others.
+
+    Remedy: For NOSPACE, run `nornir-etcd maintain`, which compacts, defragments and disarms the alarm. For CORRUPT,
+    replace the damaged member with the command in the finding, and do not restart the others.
+    """
     endpoints = check.state.observation.endpoints.values()
     answers = [endpoint.alarms for endpoint in endpoints if not isinstance(endpoint.alarms, Unknown)]
     alarms = {alarm for answer in answers for alarm in answer}

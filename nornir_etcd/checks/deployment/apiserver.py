@@ -21,7 +21,14 @@ def _could_use_more(facts: ClusterFacts, name: str) -> bool:
     "apiserver.endpoints", HOST, "advice", only=_could_use_more, settings=("etcd_apiserver_endpoints",), rule=MIRROR_POD
 )
 def _endpoints(check: Check, member: MemberState) -> Finding:
-    """Does the API server on the host keep answering while one member restarts?"""
+    """Does the API server on the host keep answering while one member restarts?
+
+    Cause: `--etcd-servers` or `--etcd-servers-overrides` of the API server lists only one member. kubeadm sets it up
+    that way.
+
+    Remedy: Run `nornir-etcd apiservers`, which gives the API servers all members. Edit `--etcd-servers-overrides` by
+    hand. To keep the endpoints as they are, set `etcd_apiserver_endpoints` to `keep`.
+    """
     sole = improvable(check.state)
     if member.name not in sole and (name := overridden(check.state).get(member.name)):
         remedy = "list all members in --etcd-servers-overrides of the API servers, separated by semicolons"

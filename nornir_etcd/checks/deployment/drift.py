@@ -71,7 +71,7 @@ check = Checks()
 
 
 def compared(facts: ClusterFacts, member: str) -> bool:
-    """Only members that this program starts, or that others start with a text which it can change."""
+    """Only members that this program manages, or whose manifest, unit or configuration file it can edit."""
     return managed(facts, member) or (declared(facts, member) and facts.state.member(member).definition is not None)
 
 
@@ -79,7 +79,16 @@ def compared(facts: ClusterFacts, member: str) -> bool:
 def _manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - one for each cause
     """Is the manifest on the host the one that deploy would write?
 
-    The planner compares it in the same way. A difference that deploy would not change does not count.
+    For a service, this is its unit or configuration file. A difference that deploy would not change does not count.
+
+    Severity: critical if the manifest or unit is missing; warning if it differs, or if the service was not restarted
+    since it changed.
+
+    Cause: The inventory has changed since the last deployment, the file was edited on the host, or a command was
+    interrupted.
+
+    Remedy: Run `nornir-etcd deploy --dry-run` to see the difference. Run `nornir-etcd deploy` to apply the inventory,
+    or copy the change into the inventory to keep it. After an interruption, run the command in the finding.
     """
     if check.require(_text(member)) is None:
         return check.critical(*_without_definition(member, check.state))
@@ -145,7 +154,13 @@ def _summary(diff: str) -> str:
 
 @check.cluster("flags.unequal", HOST, "warning", rule="https://etcd.io/docs/v3.5/tuning/")
 def _flags(check: Check) -> Finding:
-    """Do the members have the same values for the flags that all members must share?"""
+    """Do the members have the same values for the flags that all members must share?
+
+    Cause: A flag was changed on only some hosts, is set for a host instead of its group, or an upgrade is unfinished.
+
+    Remedy: Set the flag once, in the members' group, and run `nornir-etcd deploy`. If the members run different
+    releases, finish `nornir-etcd upgrade` first.
+    """
     read = {member.name: _shared_flags(member) for member in check.state.members}
     readable = {name: flags for name, flags in read.items() if not isinstance(flags, Unknown)}
     if unequal := _unequal(readable):
@@ -195,10 +210,15 @@ def _unequal(flags: Mapping[str, Mapping[str, str]]) -> dict[str, str]:
 
 @check.member("file.mode", HOST, "critical")
 def _modes(check: Check, member: MemberState) -> Finding:
-    """Can only root and etcd's user read keys, data and manifest, and change the other files?
+    """Are etcd's keys, data and manifest closed to other users, and its other files read-only for them?
 
-    A mode that lets others in does no harm if a folder above the file does not. A user who can
-    only list a folder cannot read what is in it.
+    An open mode does not count if a folder above the file keeps other users out. They may list the folders.
+
+    Severity: critical if other users have access to a private key; otherwise warning.
+
+    Cause: A file was copied, restored or edited by hand, and got another mode or owner.
+
+    Remedy: Run the `chmod` and `chown` commands in the finding. If other people could read a key, replace it.
     """
     host = member.host
     paths = member.paths
@@ -265,5 +285,13 @@ def _is_dangling(state: FileState) -> bool:
 
 @check.member("manifests.leftover", HOST, "critical", rule=EVERY_FILE)
 def _leftover(check: Check, member: MemberState) -> Finding:
-    """Is the folder of static Pods free of backups and of a second etcd?"""
+    """Is the folder of static Pods free of backups and of a second etcd?
+
+    Severity: critical if another file defines a Pod or container named etcd; warning if a file is named like a backup.
+
+    Cause: An editor, a package manager or an operator has left a copy of a manifest in the folder. The kubelet runs
+    every file there, unless its name begins with a dot.
+
+    Remedy: Find out which file the running Pod comes from, and move the others out of the folder.
+    """
     return kubelet.judge_folder(check, member, BACKUP)

@@ -44,7 +44,17 @@ def _see_runtime(member: MemberState) -> str:
 
 @check.member("container.down", HOST, "critical")
 def _running(check: Check, member: MemberState) -> Finding:
-    """Does the etcd container run?"""
+    """Does the etcd container run?
+
+    Severity: critical; warning if etcd runs, but is started in another way than `etcd_deploy_mode` expects.
+
+    Cause: The manifest or unit is missing, a defragmentation was interrupted, or etcd exits at its start: because of a
+    wrong flag or certificate, a full disk or damaged data. The message quotes the reason from etcd's log, if it has
+    one.
+
+    Remedy: Run the command in the finding. Mostly it is `nornir-etcd deploy`, which corrects the files and waits for
+    the member. A member with damaged data is replaced with `nornir-etcd members apply`.
+    """
     container = _container(check, member)
     runtime = member.form.runtime
     if member.is_moving and member.host.listens_on(CLIENT_PORT):
@@ -101,7 +111,14 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
 
 @check.member("container.second", HOST, "critical")
 def _second(check: Check, member: MemberState) -> Finding:
-    """Does only one file on the host start etcd on this data?"""
+    """Does only one file on the host start etcd on this data?
+
+    Cause: The host has both a static Pod manifest and a systemd unit for the same data, for example after a move from
+    one to the other by hand.
+
+    Remedy: Keep the one that `etcd_deploy_mode` names. Move the other manifest out of its folder, or disable and remove
+    the other unit.
+    """
     if member.host.error is not None:
         return check.unknown(member.host.error.reason)
     if not member.starts_twice:
@@ -113,7 +130,14 @@ def _second(check: Check, member: MemberState) -> Finding:
 
 @check.member("container.image", HOST, "warning", only=startable, settings=("etcd_image",))
 def _image(check: Check, member: MemberState) -> Finding:
-    """Does the container run the image that the inventory expects?"""
+    """Does the container run the image that the inventory expects?
+
+    Cause: The inventory has a new version or registry that is not rolled out yet, or the manifest was edited on the
+    host.
+
+    Remedy: If the inventory is right, run the command in the finding: `nornir-etcd deploy`, or `nornir-etcd upgrade`
+    for another release. Otherwise correct the inventory.
+    """
     host = member.host
     expected = member.settings.etcd_image
     images = check.require(host.error or host.images, remedy=_see_runtime(member))
@@ -133,7 +157,14 @@ def _image(check: Check, member: MemberState) -> Finding:
 def _restarts(check: Check, member: MemberState) -> Finding:
     """Has the container restarted only a few times?
 
-    Its kubelet counts the restarts for as long as the Pod exists, so a day without one is enough.
+    The kubelet's count lasts as long as the Pod exists, so the warning ends after a day without a restart.
+
+    Severity: warning if it restarted more often than `etcd_restarts_warning`, and the last restart is less than a day
+    ago.
+
+    Cause: etcd crashes, runs out of memory, or fails its liveness probe, often because of a slow disk.
+
+    Remedy: Read the log of the previous start with the command in the finding, and correct what it shows.
     """
     container = _container(check, member)
     if container is None:
@@ -164,7 +195,14 @@ def _since(container: Container, clock: float) -> str:
 
 @check.member("member.probes", ENDPOINT, "critical", settings=("etcd_timeout",), rule=HEALTH_CHECK)
 def _probes(check: Check, member: MemberState) -> Finding:
-    """Does the member answer all health probes of its release?"""
+    """Does the member answer all health probes of its release?
+
+    Severity: critical if the release's liveness or readiness probe fails; warning if only another path fails.
+
+    Cause: The member has no leader, is overloaded, or the cluster has an alarm.
+
+    Remedy: See `member.unhealthy` and `cluster.alarm` first. The member's log shows why a probe has failed.
+    """
     answers = check.require(member.endpoint.probes).answers
     if not answers:
         return check.unknown("no probe was sent")
@@ -197,6 +235,12 @@ def _digest(check: Check) -> Finding:
 
     Two hosts have the same image if they have a digest in common. If the tag was moved to another image, they have
     none.
+
+    Cause: The tag was moved to another image in the registry, the hosts pull from different registries, or services run
+    different builds.
+
+    Remedy: Pull the image again on the host that differs, or install the same build there. Neither disturbs a running
+    member.
     """
     tagged = image_digests(check.state)
     running = _running_images(check.state)

@@ -16,7 +16,13 @@ check = Checks()
 
 @check.member("member.version", ENDPOINT, "warning", only=declared, settings=("etcd_version",))
 def _expected(check: Check, member: MemberState) -> Finding:
-    """Does the member run the version that the inventory expects?"""
+    """Does the member run the version that the inventory expects?
+
+    Cause: `etcd_version` was changed and not rolled out, an upgrade was interrupted, or another tool has upgraded etcd.
+
+    Remedy: If the inventory is right, run the command in the finding, usually `nornir-etcd upgrade`. Otherwise set
+    `etcd_version` to the release that runs.
+    """
     expected = member.settings.etcd_version
     check = check.showing(expected=expected)
     running = check.status(member).version
@@ -38,7 +44,13 @@ def _version(check: Check, member: MemberState) -> tuple[Check, Version]:
 
 @check.member("version.floor", ENDPOINT, "advice", rule=SECURITY)
 def _floor(check: Check, member: MemberState) -> Finding:
-    """Does the member run a release without known security holes, and does its minor version still get fixes?"""
+    """Does the member run a release without known security holes, and does its minor version still get fixes?
+
+    Cause: The release is older than a security fix, or its minor version no longer gets fixes.
+
+    Remedy: Run `nornir-etcd upgrade --to VERSION` with the release in the finding, or a later one. Upgrade one minor
+    version at a time.
+    """
     check, version = _version(check, member)
     if versions.has_ended(version):
         remedy = f"upgrade to {versions.SECURITY_FLOOR[0]} or later, one minor at a time"
@@ -55,7 +67,14 @@ def _floor(check: Check, member: MemberState) -> Finding:
 
 @check.member("version.bad", ENDPOINT, "critical", rule="; ".join(bad.source for bad in versions.KNOWN_BAD))
 def _known_bugs(check: Check, member: MemberState) -> Finding:
-    """Does the member run a release without known serious bugs?"""
+    """Does the member run a release without known serious bugs?
+
+    Severity: critical if the release can lose data or fail to start; warning if etcd only advises against it.
+
+    Cause: The member runs a release with a known bug. The message names the bug.
+
+    Remedy: Run `nornir-etcd upgrade --to VERSION` with the release in the finding, or a later one.
+    """
     check, version = _version(check, member)
     bad = versions.known_bad(version)
     if bad is None:
@@ -67,7 +86,15 @@ def _known_bugs(check: Check, member: MemberState) -> Finding:
 
 @check.member("version.program", HOST, "critical", rule=DOWNGRADE, only=with_programs)
 def _program(check: Check, member: MemberState) -> Finding:
-    """Does the service start again with the release that it runs?"""
+    """Does the service start again with the release that it runs?
+
+    Severity: critical if the program on disk may not start with the member's data; otherwise warning.
+
+    Cause: A package manager or another tool has replaced the etcd program, and the service was not restarted since.
+
+    Remedy: If the finding is critical, do not restart the service. Set `etcd_version` to the release that you want, and
+    run the command in the finding. Keep the other tool from replacing the program again.
+    """
     check.require(member.host.error or member.host.containers)
     running = member.other_release
     on_disk = release_of(member.definition or "")
@@ -89,7 +116,15 @@ def _program(check: Check, member: MemberState) -> Finding:
 
 @check.cluster("version.skew", ENDPOINT, "critical", rule=ONE_MINOR)
 def _skew(check: Check) -> Finding:
-    """Do all members run the same version?"""
+    """Do all members run the same version?
+
+    Severity: warning if the versions differ; critical if they are more than one minor version apart.
+
+    Cause: An upgrade is running or was interrupted, or a member was upgraded alone.
+
+    Remedy: Finish the upgrade with `nornir-etcd upgrade --to VERSION`. If the finding is critical, first bring the
+    members within one minor version of each other.
+    """
     texts = {name: status.version for name, status in check.facts.statuses.items()}
     running: dict[str, Version] = {name: version for name, text in texts.items() if (version := version_or_none(text))}
     check = check.showing(**texts)

@@ -16,7 +16,16 @@ def _started_by_systemd(facts: ClusterFacts, name: str) -> bool:
 
 @check.member("host.boot", HOST, "warning", only=_started_by_systemd)
 def _boot(check: Check, member: MemberState) -> Finding:
-    """Does the member start when its host boots?"""
+    """Does the member start when its host boots?
+
+    Severity: warning if it will not start; advice if that cannot be determined.
+
+    Cause: The service that starts the member (etcd's unit, or the kubelet and the container runtime) is disabled or
+    masked, or the data directory is in memory (tmpfs).
+
+    Remedy: Run `systemctl enable` for the unit in the message, after `systemctl unmask` if it is masked. Keep the data
+    directory on a disk.
+    """
     fault = boot_fault(member)
     if isinstance(fault, Unknown):  # it may be started in another way
         return check.advice(fault.reason, f"check that something starts the member at boot: {fault.reason}")

@@ -2,6 +2,7 @@
 
 import posixpath
 
+from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.hosts import fitness, kubelet, network
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, by_kubelet
 from nornir_etcd.report.figures import size
@@ -22,11 +23,19 @@ LEFTOVERS = 100 * fitness.MIB
 check.member("host.clock", HOST, "warning", rule=CLOCK_RULE)(fitness.judge_clock)
 
 
-@check.member(
-    "host.sudo", HOST, "advice", only=lambda facts, name: facts.state.member(name).host.sudo_seconds > SLOW_SUDO
-)
+def _has_slow_sudo(facts: ClusterFacts, member: str) -> bool:
+    """Only hosts on which sudo takes more than 2 s."""
+    return facts.state.member(member).host.sudo_seconds > SLOW_SUDO
+
+
+@check.member("host.sudo", HOST, "advice", only=_has_slow_sudo)
 def _sudo(check: Check, member: MemberState) -> Finding:
-    """Does sudo start commands quickly?"""
+    """Does sudo start commands quickly?
+
+    Cause: A PAM module, a directory service or a DNS lookup on the host delays every call of sudo.
+
+    Remedy: Run `time sudo true` on the host, and repair what it waits for.
+    """
     seconds = f"{member.host.sudo_seconds:.0f} s for each command"
     remedy = f"find out why sudo takes {seconds}: its PAM modules, directory service or DNS on the host"
     return check.measuring("time of sudo").advice(f"sudo takes {seconds}, and so every run is slow", remedy)
@@ -37,6 +46,15 @@ def _space(check: Check, member: MemberState) -> Finding:
     """Is there enough space for the WAL, for etcd's files, and for the database to grow?
 
     Only the data directory can be critical: if a member cannot write its WAL, it exits at once.
+
+    Severity: critical if the data directory has less than 64 MiB free (or `etcd_free_data_bytes`, if that is lower);
+    warning if another folder has less than `etcd_free_config_bytes`, or the database cannot grow to its quota and still
+    leave `etcd_free_data_bytes`. Fewer than 100 free inodes count as no space.
+
+    Cause: Logs, images or former data directories fill the file system, or it is too small for the quota.
+
+    Remedy: Free up space or enlarge the file system. If only the room to grow is missing, you can lower
+    `etcd_quota_backend_bytes` instead.
     """
     data = member.paths.data
     settings = member.settings
@@ -57,7 +75,15 @@ def _space(check: Check, member: MemberState) -> Finding:
 
 @check.member("host.leftovers", HOST, "warning", rule="kubeadm keeps a copy of the database (kubernetes#125357)")
 def _leftovers(check: Check, member: MemberState) -> Finding:
-    """Has kubeadm left no large copies of the database?"""
+    """Is the host free of large copies of the database that kubeadm has left?
+
+    Severity: warning from 100 MiB in total.
+
+    Cause: `kubeadm upgrade` copies etcd's data directory each time, and does not delete the copy.
+
+    Remedy: Keep the copies while the cluster is unhealthy. Otherwise run `nornir-etcd backup create`, then delete the
+    folders that the finding lists.
+    """
     sizes = check.require(member.host_details.leftovers, "the folder of kubeadm could not be read")
     total = sum(sizes.values())
     if total < LEFTOVERS:

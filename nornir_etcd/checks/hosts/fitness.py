@@ -40,6 +40,15 @@ def judge_clock(check: Check, member: MemberState) -> Iterator[Finding]:
     """Is the host's clock within a second of the controller's and the other members'?
 
     If all hosts differ from the controller and agree with each other, the controller's clock is wrong.
+
+    Severity: warning in `host.clock`. In `preflight.clock` it is critical if the plan changes a host, unless only the
+    controller's clock is wrong and is less than 150 s ahead or less than a day behind.
+
+    Cause: The time service of the host or of the controller does not run, or cannot reach its servers. On a slow
+    connection the clocks cannot be compared closely enough, and the finding is unknown.
+
+    Remedy: Synchronise the clock that the finding names with NTP (chrony, systemd-timesyncd), and wait until it is
+    correct.
     """
     read = {host.name: host.host_details.offset for host in check.state.members}
     offsets = {name: offset for name, offset in read.items() if not isinstance(offset, Unknown)}
@@ -114,7 +123,12 @@ def _is_off(offset: ClockOffset) -> bool:
 
 @check.member("preflight.tools", HOST, "critical", only=written_hosts)
 def _tools(check: Check, member: MemberState) -> Finding:
-    """Does the host have every command that the plan needs?"""
+    """Does the host have every command that the plan needs?
+
+    Cause: The host has a minimal installation, or a command is not in root's PATH.
+
+    Remedy: Install the commands that the finding lists.
+    """
     missing = member.host_details.missing_tools
     missing = check.require(missing, "the commands could not be looked for", "look at the host's shell")
     if missing:
@@ -125,7 +139,12 @@ def _tools(check: Check, member: MemberState) -> Finding:
 
 @check.member("preflight.runtime", HOST, "critical", only=started_hosts)
 def _runtime(check: Check, member: MemberState) -> Finding:
-    """Does the container runtime answer, and is it the expected one?"""
+    """Does the container runtime answer, and is it the expected one?
+
+    Cause: The runtime is not installed or not started, or `container_runtime` names another one than the kubelet uses.
+
+    Remedy: Install and start the runtime, or set `container_runtime` to the one that the host runs.
+    """
     read = member.host_details
     expected = member.form.runtime.name
     command = f"`{member.form.runtime.version_command}`"
@@ -164,6 +183,11 @@ def _image(check: Check) -> Finding:
 
     The plan pulls it on the other hosts, and then compares again. This includes the hosts of members that the plan does
     not start. If only the runtime can find out whether the registry has it, the pull will show it.
+
+    Cause: The registry does not have the tag, or the tag was moved to another image after some hosts pulled it.
+
+    Remedy: Correct `etcd_version`, `registry` or `registry_project`, or upload the image with
+    `nornir-etcd images push`. If the hosts differ, pull the image again on the one that is wrong.
     """
     started = check.facts.concern.started
     present = images.image_digests(check.state)
@@ -185,7 +209,13 @@ def _image(check: Check) -> Finding:
 
 @check.member("preflight.writable", HOST, "critical", only=written_hosts)
 def _writable(check: Check, member: MemberState) -> Finding:
-    """Are etcd's folders writable?"""
+    """Are etcd's folders writable?
+
+    Cause: The file system is mounted read-only, often after a disk error, or the folder is immutable.
+
+    Remedy: Look for disk errors with `dmesg`, and mount the file system read-write. If `lsattr -d` shows that the
+    folder is immutable, run `chattr -i` on it.
+    """
     volumes = check.require(member.host_details.volumes, "the file systems could not be read", "see df on the host")
     paths = member.paths
     expected = paths.volumes if member.name in check.facts.concern.started else (paths.ca_dir,)
@@ -200,7 +230,16 @@ def _writable(check: Check, member: MemberState) -> Finding:
 
 @check.member("preflight.space", HOST, "critical", only=written_hosts, settings=SPACE_SETTINGS)
 def _space(check: Check, member: MemberState) -> Finding:
-    """Is there enough space for the new files, and for the database to grow?"""
+    """Is there enough space for the new files, and for the database to grow?
+
+    Severity: critical if a folder has less free space than its setting, or fewer than 100 free inodes; warning if the
+    database cannot grow to its quota.
+
+    Cause: Logs, images or former data directories fill the file system, or it is too small for the quota.
+
+    Remedy: Free up space or enlarge the file system. If only the room to grow is missing, you can lower
+    `etcd_quota_backend_bytes` instead.
+    """
     paths = member.paths
     settings = member.settings
     expected = {paths.ca_dir: settings.etcd_free_config_bytes}

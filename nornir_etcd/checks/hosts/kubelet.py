@@ -14,7 +14,13 @@ check = Checks()
 
 @check.member("preflight.kubelet", HOST, "critical", only=started_by_kubelet)
 def judge_kubelet(check: Check, member: MemberState) -> Finding:
-    """Does a kubelet run static Pods from the manifest's folder?"""
+    """Does a kubelet run static Pods from the manifest's folder?
+
+    Cause: The kubelet is stopped, has no `staticPodPath`, or reads static Pods from another folder.
+
+    Remedy: Start the kubelet. Set `staticPodPath` in its configuration and restart it, or set `kube_base_dir` to the
+    parent of the `manifests` folder that it reads.
+    """
     expected = member.paths.manifests
     kubelets = member.host_details.kubelets
     kubelets = check.require(kubelets, "the kubelet's arguments could not be read", "look at it on the host")
@@ -40,10 +46,16 @@ def judge_kubelet(check: Check, member: MemberState) -> Finding:
 
 @check.member("preflight.manifests", HOST, "critical", only=started_hosts, rule=EVERY_FILE)
 def _folder(check: Check, member: MemberState) -> Finding:
-    """Does no other file in the manifest's folder define a Pod named etcd?
+    """Is etcd's manifest the only file in its folder that defines a Pod named etcd?
 
-    A backup of the manifest would do so. The kubelet runs every file in the folder, whatever its name, unless it starts
-    with a dot (k8s#129364, kubeadm#2823).
+    The kubelet runs every file in the folder, unless its name begins with a dot.
+
+    Severity: critical if another file defines a Pod or container named etcd; warning if only its name begins with
+    `etcd`.
+
+    Cause: A copy of the manifest was saved in the same folder, or another tool has deployed etcd there.
+
+    Remedy: Find out which file the running etcd comes from, and move the others out of the folder.
     """
     return judge_folder(check, member, "^etcd")
 

@@ -12,7 +12,12 @@ check = Checks()
 
 @check.member("preflight.port", HOST, "critical", only=started_hosts)
 def judge_ports(check: Check, member: MemberState) -> Finding:
-    """Are etcd's ports used by the member only?"""
+    """Are etcd's ports used by the member only?
+
+    Cause: Another program or another etcd listens on one of the member's ports.
+
+    Remedy: Move that program to other ports, or choose another host. The member's ports cannot be changed.
+    """
     host = member.host
     read = host.error or host.listeners
     listeners = conflicts(check.require(read, "the ports could not be read", "see /proc/net/tcp on the host"), member)
@@ -42,6 +47,10 @@ def _peers(check: Check, member: MemberState) -> Finding:
 
     A refused connection shows that the network is open, but nothing listens yet. This is a problem only if that member
     is serving. Before a bootstrap, it may also be a firewall that sends the reset instead of the host.
+
+    Cause: A firewall or a missing route blocks port 2380 between two hosts.
+
+    Remedy: Allow TCP port 2380 between all members, in both directions.
     """
     probes = [
         (other, member.host_details.peers.get(other.address, NOT_READ))

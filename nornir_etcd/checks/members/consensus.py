@@ -25,9 +25,23 @@ results only every 30 s (statusMonitoringInterval,
 https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/rafthttp/probing_status.go)."""
 
 
-@check.member("member.unhealthy", ENDPOINT, "critical", settings=("etcd_timeout",), rule="as etcdctl endpoint health")
+@check.member(
+    "member.unhealthy",
+    ENDPOINT,
+    "critical",
+    settings=("etcd_timeout",),
+    rule="the same test as etcdctl endpoint health",
+)
 def _health(check: Check, member: MemberState) -> Finding:
-    """Does the member answer a linearizable read?"""
+    """Does the member answer a linearizable read?
+
+    Severity: critical; unknown if the controller cannot connect, or etcd refuses its user.
+
+    Cause: The member is down, cut off from the others or overloaded, or the cluster has no quorum.
+
+    Remedy: See `container.down`, `peer.mesh` and `cluster.quorum`, and the member's log. If the controller's
+    certificate has expired, run `nornir-etcd certs renew`.
+    """
     endpoint = member.endpoint
     if endpoint.blind is not None and endpoint.refusal is not None and endpoint.refusal.cause != "tls":
         return check.unknown(endpoint.refusal.fault.reason, endpoint.refusal.fault.remedy)
@@ -44,7 +58,14 @@ def _health(check: Check, member: MemberState) -> Finding:
 
 @check.member("member.slow", ENDPOINT, "warning", settings=("etcd_read_warning_ms",))
 def _speed(check: Check, member: MemberState) -> Finding:
-    """Does the member answer a linearizable read quickly?"""
+    """Does the member answer a linearizable read quickly?
+
+    Cause: The member, its disk or the controller is overloaded, or the network between them is slow. The time is
+    measured on the controller.
+
+    Remedy: See `member.disk.fsync` and `member.round_trip`, and check the load. If the controller is far away, raise
+    `etcd_read_warning_ms`.
+    """
     seconds = check.require(member.endpoint.read_seconds)
     limit = member.settings.etcd_read_warning_ms
     check = check.showing(seconds=f"{seconds:.6f}")
@@ -55,7 +76,14 @@ def _speed(check: Check, member: MemberState) -> Finding:
 
 @check.member("member.lag", ENDPOINT, "warning", settings=("etcd_index_lag_warning",))
 def _lag(check: Check, member: MemberState) -> Finding:
-    """Does the member keep up with the log, and does it apply the log's entries in time?"""
+    """Does the member keep up with the log, and does it apply the log's entries in time?
+
+    Severity: warning if more entries than the limit are not received, or not applied.
+
+    Cause: The member has just started, or its disk, CPU or network is too slow for the writes.
+
+    Remedy: Run `nornir-etcd verify` again. If the member does not catch up, check its disk, its load and the network.
+    """
     status = check.status(member)
     limit = member.settings.etcd_index_lag_warning
     statuses = check.facts.statuses.values()
@@ -79,7 +107,15 @@ def _lag(check: Check, member: MemberState) -> Finding:
 
 @check.member("member.elections", ENDPOINT, "warning", settings=("etcd_leader_changes_warning",), rule=ELECTIONS)
 def _elections(check: Check, member: MemberState) -> Finding:
-    """Has the leader rarely changed since the member started?"""
+    """Has the leader rarely changed since the member started?
+
+    Severity: warning if the average per day since the member's start is above the limit.
+
+    Cause: Heartbeats arrive late because of a slow disk, a slow network or busy CPUs. Restarts and
+    `nornir-etcd move-leader` also change the leader.
+
+    Remedy: See `member.disk.fsync` and `member.round_trip`, and check the members' load.
+    """
     metrics = check.require(member.endpoint.metrics)
     limit = member.settings.etcd_leader_changes_warning
     changes = check.require(metrics.leader_changes)
@@ -98,8 +134,16 @@ def _round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
     """Are the round trips to all other members short enough for the heartbeat and the election timeout?
 
     etcd recommends a heartbeat interval of about one average round trip, and an election timeout of at least ten, "so
-    it can account for variance" (TUNING). Above the election timeout, followers start elections although the leader is
+    it can account for variance". Above the election timeout, followers start elections although the leader is
     alive.
+
+    Severity: warning if the median to the slowest peer is above the heartbeat interval, or a tenth of the election
+    timeout; critical if it reaches the election timeout.
+
+    Cause: The members are far apart, or the network or a member is overloaded.
+
+    Remedy: Check the network and the load. If distance is the cause, set `etcd_heartbeat_interval` to the round-trip
+    time and `etcd_election_timeout` to ten times that for all members, and run `nornir-etcd deploy`.
     """
     metrics = check.require(member.endpoint.metrics)
     trips = check.require(metrics.peer_round_trip)
@@ -147,7 +191,15 @@ def _peers(check: Check, member: MemberState) -> dict[str, str]:
 
 @clusters.cluster("cluster.split", ENDPOINT, "critical", only=declared)
 def _split(check: Check) -> Finding:
-    """Does only one cluster run on these hosts?"""
+    """Does only one cluster run on these hosts?
+
+    Cause: A host that was given up in a recovery or a restore has come back, and runs the former cluster. Or healthy
+    members report different member lists: one belongs to another cluster, or has outdated data.
+
+    Remedy: For a host that has come back, run the `nornir-etcd members apply` command in the finding: it renames the
+    old data and adds the host as a new member. If the lists differ, compare `etcdctl member list` on each member before
+    you change anything.
+    """
     state = check.state
     replaced = [host for host in check.state.hosts if host.endpoint.replaced_cluster]
     if not replaced:
@@ -169,7 +221,13 @@ def _split(check: Check) -> Finding:
 
 @check.cluster("cluster.leader", ENDPOINT, "critical")
 def _leader(check: Check) -> Finding:
-    """Do all members know the same leader?"""
+    """Do all members know the same leader?
+
+    Cause: The cluster has no quorum, a member is cut off from the others, or an election is running.
+
+    Remedy: Run `nornir-etcd verify` again. If the finding stays, start enough members for a quorum, and check the
+    network between them (`peer.mesh`).
+    """
     leaders = {name: status.leader for name, status in check.facts.statuses.items()}
     if not leaders:
         return check.unknown("no member answers, so no leader is known")
@@ -185,7 +243,12 @@ def _leader(check: Check) -> Finding:
 
 @check.cluster("cluster.term", ENDPOINT, "warning")
 def _term(check: Check) -> Finding:
-    """Are all members in the same Raft term?"""
+    """Are all members in the same Raft term?
+
+    Cause: An election is running, or a member is cut off from the others.
+
+    Remedy: Run `nornir-etcd verify` again. If the finding stays, check the network between the members (`peer.mesh`).
+    """
     terms = {name: status.raft_term for name, status in check.facts.statuses.items()}
     if not terms:
         return check.unknown("no member answers, so no term is known")

@@ -15,7 +15,14 @@ check = Checks()
 
 @check.member("member.data", BOTH, "critical", settings=("etcd_data_dir",))
 def _data(check: Check, member: MemberState) -> Finding:
-    """Does the member have its own data?"""
+    """Does the member have its own data?
+
+    Cause: The member was never deployed, its data was lost or is from another cluster, `etcd_data_dir` is wrong, or a
+    restore was interrupted.
+
+    Remedy: Run the command in the finding: `nornir-etcd deploy` for a new cluster, `nornir-etcd members apply` to
+    replace a member whose data is lost, or `nornir-etcd restore` if no host has data and there are backups.
+    """
     data = check.known(member.host.error or member.host.data)
     check = check.showing(directory=member.settings.etcd_data_dir, state=data.state)
     # During a restore, its data is where the restore needs it.
@@ -36,6 +43,12 @@ def _hash(check: Check) -> Finding:
     """Do all members have the same keys and values at the same revision?
 
     The check compares HashKV hashes. They must have the same revision and the same compact revision.
+
+    Cause: A member's data is damaged, by its disk or by a bug in etcd (see `version.bad`). If a compaction runs during
+    the check, the finding is unknown: run it again.
+
+    Remedy: If a majority agrees, replace the member that differs with the `nornir-etcd members apply` command in the
+    finding. Otherwise stop important writes, take a snapshot of each member, and find out which one is right.
     """
     hashes = {member.name: member.endpoint.hash for member in check.state.members}
     check = check.showing(

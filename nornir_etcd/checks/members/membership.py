@@ -29,7 +29,14 @@ def _no_list(check: Check) -> str:
 
 @check.member("member.missing", ENDPOINT, "critical")
 def _missing(check: Check, member: MemberState) -> Finding:
-    """Is the member in the live member list?"""
+    """Is the member in the live member list?
+
+    Cause: The host is new in the inventory, the member was removed, or its address has changed. With `--endpoints`: the
+    address belongs to another cluster, or is not an etcd.
+
+    Remedy: If the inventory is right, run `nornir-etcd members plan` to see what would change, then
+    `nornir-etcd members apply`. With `--endpoints`, pass only the client URLs of one cluster.
+    """
     entry = member.entry
     if check.state.cluster.declared:
         check = check.showing(peer_url=member.peer_url)
@@ -85,7 +92,16 @@ def _entry(check: Check, member: MemberState) -> MemberInfo:
 
 @check.member("member.unstarted", ENDPOINT, "critical")
 def _unstarted(check: Check, member: MemberState) -> Finding:
-    """Has the member started, with its name from the inventory?"""
+    """Has the member started, with its name from the inventory?
+
+    Severity: critical if it has never started; warning if it has another name.
+
+    Cause: The member was added to the cluster, but its etcd was never started or could not join. Or it was created with
+    another name than the inventory has.
+
+    Remedy: Run `nornir-etcd deploy` to start it. For another name, set `etcd_name` of this host to the name in the
+    finding.
+    """
     entry = _entry(check, member)
     if never_started(entry):
         return check.plural("have").critical("has never started", "run `nornir-etcd deploy`", name=entry.name)
@@ -97,7 +113,13 @@ def _unstarted(check: Check, member: MemberState) -> Finding:
 
 @check.member("member.learner", ENDPOINT, "critical")
 def _learner(check: Check, member: MemberState) -> Finding:
-    """Does the member vote?"""
+    """Does the member vote?
+
+    Cause: The member was added as a learner and not promoted: it is still catching up, or the command was interrupted.
+
+    Remedy: Run `nornir-etcd members apply`, which promotes it when it has caught up. Without an inventory, run
+    `etcdctl member promote`.
+    """
     entry = _entry(check, member)
     if entry.is_learner:
         number = hexadecimal(entry.id)
@@ -108,9 +130,14 @@ def _learner(check: Check, member: MemberState) -> Finding:
 
 @check.member("member.client_urls", ENDPOINT, "warning", rule=ADVERTISED)
 def _client_urls(check: Check, member: MemberState) -> Finding:
-    """Does it advertise a client URL that clients can use?
+    """Does the member advertise a client URL that clients can use?
 
     Clients that request the member list (autoSync) get these URLs. etcd itself does not use them.
+
+    Cause: `--advertise-client-urls` has a loopback address, lacks TLS, or differs from the member's address in the
+    inventory.
+
+    Remedy: Set the flag to the URL in the finding. Restart one member at a time, and wait until it is healthy.
     """
     entry = _entry(check, member)
     if never_started(entry):
@@ -141,7 +168,15 @@ def _has_own_client_url(member: MemberState, entry: MemberInfo) -> bool:
 
 @check.cluster("member.unexpected", ENDPOINT, "critical", only=declared)
 def _unexpected(check: Check) -> Iterator[Finding]:
-    """Are all live members in the inventory?"""
+    """Are all live members in the inventory?
+
+    Cause: Another tool has added a member, a join has failed, or a host has `etcd_member: absent` and was not removed
+    yet.
+
+    Remedy: To keep the member, run `nornir-etcd adopt`, which adds it to the inventory. To remove it, give its host
+    `etcd_member: absent` and run `nornir-etcd members apply`. For a failed join, add `--remove-joining` with the
+    member's ID.
+    """
     owners = filter(None, map(check.state.owner_of_data, check.state.members))
     expected = check.state.by_id.keys() | {info.id for info in owners}
     for info in check.state.listed:
@@ -154,7 +189,12 @@ def _unexpected(check: Check) -> Iterator[Finding]:
 
 @check.cluster("member.unlisted", ENDPOINT, "warning", only=endpoints_alone)
 def _unlisted(check: Check) -> Iterator[Finding]:
-    """Are all live members among the given endpoints?"""
+    """Are all live members among the given endpoints?
+
+    Cause: `--endpoints` lists only some of the members, so the others were not checked.
+
+    Remedy: Add the client URLs in the finding to `--endpoints`.
+    """
     for info in check.state.listed:
         if info.id not in check.state.by_id:
             fault = (
@@ -166,7 +206,12 @@ def _unlisted(check: Check) -> Iterator[Finding]:
 
 @check.cluster("cluster.size", NOTHING, "warning", rule=SIZE)
 def _even(check: Check) -> Finding:
-    """Is the number of members odd?"""
+    """Is the number of members odd?
+
+    Cause: A member was added or removed, and the number is now even. Four members survive one failure, as three do.
+
+    Remedy: Add or remove one member: change the inventory, and run `nornir-etcd members apply`.
+    """
     count = len(check.state.members)
     if not check.state.cluster.declared:
         count = len(check.require(check.state.live or Unknown(_no_list(check))).members)
@@ -182,6 +227,14 @@ def _quorum(check: Check) -> Finding:
     """How many members may fail before the cluster stops?
 
     Only healthy voters count. If the controller could not connect to a voter, it may or may not be healthy.
+
+    Severity: critical without a quorum; warning if members are unhealthy and one more failure would stop the cluster.
+
+    Cause: Members are down or cannot reach each other, or the cluster was never deployed. The findings of each member
+    show why.
+
+    Remedy: Start or repair the members that are down. Only if a majority has lost its data for good, run
+    `nornir-etcd recover`; if all have, run `nornir-etcd restore`. Both can lose writes.
     """
     if check.state.live is None:
         return _without_list(check)

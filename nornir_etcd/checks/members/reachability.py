@@ -25,6 +25,15 @@ def _host(check: Check, member: MemberState) -> Finding:
     """Does the host answer over SSH?
 
     A host is only called down if others answer. Otherwise the controller's own network may be the cause.
+
+    Severity: critical if SSH and etcd's ports all fail; unknown if only SSH fails.
+
+    Cause: The machine is off or still starting, its address has changed, or a firewall or route blocks it. If no host
+    answers, this machine's own network is the likely cause. If only SSH fails, the message shows why, for example an
+    unknown host key or a rejected login.
+
+    Remedy: Start the host or repair the network. If it has a new address, put that into the inventory. If only SSH
+    fails, correct the cause in the message.
     """
     error = member.host.error
     endpoint = member.endpoint
@@ -57,13 +66,27 @@ def _peer_port_states(state: ClusterState, member: MemberState) -> set[str]:
 
 @check.member("client.unreachable", ENDPOINT, "critical", settings=("etcd_via", "etcd_timeout"))
 def _client(check: Check, member: MemberState) -> Finding:
-    """Does the client port answer?"""
+    """Does the client port answer?
+
+    Cause: If the port refuses connections, etcd does not run or listens on another address. If it is silent, the host
+    is down or a firewall drops the packets.
+
+    Remedy: See `container.down` and `host.unreachable` first. If etcd runs, open the port, or set `etcd_via` to `auto`
+    or `ssh` to reach it through the host's SSH session.
+    """
     return _port(check, member, "client")
 
 
 @check.member("peer.unreachable", ENDPOINT, "critical", only=declared, settings=("etcd_via", "etcd_timeout"))
 def _peer(check: Check, member: MemberState) -> Finding:
-    """Does the peer port answer?"""
+    """Does the peer port answer?
+
+    Cause: If the port refuses connections, etcd does not run or listens on another address. If it is silent, the host
+    is down or a firewall drops the packets.
+
+    Remedy: See `container.down` and `host.unreachable` first. If only the members may reach this port, set `etcd_via`
+    to `auto` or `ssh`: the port is then checked through the host's SSH session.
+    """
     return _port(check, member, "peer")
 
 
@@ -88,7 +111,17 @@ def _port(check: Check, member: MemberState, name: Port) -> Finding:
 
 @check.member("peer.mesh", HOST, "critical", rule=MESH)
 def _mesh(check: Check, member: MemberState) -> Iterator[Finding]:
-    """Does this host reach every other member, and do they accept its certificate?"""
+    """Does this host reach every other member, and do they accept its certificate?
+
+    Severity: critical if a member is not reached or rejects the certificate; warning if it is only reached at another
+    of its peer URLs.
+
+    Cause: The other member is down, or a firewall blocks port 2380. A rejected certificate has expired, is from another
+    CA, or lacks the address that peers see, for example behind NAT.
+
+    Remedy: Start the other member, or allow TCP port 2380 between all members. If the certificate has expired, run
+    `nornir-etcd certs renew`. Otherwise add any missing address to `etcd_extra_sans`, and run `nornir-etcd certs`.
+    """
     if len(check.state.members) == 1:
         return
     links = list(links_from(member, check.state.cluster, check.state.observation))
