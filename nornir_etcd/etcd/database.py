@@ -179,7 +179,7 @@ def read_page(read: Read, meta: Meta, number: int) -> bytes:
 def _walk_tree(read: Read, meta: Meta, page: bytes, depth: int) -> Iterator[tuple[bytes, bytes]]:
     """Yield the keys and values in the tree below a page."""
     if not depth:
-        raise ValueError("a damaged database of etcd: its tree has no end")
+        raise ValueError("a damaged database of etcd: its pages form a loop")
     layout = meta.layout
     _, flags, count, _ = layout.head.unpack_from(page)
     elements = layout.branch if flags & IS_BRANCH else layout.leaf

@@ -113,6 +113,6 @@ def value_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFau
     is_capnslog = version.line == (3, 4) and flags.get("logger") != "zap"
     if is_capnslog and flags.get("log-outputs", "default") not in _STREAMS:
         expected = f"one of {', '.join(_STREAMS)} for etcd {version}"
-        yield FlagFault("log-outputs", expected, remedy="set logger to zap for others")
+        yield FlagFault("log-outputs", expected, remedy="to log anywhere else, set logger to zap")
     if re.fullmatch(BOOLEAN.pattern, rotates) and rotates[0] in "1tT" and len(files) != 1:
-        yield FlagFault("enable-log-rotation", "one file in --log-outputs", str(len(files)), "name one there")
+        yield FlagFault("enable-log-rotation", "one file in --log-outputs", str(len(files)), "list one file there")

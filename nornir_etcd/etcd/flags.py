@@ -213,9 +213,9 @@ REFUSED_FLAGS: Final = {
     "config-file": "etcd then ignores every other flag",
     "discovery": "the members come from the inventory",
     "discovery-srv": "the members come from the inventory",
-    "force-new-cluster": "it throws the other members out",
+    "force-new-cluster": "it removes all other members",
     "unsafe-no-fsync": "a power cut then loses acknowledged writes",
-    "wal-dir": "the Pod mounts the data directory alone",
+    "wal-dir": "the Pod mounts only the data directory",
 }
 """Flags that etcd_extra_args must not contain, each with the reason."""
 
@@ -326,7 +326,7 @@ def flag_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFaul
         if knows_flag(version, name) is False:
             life = FLAG_LIVES.get(name, FlagLife(_3_4, _NO_EXPERIMENTS))
             history, remedy = _describe_support(life, version)
-            yield FlagFault(name, f"flags that etcd {version} knows", f"one {history}", remedy)
+            yield FlagFault(name, f"a flag that etcd {version} knows", f"one {history}", remedy)
         elif removed_in is not None and version >= removed_in:
             found = f"{value}, which was removed in {removed_in}"
             yield FlagFault(name, f"a value that etcd {version} takes", found, "remove the flag from etcd_extra_args")
@@ -346,8 +346,8 @@ def refused_with_tls_min(flags: Mapping[str, str]) -> list[str]:
 def _describe_support(life: FlagLife, version: Version) -> tuple[str, str]:
     """Return which releases know the flag, and what to do."""
     if life.until is None or version < life.until:
-        since = " and ".join(f"{first} of {first.major}.{first.minor}" for first in life.since)
-        return f"that came with {since}", f"remove it from etcd_extra_args while etcd is {version}"
+        since = " and ".join(map(str, life.since))
+        return f"that was added in {since}", f"remove it from etcd_extra_args while etcd is {version}"
     if life.instead.startswith("feature-gates="):
         gate = life.instead.partition("=")[2]
         return f"that was removed in {life.until} (it became the feature gate {gate})", "remove it from etcd_extra_args"

@@ -15,7 +15,7 @@ SHOWN = 200
 LAST = 20
 """Number of messages in a log to search for damage, from its end. A process exits with one or two."""
 
-_NO_IDENTITY = "its WAL does not show whose it is"
+_NO_IDENTITY = "its WAL does not identify its member"
 
 DAMAGED = (
     # ErrCRCMismatch in server/storage/wal/walpb/record.go. Bytes of the WAL were flipped, or overwritten with zeros.
@@ -34,7 +34,7 @@ DAMAGED = (
     # disk, permissions or version.
     (
         r"\bopen database\b.{0,500}\b(?:invalid database|checksum error)\b",
-        "neither head of its database is valid",
+        "both meta pages of its database are invalid",
     ),
     # RecoverSnapshotBackend in server/storage/backend.go, ErrNoDBSnapshot in api/snap/db.go. The database is missing,
     # empty, or older than the snapshot that the WAL continues from.

@@ -99,10 +99,10 @@ _UPGRADE_3_6: Final = "https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/"
 STEP_FLOORS: Final = (
     Floor(Version(3, 5, 24), "adding or promoting members may then fail for too many learners", "etcd#19557"),
     Floor(Version(3, 5, 26), "members that were removed may then come back", "etcd#20967"),
-    Floor(Version(3, 5, 32), "etcd's guide wants it on every member first", _UPGRADE_3_6),
+    Floor(Version(3, 5, 32), "etcd's upgrade guide requires it on every member first", _UPGRADE_3_6),
     Floor(
         Version(3, 6, 11),
-        "earlier ones may not run beside the next minor",
+        "earlier releases may not work with the next minor version",
         "https://etcd.io/docs/v3.7/upgrades/upgrade_3_7/",
     ),
 )

@@ -98,7 +98,7 @@ def read_container_log(
     if container is None or (manifest is not None and container.created_ns / 1e9 < manifest.mtime):
         return None
     script = member.form.runtime.last_lines(container.id, lines)
-    return run_script(host, config, script, deadline=DEADLINE, check=False, purpose="log of etcd")
+    return run_script(host, config, script, deadline=DEADLINE, check=False, purpose="reading etcd's log")
 
 
 def observe_registry(
@@ -140,7 +140,7 @@ def _check_registry(task: Task, cluster: Cluster) -> Maybe[bool]:
         reference=image.digest or image.tag,
     )
     run = partial(run_script, task.host, task.nornir.config, script, deadline=REGISTRY_DEADLINE)
-    done = maybe(lambda: run(purpose="ask the registry"))
+    done = maybe(lambda: run(purpose="querying the registry"))
     if isinstance(done, Unknown):
         return done
     answer = last_lines(done.stdout)

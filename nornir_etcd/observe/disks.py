@@ -23,7 +23,7 @@ from nornir_etcd.ssh.transfer import DOWNLOAD_CHUNK, read_part
 from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 DEADLINE = 15.0
-PURPOSE = "read the WAL"
+PURPOSE = "reading the WAL"
 V2_DEADLINE = 120.0
 """Seconds. The tool reads the whole WAL: five files of 64 MB or more."""
 _LIST = 'list() { stat -c "%s %Y %n" "$1"/*.wal; }'
@@ -81,7 +81,7 @@ def disk_at(host: Host, config: Config, folder: str) -> Disk:
         host, config, "\n".join([_LIST, shell_call("list", folder)]), deadline=DEADLINE, purpose=PURPOSE
     )
     rows = [line.split(" ", 2) for line in listed.stdout.decode().splitlines()]
-    read = partial(read_part, host, config, f"{folder.removesuffix('wal')}snap/db", purpose="read the database")
+    read = partial(read_part, host, config, f"{folder.removesuffix('wal')}snap/db", purpose="reading the database")
     committed = last_applied_entry(read)  # before the log, which may grow
     files: list[bytes] = []
     log: RaftLog | None = None
@@ -140,7 +140,7 @@ def check_v2store(task: Task, cluster: Cluster) -> Maybe[bool]:
         Whether it is free of custom data; unknown, with the reason, if the check failed.
     """
     script = v2store_script(layout(cluster.member(task.host.name).settings).guard)
-    run = partial(run_script, deadline=V2_DEADLINE, check=False, purpose="check of the v2 store")
+    run = partial(run_script, deadline=V2_DEADLINE, check=False, purpose="checking the v2 store")
     done = maybe(lambda: run(task.host, task.nornir.config, script))
     return done if isinstance(done, Unknown) else v2store_verdict(done)
 

@@ -92,7 +92,7 @@ def examine(
     else:
         probes = Probes({path: answers[path].status if path in answers else NO_ANSWER for path in paths})
         endpoint = endpoint._replace(probes=probes, cluster_version=_cluster_version(answers.get(VERSION_PATH)))
-    hash_kv: Maybe[HashKv] = Unknown("hashes are compared at one revision, and no member reports one")
+    hash_kv: Maybe[HashKv] = Unknown("no member reports a revision at which to compare the hashes")
     if revision is not None:
         timeout = route.timeout + size / HASHED_BYTES
         is_full = not isinstance(endpoint.alarms, Unknown) and any(alarm.kind == "NOSPACE" for alarm in endpoint.alarms)

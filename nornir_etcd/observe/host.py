@@ -54,7 +54,7 @@ def observe_host(task: Task, cluster: Cluster, *, host_details: bool = False, fu
     token = secrets.token_hex(8)
     survey = Survey(layout(member.settings), runtime, token, member.address, peers, host_details)
     try:
-        done = _survey(task, survey.script(), "look at the host")
+        done = _survey(task, survey.script(), "reading the host's state")
     except NornirEtcdError as error:
         logger.warning("%s", harmless(str(error)))
         refusal = error if isinstance(error, (AuthenticationFailed, HostKeyUnknown)) else None
@@ -106,7 +106,7 @@ def _read_closely(task: Task, offset: ClockOffset) -> ClockOffset:
         if offset.most <= CLOCK_LIMIT or offset.least > CLOCK_LIMIT:
             break
         time.sleep(CLOCK_PAUSE)
-        done = maybe(lambda: _survey(task, READ_CLOCK, "read the clock", as_root=False))
+        done = maybe(lambda: _survey(task, READ_CLOCK, "reading the host's clock", as_root=False))
         if isinstance(done, Unknown):
             break
         clock = done.stdout.decode(errors="replace")

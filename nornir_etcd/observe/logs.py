@@ -47,15 +47,17 @@ def read_last_lines(task: Task, cluster: Cluster) -> Maybe[list[str]]:
     member = cluster.member(task.host.name)
     runtime = member.form.runtime
     if host.container is None:
-        expected = "an etcd that runs or has run"
+        problem = "there is no log, because the host has no etcd that runs or has run"
         remedy = f"read `{member.form.start_log}` there"
-        return Unknown(str(CommandFailed("no log", host=member.name, expected=expected, found="none", remedy=remedy)))
+        return Unknown(str(CommandFailed(problem, host=member.name, remedy=remedy)))
     return _lines(task, runtime.last_lines(host.container.id, LINES))
 
 
 def _lines(task: Task, script: str) -> Maybe[list[str]]:
     done = maybe(
-        lambda: run_script(task.host, task.nornir.config, script, deadline=DEADLINE, check=False, purpose="log of etcd")
+        lambda: run_script(
+            task.host, task.nornir.config, script, deadline=DEADLINE, check=False, purpose="reading etcd's log"
+        )
     )
     if isinstance(done, Unknown):
         return done

@@ -52,7 +52,7 @@ def observe_endpoint(task: Task, cluster: Cluster, *, tunnel: bool = True, deep:
     """
     member = cluster.member(task.host.name)
     route = Route(task.host, task.nornir.config, member, opened_tunnel(task.host))
-    endpoint = silent(Unknown("waits for SSH"))
+    endpoint = silent(Unknown("not checked: there is no SSH session to the host yet"))
     if route.tunnel is None and member.settings.etcd_via != "ssh":
         endpoint = query_member(route)
     if route.tunnel is None and tunnel and wants_tunnel(member, endpoint):
@@ -78,7 +78,7 @@ def query_member(route: Route) -> EndpointObservation:
     seconds = route.timeout * DIRECT_SHARE if is_quick else route.timeout
     client_port, served_client = _check_port(route, "client", seconds)
     if is_quick and isinstance(client_port, Unknown) and member.peer_port is not None:
-        reason = Unknown(f"not looked at, since port {member.client_port} does not answer")
+        reason = Unknown(f"not checked, because port {member.client_port} does not answer")
         peer: tuple[Maybe[bool], Maybe[bytes]] = reason, reason
     else:
         peer = _check_port(route, "peer", seconds)

@@ -23,7 +23,7 @@ from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Maybe, Unknown
 
-PURPOSE = "look at the other etcds"
+PURPOSE = "checking the other etcds on the host"
 HEALTH_PATH = "/health?exclude=NOSPACE"
 """A member with a full database still votes."""
 MOST = 15
@@ -70,7 +70,7 @@ def _members(task: Task, process: EtcdProcess, addresses: set[str]) -> Maybe[tup
     metrics = {info: _metrics_of(info, answer) for info, answer in zip(started, answers[1::2], strict=True)}
     here = [info for info in listed if _is_here(info, process, addresses)]
     if not here:
-        return Unknown(f"none of them has its peer URL {process.peer_urls[0]}")
+        return Unknown(f"no member of its cluster has its peer URL {process.peer_urls[0]}")
     connected_here = connected_peers(metrics.get(here[0], b""))
     members = []
     for info in listed:

@@ -123,7 +123,7 @@ def _rejection(tunnel: Tunnel, context: ssl.SSLContext, peer: Member) -> str:
         pass  # as if it had closed the connection without an answer
     except (NornirEtcdError, OSError):
         return ""  # the port probe reports failed connections
-    return f"{rejection} from the address it comes from"
+    return f"{rejection} from this host's address"
 
 
 def observe_unlisted(nr: Nornir, cluster: Cluster, observation: ClusterObservation) -> dict[int, EndpointObservation]:

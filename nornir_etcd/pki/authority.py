@@ -78,27 +78,24 @@ def load_authority(
     info = certificates.describe(certificate_pem)
     name = f"CA certificate '{info.subject}'"
     if not chain.is_ca(certificate):
-        raise PkiError(name, expected="a CA (basicConstraints CA:TRUE)", found="a certificate that is not a CA")
+        raise PkiError(f"{name} is not a CA: it lacks basicConstraints CA:TRUE")
     if not chain.may_sign(certificate):
-        raise PkiError(name, expected="the key usage keyCertSign", found="a key usage that lacks it")
+        raise PkiError(f"{name} may not sign certificates: it lacks the key usage keyCertSign")
     if certificate.public_key() != key.public_key():
-        expected = "the private key that belongs to it"
         remedy = "put the certificate and the key of the same CA there"
-        raise PkiError(name, expected=expected, found="a key of another certificate", remedy=remedy)
+        raise PkiError(f"{name} does not match the private key", remedy=remedy)
     _check_dates(certificate, now)
     usages = tuple(certificates.USAGES)
     issuers = () if chain.is_root(certificate) else chain.issuers(certificate, (), bundled, usages)
     if not (issuers or chain.is_root(certificate)):
         raise PkiError(
-            name,
-            expected="a self-signed CA, or an intermediate one with its issuers after it in the same file",
-            found=f"one issued by '{info.issuer}', without the certificates up to a root",
+            f"{name} was issued by '{info.issuer}', and its file lacks the certificates up to a root",
             remedy="append the certificates of its issuers, the root last: gRPC and OpenSSL trust nothing without it",
         )
     for issuer in issuers:
         _check_dates(issuer, now)
     if problems := [*chain.unreadable_by_etcd([certificate, *bundled]), *chain.limits((certificate, *issuers), usages)]:
-        raise PkiError(name, expected="a CA that etcd accepts", found="; ".join(problems))
+        raise PkiError(f"etcd would not accept the {name}: {'; '.join(problems)}")
     return Authority(certificate, key, certificate_pem, issuers)
 
 
@@ -163,7 +160,6 @@ def _check_dates(certificate: x509.Certificate, now: datetime) -> None:
     start = certificate.not_valid_before_utc
     end = certificate.not_valid_after_utc
     if now >= end:
-        raise PkiError(name, expected="a valid CA", found=f"one that expired on {end:%Y-%m-%d %H:%M} UTC")
+        raise PkiError(f"{name} expired on {end:%Y-%m-%d %H:%M} UTC")
     if now < start:
-        validity = f"one that is valid from {start:%Y-%m-%d %H:%M} UTC"
-        raise PkiError(name, expected="a valid CA", found=validity, remedy="check this machine's clock")
+        raise PkiError(f"{name} is not valid before {start:%Y-%m-%d %H:%M} UTC", remedy="check this machine's clock")

@@ -87,7 +87,7 @@ def split_alternative_names(sans: Iterable[str]) -> tuple[tuple[str, ...], tuple
     for san in sans:
         if ip := ip_address(san):
             if "%" in san:
-                raise PkiError(f"address '{san}'", expected="an address without a zone", found="a link-local one")
+                raise PkiError(f"address '{san}' has a zone (after the %), which a certificate cannot contain")
             ip_addresses[ip] = None
         else:
             dns_name = _dns(san)
@@ -191,8 +191,8 @@ def validity(authority: Authority, request: LeafRequest, *, now: datetime) -> tu
         PkiError: the CA has expired.
     """
     if now >= authority.not_after:
-        expired = f"one that expired on {authority.not_after:%Y-%m-%d %H:%M} UTC"
-        raise PkiError(f"leaf for '{request.common_name}'", expected="a valid CA", found=expired)
+        expired = f"its CA expired on {authority.not_after:%Y-%m-%d %H:%M} UTC"
+        raise PkiError(f"cannot issue a certificate for '{request.common_name}': {expired}")
     not_before = max(now - BACKDATE, authority.certificate.not_valid_before_utc)
     return not_before, expiry(authority.not_after, request, now=now)
 
@@ -230,8 +230,8 @@ def alternative_names(request: LeafRequest) -> x509.SubjectAlternativeName | Non
         addresses = [x509.IPAddress(ipaddress.ip_address(address)) for address in request.ip_addresses]
         names = [*(x509.DNSName(name) for name in request.dns_names), *addresses]
     except ValueError as error:
-        leaf = f"leaf for '{request.common_name}'"
-        raise PkiError(leaf, expected="DNS names and IP addresses", found=str(error)) from error
+        invalid = f"a name is not a DNS name or an IP address: {error}"
+        raise PkiError(f"cannot issue a certificate for '{request.common_name}': {invalid}") from error
     return x509.SubjectAlternativeName(names) if names else None
 
 
@@ -245,7 +245,8 @@ def shortfall(ca: CertificateInfo, request: LeafRequest, *, now: datetime) -> st
     if expiry(ca.not_after, request, now=now) < ca.not_after:
         return None
     days = (ca.not_after - now) // timedelta(days=1)
-    return f"valid for {days} instead of {request.days} days: its CA '{ca.subject}' expires on {ca.not_after:%Y-%m-%d}"
+    cause = f"its CA '{ca.subject}' expires on {ca.not_after:%Y-%m-%d}"
+    return f"the new certificate is valid for {days} instead of {request.days} days: {cause}"
 
 
 def _dns(text: str) -> str:

@@ -37,7 +37,7 @@ def due(  # noqa: PLR0913 - the decision depends on all of them
         force: renew it in any case.
 
     Returns:
-        The first reason, for a plan: "expires in 12 days, renewed below 30".
+        The first reason, for a plan: "expires in 12 days (due with fewer than 30 left)".
 
     Raises:
         PkiError: the CA certificate is unreadable.
@@ -71,11 +71,10 @@ def due_by_date(
     """
     is_longer = info.not_after < until - timedelta(seconds=1)  # certificates only store seconds
     if certificates.expires_within(info, renew_days, now) and is_longer:
-        days = certificates.days_left(info, now)
-        end = f"expires in {days} day{'' if days == 1 else 's'}"
         if info.not_after <= now:
-            end = f"expired on {info.not_after:%Y-%m-%d}"
-        return f"{end}, renewed below {renew_days}"
+            return f"expired on {info.not_after:%Y-%m-%d}"
+        days = certificates.days_left(info, now)
+        return f"expires in {days} day{'' if days == 1 else 's'} (due with fewer than {renew_days} left)"
     return ASKED_FOR if force else None
 
 

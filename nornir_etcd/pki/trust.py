@@ -82,8 +82,6 @@ def load_trust(text: bytes, where: str) -> Trust:
     except (ValueError, TypeError, KeyError, RecursionError):
         pass
     raise PkiError(
-        where,
-        expected="which CA signs and which ones are trusted",
-        found="something else",
+        f"{where} is damaged: it does not state which CA signs and which ones are trusted",
         remedy="restore the file: only it records the phase of a CA rotation",
     )

@@ -41,12 +41,12 @@ tests:
           - exp_labels: {job: etcd, cluster: blue, severity: critical}
             exp_annotations:
               summary: Members of an etcd cluster are down.
-              description: 'etcd cluster blue: members that do not answer the scrape, or their peers: 1.'
+              description: 'etcd cluster blue: members that Prometheus or their peers cannot reach: 1.'
               runbook: Run nornir-etcd verify to see whether host, container, port or certificate is the cause.
           - exp_labels: {job: etcd, cluster: red, severity: critical}
             exp_annotations:
               summary: Members of an etcd cluster are down.
-              description: 'etcd cluster red: members that do not answer the scrape, or their peers: 1.'
+              description: 'etcd cluster red: members that Prometheus or their peers cannot reach: 1.'
               runbook: Run nornir-etcd verify to see whether host, container, port or certificate is the cause.
 
   - name: a quorum is lost with two members of three, not with one
@@ -499,24 +499,28 @@ tests:
             exp_annotations:
               summary: A certificate of an etcd member expires within 30 days.
               description: 'etcd cluster blue: a certificate of blue-1 expires in 28d 23h 59m 0s.'
-              runbook: nornir-etcd certs renews it without a restart. verify --check cert shows which certificate it is.
+              runbook: >-
+                Run nornir-etcd certs renew, which restarts no member. nornir-etcd certs status shows all certificates.
           - exp_labels: {cluster: white, member: white-1, severity: warning}
             exp_annotations:
               summary: A certificate of an etcd member expires within 30 days.
               description: 'etcd cluster white: a certificate of white-1 expires in 7d 23h 59m 0s.'
-              runbook: nornir-etcd certs renews it without a restart. verify --check cert shows which certificate it is.
+              runbook: >-
+                Run nornir-etcd certs renew, which restarts no member. nornir-etcd certs status shows all certificates.
           - exp_labels: {cluster: red, member: red-1, severity: warning}
             exp_annotations:
               summary: A certificate of an etcd member expires within 30 days.
               description: 'etcd cluster red: a certificate of red-1 expires in 5d 23h 59m 0s.'
-              runbook: nornir-etcd certs renews it without a restart. verify --check cert shows which certificate it is.
+              runbook: >-
+                Run nornir-etcd certs renew, which restarts no member. nornir-etcd certs status shows all certificates.
           - exp_labels: {cluster: red, member: red-1, severity: critical}
             exp_annotations:
               summary: A certificate of an etcd member expires within 7 days.
               description: >-
                 etcd cluster red: a certificate of red-1 expires in 5d 23h 59m 0s. Then clients and peers can no
                 longer connect.
-              runbook: nornir-etcd certs renews it without a restart. verify --check cert shows which certificate it is.
+              runbook: >-
+                Run nornir-etcd certs renew, which restarts no member. nornir-etcd certs status shows all certificates.
 
   - name: leaves that are valid long enough
     interval: 1m
@@ -554,8 +558,8 @@ tests:
                 etcd cluster blue: a CA on its members expires in 363d 23h 59m 0s. Its certificates become invalid at
                 the same time.
               runbook: >-
-                Plan to replace it. This takes a rolling restart with the old and the new CA in one file. verify
-                --check ca shows which CA it is.
+                Plan to replace it with nornir-etcd certs rotate-ca, which restarts one member at a time.
+                nornir-etcd verify --check ca shows which CA it is.
           - exp_labels: {cluster: white, severity: warning}
             exp_annotations:
               summary: The CA of an etcd cluster expires soon.
@@ -563,8 +567,8 @@ tests:
                 etcd cluster white: a CA on its members expires in 30d 23h 59m 0s. Its certificates become invalid at
                 the same time.
               runbook: >-
-                Plan to replace it. This takes a rolling restart with the old and the new CA in one file. verify
-                --check ca shows which CA it is.
+                Plan to replace it with nornir-etcd certs rotate-ca, which restarts one member at a time.
+                nornir-etcd verify --check ca shows which CA it is.
           - exp_labels: {cluster: red, severity: warning}
             exp_annotations:
               summary: The CA of an etcd cluster expires soon.
@@ -572,8 +576,8 @@ tests:
                 etcd cluster red: a CA on its members expires in 28d 23h 59m 0s. Its certificates become invalid at
                 the same time.
               runbook: >-
-                Plan to replace it. This takes a rolling restart with the old and the new CA in one file. verify
-                --check ca shows which CA it is.
+                Plan to replace it with nornir-etcd certs rotate-ca, which restarts one member at a time.
+                nornir-etcd verify --check ca shows which CA it is.
           - exp_labels: {cluster: red, severity: critical}
             exp_annotations:
               summary: The CA of an etcd cluster expires soon.
@@ -581,8 +585,8 @@ tests:
                 etcd cluster red: a CA on its members expires in 28d 23h 59m 0s. Its certificates become invalid at
                 the same time.
               runbook: >-
-                Plan to replace it. This takes a rolling restart with the old and the new CA in one file. verify
-                --check ca shows which CA it is.
+                Plan to replace it with nornir-etcd certs rotate-ca, which restarts one member at a time.
+                nornir-etcd verify --check ca shows which CA it is.
 
   - name: a CA that is valid long enough
     interval: 1m
@@ -663,7 +667,7 @@ tests:
               summary: The members of an etcd cluster have different data.
               description: 'etcd cluster blue: the members have different hashes (HashKV) at the same revision.'
               runbook: >-
-                verify --check cluster.hash shows which member differs. Replace this member. See
+                nornir-etcd verify --check cluster.hash shows which member differs. Replace this member. See
                 https://etcd.io/docs/v3.5/op-guide/data_corruption/.
 
   - name: a critical finding; not warnings, unknown results, and codes with their own alerts
@@ -746,7 +750,7 @@ tests:
             exp_annotations:
               summary: The last backup of an etcd cluster is more than a day old.
               description: 'etcd cluster blue: the last backup was 1d 2h 1m 0s ago.'
-              runbook: Check the log of the scheduled backup. A daily backup may be up to two hours late.
+              runbook: Check the log of the scheduled backup. The alert fires when the last one is 26 hours old.
 
   - name: no alert if there are no backups yet
     interval: 1m
@@ -775,7 +779,7 @@ tests:
           - exp_labels: {cluster: blue, severity: warning}
             exp_annotations:
               summary: No backup of an etcd cluster was restored successfully for five weeks.
-              description: 'etcd cluster blue: the last successful rehearsal was 35d 0h 1m 0s ago.'
+              description: 'etcd cluster blue: the last successful test restore was 35d 0h 1m 0s ago.'
               runbook: Run nornir-etcd backup check --rehearse at least once a month.
 
   - name: the last run three hours ago, and two

@@ -27,7 +27,7 @@ groups:
         annotations:
           summary: Members of an etcd cluster are down.
           description: >-
-            etcd cluster {{ $labels.cluster }}: members that do not answer the scrape, or their peers: {{ $value }}.
+            etcd cluster {{ $labels.cluster }}: members that Prometheus or their peers cannot reach: {{ $value }}.
           runbook: Run nornir-etcd verify to see whether host, container, port or certificate is the cause.
 
       - alert: etcdInsufficientMembers
@@ -253,7 +253,7 @@ groups:
             etcd cluster {{ $labels.cluster }}: a certificate of {{ $labels.member }} expires in
             {{ $value | humanizeDuration }}.
           runbook: &renew >-
-            nornir-etcd certs renews it without a restart. verify --check cert shows which certificate it is.
+            Run nornir-etcd certs renew, which restarts no member. nornir-etcd certs status shows all certificates.
 
       - alert: nornirEtcdCertificateExpiring
         expr: |
@@ -284,8 +284,8 @@ groups:
             etcd cluster {{ $labels.cluster }}: a CA on its members expires in {{ $value | humanizeDuration }}. Its
             certificates become invalid at the same time.
           runbook: >-
-            Plan to replace it. This takes a rolling restart with the old and the new CA in one file. verify --check ca
-            shows which CA it is.
+            Plan to replace it with nornir-etcd certs rotate-ca, which restarts one member at a time.
+            nornir-etcd verify --check ca shows which CA it is.
 
       - alert: nornirEtcdCaExpiring
         expr: |
@@ -340,7 +340,7 @@ groups:
           description: >-
             etcd cluster {{ $labels.cluster }}: the members have different hashes (HashKV) at the same revision.
           runbook: >-
-            verify --check cluster.hash shows which member differs. Replace this member. See
+            nornir-etcd verify --check cluster.hash shows which member differs. Replace this member. See
             https://etcd.io/docs/v3.5/op-guide/data_corruption/.
 
       - alert: nornirEtcdCriticalFinding
@@ -384,7 +384,7 @@ groups:
           summary: The last backup of an etcd cluster is more than a day old.
           description: >-
             etcd cluster {{ $labels.cluster }}: the last backup was {{ $value | humanizeDuration }} ago.
-          runbook: Check the log of the scheduled backup. A daily backup may be up to two hours late.
+          runbook: Check the log of the scheduled backup. The alert fires when the last one is 26 hours old.
 
       - alert: nornirEtcdBackupNotProven
         # Only a successful rehearsal writes this metric. Without it there is no alert.
@@ -394,7 +394,7 @@ groups:
         annotations:
           summary: No backup of an etcd cluster was restored successfully for five weeks.
           description: >-
-            etcd cluster {{ $labels.cluster }}: the last successful rehearsal was {{ $value | humanizeDuration }} ago.
+            etcd cluster {{ $labels.cluster }}: the last successful test restore was {{ $value | humanizeDuration }} ago.
           runbook: Run nornir-etcd backup check --rehearse at least once a month.
 
       - alert: nornirEtcdNotVerified

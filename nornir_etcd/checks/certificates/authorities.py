@@ -102,11 +102,11 @@ def _expiring(check: Check) -> Finding:
     first, place = min(cas, key=lambda ca: ca[0].not_after)
     critical = max(member.settings.etcd_ca_critical_days for member in check.state.members)
     warning = max(member.settings.etcd_ca_warning_days for member in check.state.members)
-    remedy = f"replace it while it is valid: a bundle of both CAs, then new certificates, then the new CA ({ROTATE})"
+    remedy = f"replace it while it is valid: trust both CAs, issue new certificates, then drop the old CA ({ROTATE})"
     if check.state.cluster.managed:
         remedy = f"{_rotation_command(check.state)} while it is valid"
     check = check.showing(subject=first.subject, place=place)
-    return pem.judge_lifetime(check, first, f"'{first.subject}'", (critical, warning), remedy)
+    return pem.judge_lifetime(check, first, f"the CA '{first.subject}'", (critical, warning), remedy)
 
 
 def _rotation_command(state: ClusterState) -> str:
@@ -171,7 +171,7 @@ def _unequal(check: Check) -> Finding:
         remedy = "put the same CA on every member, and restart them one at a time, each healthy before the next"
         return check.critical("the members trust different CAs with none in common, so they refuse each other", remedy)
     if len(different) > 1:
-        remedy = "finish the change of the CA: the same bundle on every member"
+        remedy = "finish replacing the CA: put the same CA file on every member"
         return check.warning("the members trust different CAs, with some in common", remedy)
     return check.ok("all members trust the same CA")
 
@@ -188,7 +188,7 @@ def _rotation(check: Check) -> Finding:
     """
     authority = check.facts.authority
     if authority is None:
-        return pem.not_on_controller(check, "CA, and only that folder shows a rotation")
+        return pem.not_on_controller(check, "CA, so it is not known whether a rotation is running")
     check = check.showing(phase=authority.phase, signer=authority.signer, trusted=", ".join(authority.trusted))
     if authority.phase != "settled":
         remedy = "run `nornir-etcd certs rotate-ca`: it continues, or reports what it waits for"

@@ -19,6 +19,8 @@ from nornir_etcd.report.model import Finding
 from nornir_etcd.unknown import Unknown
 
 PLACE = "run `nornir-etcd certs`, which places the issued certificate"
+RENEW = "run `nornir-etcd certs renew`"
+REISSUE = "run `nornir-etcd certs`, which issues it again"
 DEPLOY = "run `nornir-etcd deploy --dry-run`, which shows what changes, and then `nornir-etcd deploy`"
 
 check = Checks()
@@ -90,12 +92,13 @@ def _exposed(check: Check, member: MemberState) -> Finding:
         remedy = "keep it in a file that only root can read, and replace that key and everything that it signed"
         if check.state.cluster.managed:
             remedy = (
-                "run `nornir-etcd certs`, which removes a CA's key that the controller has too, and then `nornir-etcd "
-                "certs rotate-ca`; keep any other key in a file that only root can read, and replace it"
+                "run `nornir-etcd certs`, which removes a CA's key from the host if the controller has a copy, and "
+                "then `nornir-etcd certs rotate-ca`; move any other key to a file that only root can read, and "
+                "replace it"
             )
         fault = f"{', '.join(exposed)} holds a private key, and every user of the host can read it"
         return check.critical(fault, remedy)
-    return check.ok("they hold only certificates")
+    return check.ok("its certificate files expose no private key")
 
 
 @check.member("cert.served.peer", BOTH, "critical", only=declared)
@@ -155,10 +158,10 @@ def _shared(check: Check) -> Finding:
     return check.ok("no two members have the same certificate")
 
 
-def _renew(check: Check) -> str:
-    managed = "run `nornir-etcd certs`, which renews it"
+def _remedy(check: Check, own: str) -> str:
+    """Return this program's remedy for a certificate, if it can issue one for the cluster."""
     cluster = check.state.cluster
-    return managed if cluster.declared and cluster.has_mutual_tls else "renew it with the tool that issued it"
+    return own if cluster.declared and cluster.has_mutual_tls else "renew it with the tool that issued it"
 
 
 @check.member(
@@ -193,7 +196,7 @@ def _expiring(check: Check, member: MemberState) -> Finding:
 def _judge_lifetime(check: Check, info: CertificateInfo, name: str) -> Finding:
     settings = check.state.members[0].settings
     days = settings.etcd_cert_critical_days, settings.etcd_renew_days
-    return pem.judge_lifetime(check, info, name, days, _renew(check))
+    return pem.judge_lifetime(check, info, name, days, _remedy(check, RENEW))
 
 
 @check.cluster(
@@ -216,7 +219,7 @@ def _controller(check: Check) -> Finding:
     """
     if check.facts.client is None:
         return check.unknown("the controller has no client certificate for etcd")
-    info = check.require(pem.parsed_pem(check.facts.client, describe, "its file"))
+    info = check.require(pem.parsed_pem(check.facts.client, describe, "the controller's client certificate"))
     return _judge_lifetime(check, info, "the controller's client certificate")
 
 
@@ -242,13 +245,13 @@ def _chain(check: Check, member: MemberState) -> Finding:
             if not signed_by:
                 faults[f"{leaf.place} was signed by '{leaf.info.issuer}'"].append(place)
     if faults:
-        remedy = "see which of the two is right: clients and peers that trust this CA refuse the certificate"
+        remedy = "replace the certificate or the CA: clients and peers that trust this CA refuse the certificate"
         if check.state.cluster.managed:
-            remedy = "run `nornir-etcd certs`, which issues it again, or restore the CA that signed it"
+            remedy = f"{REISSUE}, or restore the CA that signed it"
         # If both ports have the same certificate and CA, check them only once.
         texts = [f"{fault}, not by {' and '.join(dict.fromkeys(places))}" for fault, places in faults.items()]
         return check.critical("; ".join(texts), remedy)
-    return check.ok("signed by the trusted CA")
+    return check.ok("its certificates are signed by the trusted CA")
 
 
 @check.member("cert.usages", ENDPOINT, "critical", only=pem.with_certificates, rule=RULES)
@@ -271,11 +274,12 @@ def _usages(check: Check, member: MemberState) -> Finding:
     message = "; ".join(dict.fromkeys(f"{leaf.place} lacks {usage}" for leaf, usage in lacking))
     check = check.showing(**{leaf.place: ", ".join(leaf.info.usages) for leaf in leaves})
     if any((leaf.port, usage) != ("client", "clientAuth") for leaf, usage in lacking):
-        return check.critical(f"{message}: its connections are refused", _renew(check))
+        return check.critical(f"{message}: its connections are refused", _remedy(check, REISSUE))
     if lacking:
         # etcd also uses it to connect to itself, for JSON over HTTP (gRPC gateway) and its own endpoint's health.
-        return check.warning(f"{message}: etcd's gRPC gateway is refused", _renew(check))
-    return check.ok("for servers and for clients" if len(needed) > len(leaves) or not leaves else "for servers")
+        return check.warning(f"{message}: requests through etcd's gRPC gateway fail", _remedy(check, REISSUE))
+    users = "for servers and for clients" if len(needed) > len(leaves) or not leaves else "for servers"
+    return check.ok(f"its certificates are valid {users}")
 
 
 @check.member("cert.sans", ENDPOINT, "critical", only=pem.with_certificates, settings=("etcd_extra_sans",), rule=RULES)
@@ -298,7 +302,7 @@ def _sans(check: Check, member: MemberState) -> Finding:
     message = "; ".join(f"{place} does not name {', '.join(missing)}" for place, missing in names.items() if missing)
     check = check.showing(**{leaf.place: ", ".join((*leaf.info.dns_names, *leaf.info.ip_addresses)) for leaf in leaves})
     if any(member.address in missing for missing in names.values()):
-        return check.critical(f"{message}: clients that connect to that address refuse it", _renew(check))
+        return check.critical(f"{message}: clients that connect to that address refuse it", _remedy(check, REISSUE))
     if message:
-        return check.warning(message, _renew(check))
-    return check.ok("they name the member and its address")
+        return check.warning(message, _remedy(check, REISSUE))
+    return check.ok("its certificates name the member and its address")

@@ -36,7 +36,7 @@ def _age(check: Check) -> Findings:
     newest = check.facts.backups
     if newest is None or (isinstance(newest, Unknown) and not hours and settings.etcd_backup_store == DEFAULT_STORE):
         return ()
-    begun = check.require(newest, "backups").begun
+    begun = check.require(newest, "the backups could not be read").begun
     if begun is None:
         missing = f"the store {settings.etcd_backup_store} has no backup of this cluster"
         return check.warning(f"{missing}; expected one every {hours} hours", NEW_BACKUP) if hours else ()
@@ -59,10 +59,10 @@ def _proven(check: Check) -> Findings:
     if newest is None or isinstance(newest, Unknown) or newest.begun is None:
         return ()  # backup.age reports it
     if newest.proof is None:
-        text = "no backup was restored yet, so it is not proven that one can be"
+        text = "no backup has been tested with a restore yet"
         return check.advice(text, "run `nornir-etcd backup check --rehearse`")
-    rehearsed = f"restored successfully {duration(_age_of(check, newest.proof.at))} ago"
-    return check.ok(f"a backup was {rehearsed}, in {duration(newest.proof.seconds)}", at=newest.proof.at)
+    rehearsed = f"a test restore of a backup succeeded {duration(_age_of(check, newest.proof.at))} ago"
+    return check.ok(f"{rehearsed}, and took {duration(newest.proof.seconds)}", at=newest.proof.at)
 
 
 @check.cluster("backup.line", NOTHING, "warning", only=declared)
@@ -83,10 +83,11 @@ def _line(check: Check) -> Findings:
     present = present_of(check.state)
     breaks = newest.history.breaks_for(present) if present else newest.history.breaks
     if not breaks:
-        return check.ok("the backups form one line")
+        return check.ok("each backup continues the data of the one before")
     subject = "the cluster" if present else "the newest backup"
     remedy = break_remedy(breaks, check.state.members[0].name)
-    return check.warning(f"{subject} does not continue {break_text(breaks)}", remedy, after=breaks[0].after)
+    fault = f"{subject} does not continue the data of {break_text(breaks)}"
+    return check.warning(fault, remedy, after=breaks[0].after)
 
 
 def has_no_data(state: ClusterState) -> bool:

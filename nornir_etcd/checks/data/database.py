@@ -4,11 +4,11 @@ from collections.abc import Iterator
 
 from nornir_etcd.checks.data.maintenance import GUIDE, alarm_remedy, compaction_remedy, defragment_remedy
 from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState
-from nornir_etcd.etcd.answers import Quantile
+from nornir_etcd.etcd.answers import SLOWEST, Quantile
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.plan.data import space
-from nornir_etcd.report.figures import percentile, size
+from nornir_etcd.report.figures import duration, plural, size
 from nornir_etcd.unknown import Maybe, Unknown
 
 check = Checks()
@@ -80,7 +80,7 @@ def _fragmentation(check: Check, member: MemberState) -> Finding:
     message = f"{size(free)} of the database's {size(status.db_size)} are free space inside the file"
     limit = f"{size(settings.etcd_fragmentation_warning_bytes)} or {settings.etcd_fragmentation_warning_percent} %"
     if status.db_size > space.warning_limit(member, check.state):
-        limit = f"{space.LEAST_FREE_PERCENT} % near the quota"
+        limit = f"{space.LEAST_FREE_PERCENT} %, because the database is near its quota"
     remedy = defragment_remedy(member, status, check.facts)
     return check.at_most(limit, message, remedy, exceeded=space.is_fragmented(member, status, check.state))
 
@@ -113,7 +113,7 @@ def _fsync(check: Check, member: MemberState) -> Finding:
     Remedy: Give etcd an SSD of its own, or reduce the other load on the disk.
     """
     latency = check.require(member.endpoint.metrics).wal_fsync
-    return _judge_latency(check, "fsync of the WAL", latency, member.settings.etcd_wal_fsync_warning_ms)
+    return _judge_latency(check, "a WAL fsync", latency, member.settings.etcd_wal_fsync_warning_ms)
 
 
 @check.member("member.disk.commit", ENDPOINT, "warning", settings=COMMIT_SETTINGS, rule=DISK)
@@ -127,7 +127,7 @@ def _commit(check: Check, member: MemberState) -> Finding:
     Remedy: Give etcd an SSD of its own, or reduce the other load on the disk.
     """
     latency = check.require(member.endpoint.metrics).backend_commit
-    return _judge_latency(check, "commit of the database", latency, member.settings.etcd_backend_commit_warning_ms)
+    return _judge_latency(check, "a database commit", latency, member.settings.etcd_backend_commit_warning_ms)
 
 
 def _judge_latency(check: Check, operation: str, latency: Maybe[Quantile], limit: int) -> Finding:
@@ -138,7 +138,17 @@ def _judge_latency(check: Check, operation: str, latency: Maybe[Quantile], limit
     p99 = check.require(latency)
     check = check.showing(p99_seconds=f"{p99.seconds:.6f}", samples=p99.samples, window_seconds=p99.window)
     is_slow = bool(p99.window) and p99.seconds * 1000 > limit
-    return check.at_most(f"{limit} ms", f"{operation}: {percentile(p99)}", SLOW_DISK, exceeded=is_slow)
+    message = f"{operation} took up to {duration(p99.seconds)} ({_samples(p99)})"
+    return check.at_most(f"{limit} ms", message, SLOW_DISK, exceeded=is_slow)
+
+
+def _samples(p99: Quantile) -> str:
+    """Return what a percentile is of: 55 samples in 2.0 s, ignoring the 3 slowest."""
+    span = f"in {duration(p99.window)}" if p99.window else "since the member's start"
+    samples = f"{plural(p99.samples, 'sample')} {span}"
+    if p99.samples >= 100 * SLOWEST:
+        return f"99th percentile of {samples}"
+    return f"{samples}, ignoring the {SLOWEST} slowest" if p99.samples >= 2 * SLOWEST else f"median of {samples}"
 
 
 @check.cluster("cluster.storage_version", ENDPOINT, "warning", rule=DOWNGRADES)
@@ -166,7 +176,7 @@ def _storage_version(check: Check) -> Finding:
     if wrong and check.facts.last_start < CONVERTED:
         return check.ok(f"{', '.join(wrong)} will have the storage version {expected} in a few seconds")
     if unread := [name for name, version in versions.items() if not version]:
-        return check.unknown(f"{', '.join(unread)} reports no storage version")
+        return check.unknown(f"the storage version of {', '.join(unread)} is not known")
     if wrong:
         fault = f"the storage version of {', '.join(wrong)} is not {expected}, the lowest version that a member runs"
         return check.warning(fault, "see whether a downgrade was enabled (etcdctl endpoint status)")

@@ -11,7 +11,7 @@ from nornir_etcd.plan.members.data_directory import returning
 GUIDE = "https://etcd.io/docs/v3.5/op-guide/maintenance/"
 CORRUPTION = "https://etcd.io/docs/v3.5/op-guide/data_corruption/"
 DEFRAGMENT = "etcdctl defrag --command-timeout=10m"
-SEE_RUN = "see the notes and errors of this run for why that is left"
+SEE_RUN = "this run has not corrected that: its notes and errors show why"
 MAINTAIN = "nornir-etcd maintain"
 ACCEPT_RESTART = " --accept-restart"
 DISARM = "etcdctl alarm disarm"
@@ -68,7 +68,7 @@ def compaction_remedy(facts: ClusterFacts) -> str:
         return ""
     restarts = any(map(space.must_stop, facts.statuses.values())) and not space.nospace_alarms(state)
     maintain = _maintain(state, restarts=restarts)
-    return SEE_RUN if facts.is_maintained else f"{maintain}: it saves a backup, and drops former revisions"
+    return SEE_RUN if facts.is_maintained else f"{maintain}: it saves a backup, and compacts old revisions"
 
 
 def _maintain(state: ClusterState, *, restarts: bool = False) -> str:

@@ -32,7 +32,8 @@ def _endpoints(check: Check, member: MemberState) -> Finding:
     sole = improvable(check.state)
     if member.name not in sole and (name := overridden(check.state).get(member.name)):
         remedy = "list all members in --etcd-servers-overrides of the API servers, separated by semicolons"
-        return check.advice(f"its API server stops when {name} does: an override has only it", remedy, member=name)
+        fault = f"its API server stops when {name} does: --etcd-servers-overrides lists only that member"
+        return check.advice(fault, remedy, member=name)
     if member.name not in sole:
         return check.ok("its API server does not rely on a single member")
     # Reports show only the remedy of an advice, once for all members.

@@ -249,8 +249,9 @@ def _modes(check: Check, member: MemberState) -> Finding:
         report = check.warning
         if any(path in wrong and present[path].open_bits for path in paths.keys):
             report = check.critical
-            ours = f"take {member.name}'s pair out of {member.settings.generate_certs_dir} and run `nornir-etcd certs`"
-            replace = ours if check.state.cluster.managed else "have a new pair issued"
+            folder = member.settings.generate_certs_dir
+            ours = f"move {member.name}'s certificate and key out of {folder} and run `nornir-etcd certs`"
+            replace = ours if check.state.cluster.managed else "have a new certificate and key issued"
             remedy = f"{remedy}; if other people had access to the host, {replace}"
         return report("; ".join(f"{path} has {fault}" for path, fault in wrong.items()), remedy, **wrong)
     if unread := [path for path in modes if path not in host.files or _is_dangling(host.files[path])]:

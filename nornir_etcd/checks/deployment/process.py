@@ -17,7 +17,7 @@ from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY, masking, missing_definition_remedy
 from nornir_etcd.plan.members.data_directory import returning
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
-from nornir_etcd.report.figures import DAY, moment
+from nornir_etcd.report.figures import DAY, moment, plural
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 
@@ -39,7 +39,7 @@ def _container(check: Check, member: MemberState) -> Container | None:
 
 
 def _see_runtime(member: MemberState) -> str:
-    return f"see that {member.form.runtime.client} works on the host"
+    return f"check that {member.form.runtime.client} works on the host"
 
 
 @check.member("container.down", HOST, "critical")
@@ -59,7 +59,7 @@ def _running(check: Check, member: MemberState) -> Finding:
     runtime = member.form.runtime
     if member.is_moving and member.host.listens_on(CLIENT_PORT):
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
-        return check.warning(f"{member.starting_file} starts etcd, expected {member.paths.definition}", remedy)
+        return check.warning(f"etcd is started by {member.starting_file}, not by {member.paths.definition}", remedy)
     runs = container is not None and container.running
     stopped = None if runs or masking(member) else stopped_for_defragmentation(member)
     if stopped and not explain_crash(member, check.state)[0]:
@@ -71,7 +71,7 @@ def _running(check: Check, member: MemberState) -> Finding:
         return check.critical("nothing has started etcd yet", f"{DEPLOY}; if it does not start, read `{log}` there")
     check = check.showing(container=container.id[:13], state=container.state, restarts=container.attempt)
     if container.running:
-        return check.ok(f"the container runs, {container.attempt} restarts")
+        return check.ok(f"the container runs, {plural(container.attempt, 'restart')}")
     reason, remedy = explain_crash(member, check.state)
     remedy = remedy or f"{DEPLOY}; if it does not start, read `{runtime.log_command(container.id)}` there"
     return check.critical(f"etcd does not run{reason and f': {reason}'}", remedy)
@@ -103,7 +103,7 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
         return "", ""
     for error, remedy in DISK_REMEDIES.items():
         if re.search(error, reason, re.IGNORECASE):
-            return reason, f"{remedy}; it has {member.paths.data}"
+            return reason, f"{remedy}; the data directory is {member.paths.data}"
     if not state.cluster.managed:  # its files belong to another tool
         return reason, "correct that on the host; then run `nornir-etcd verify`"
     return reason, f"{DEPLOY}: it corrects files that differ, and waits for the member"
@@ -125,7 +125,7 @@ def _second(check: Check, member: MemberState) -> Finding:
         return check.ok("no second etcd starts on this data")
     remedy = member.paths.other.form.disable_remedy
     fault = f"{member.paths.definition} and {member.paths.elsewhere} start etcd on the same data"
-    return check.critical(f"{fault}: after a restart of the host, either may win", remedy)
+    return check.critical(f"{fault}: after a reboot, either one may start first", remedy)
 
 
 @check.member("container.image", HOST, "warning", only=startable, settings=("etcd_image",))
@@ -145,7 +145,7 @@ def _image(check: Check, member: MemberState) -> Finding:
         return check.unknown("there is no container to look at", expected=expected)
     running = host.container.image_id
     if not running:
-        return check.unknown("no program runs that could be compared", expected=expected)
+        return check.unknown("etcd does not run, so its program cannot be compared", expected=expected)
     if images.get(expected) == running:
         return check.ok("the container runs the expected image", image=expected, digest=running)
     image = next((tag for tag, image_id in images.items() if image_id == running), running)
@@ -175,9 +175,10 @@ def _restarts(check: Check, member: MemberState) -> Finding:
     check = check.showing(restarts=container.attempt, accepted=limit)
     if not container.attempt:
         return check.ok("it has never restarted")
+    restarted = f"it restarted {plural(container.attempt, 'time')}"
     if not container.created_ns or not member.host.clock:
-        return check.unknown(f"it restarted {container.attempt} times, and the time of the last restart is not known")
-    message = f"it restarted {container.attempt} times, the last time {_since(container, member.host.clock)}"
+        return check.unknown(f"{restarted}, and the time of the last restart is not known")
+    message = f"{restarted}, the last time {_since(container, member.host.clock)}"
     is_too_often = container.attempt > limit and is_recent
     return check.at_most(str(limit), message, f"read on the host why it ended: {log}", exceeded=is_too_often)
 
@@ -190,7 +191,7 @@ def _since(container: Container, clock: float) -> str:
     for unit, length in (("days", 1440), ("hours", 60)):
         if minutes >= 2 * length:
             return f"{time}, {minutes // length} {unit} ago"
-    return f"{time}, {minutes} minutes ago"
+    return f"{time}, {plural(minutes, 'minute')} ago"
 
 
 @check.member("member.probes", ENDPOINT, "critical", settings=("etcd_timeout",), rule=HEALTH_CHECK)
@@ -253,7 +254,7 @@ def _digest(check: Check) -> Finding:
             return check.warning(f"members run {version} from different images: {differing}", remedy)
     listings = {member.name: (member.host_details.digests, member.host.containers) for member in check.state.members}
     if unread := [name for name, listing in listings.items() if any(isinstance(part, Unknown) for part in listing)]:
-        return check.unknown(f"the images of {', '.join(unread)} could not be listed", "see that the runtime answers")
+        return check.unknown(f"the images of {', '.join(unread)} could not be listed", "check that the runtime answers")
     together = {name: digests for images in running.values() for name, digests in images.items()}
     if "" in running and (differing := image_difference(together)):
         silent = ", ".join(running[""])

@@ -53,16 +53,16 @@ def _floor(check: Check, member: MemberState) -> Finding:
     """
     check, version = _version(check, member)
     if versions.has_ended(version):
-        remedy = f"upgrade to {versions.SECURITY_FLOOR[0]} or later, one minor at a time"
+        remedy = f"upgrade to {versions.SECURITY_FLOOR[0]} or later, one minor version at a time"
         return check.advice(f"runs {version}: {version.major}.{version.minor} has ended and gets no fixes", remedy)
     floor = versions.security_floor(version)
     if floor is None:
-        return check.ok(f"runs {version}, of a minor without a known security floor")
+        return check.ok(f"runs {version}, for which no security fix is known")
     check = check.showing(floor=floor)
     if version < floor:
-        fault = f"runs {version}, in which a client can block the service in the TLS handshake"
-        return check.advice(f"{fault}: expected {floor} or later", f"upgrade to {floor} or later")
-    return check.ok(f"runs {version}, expected {floor} or later")
+        fault = f"runs {version}, in which a client can cause a denial of service during the TLS handshake"
+        return check.advice(f"{fault}; {floor} fixes this", f"upgrade to {floor} or later")
+    return check.ok(f"runs {version}, which has the security fix of {floor}")
 
 
 @check.member("version.bad", ENDPOINT, "critical", rule="; ".join(bad.source for bad in versions.KNOWN_BAD))
@@ -78,7 +78,7 @@ def _known_bugs(check: Check, member: MemberState) -> Finding:
     check, version = _version(check, member)
     bad = versions.known_bad(version)
     if bad is None:
-        return check.ok(f"runs {version}, which is not known to be bad")
+        return check.ok(f"runs {version}, which has no known serious bug")
     report = check.critical if bad.refused else check.warning
     fault = f"runs {version}, a bad release: {bad.why} ({bad.source})"
     return report(fault, f"upgrade to {bad.use} or later", source=bad.source)
@@ -105,13 +105,13 @@ def _program(check: Check, member: MemberState) -> Finding:
         remedy = f"set etcd_version to {former} in the inventory, and run `nornir-etcd deploy`"
         return check.plural("do").critical(change, remedy)
     if not running:
-        return check.ok("no other release has replaced the one that runs")
+        return check.ok("no other tool has put another release on its disk")
     check = check.showing(runs=running, disk=on_disk).plural("run")
     change = f"runs {running}, and another tool has put {on_disk} on its disk"
     remedy = remedy_for(member, check.state)
     if has_older_program(member):
         return check.critical(f"{change}: it may not start again", f"do not restart it; {remedy}")
-    return check.warning(f"{change}: it changes the release at its next start", remedy)
+    return check.warning(f"{change}: it will run that release from its next start", remedy)
 
 
 @check.cluster("version.skew", ENDPOINT, "critical", rule=ONE_MINOR)
@@ -133,8 +133,8 @@ def _skew(check: Check) -> Finding:
     lowest = min(running.values())
     highest = max(running.values())
     if highest.line > (lowest.major, lowest.minor + 1):
-        remedy = "stop changing versions; bring the members to neighbouring minors first"
-        return check.critical(f"members are more than one minor apart: {lowest} and {highest}", remedy)
+        remedy = "before any other upgrade, bring the members within one minor version of each other"
+        return check.critical(f"members are more than one minor version apart: {lowest} and {highest}", remedy)
     if lowest != highest:
         finish = f"run `nornir-etcd upgrade --to {tag_of(check.state, highest)}`"
         fault = f"members run different versions, {lowest} to {highest}: an upgrade is running, or was interrupted"

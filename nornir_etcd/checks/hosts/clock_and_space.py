@@ -62,10 +62,12 @@ def _space(check: Check, member: MemberState) -> Finding:
     expected[data] = min(WAL_SEGMENT, settings.etcd_free_data_bytes)
     check, short = fitness.short_of_space(check, member, expected)
     if data in short:
-        remedy = fitness.space_remedy(member, short, "delete files there: etcd stops when it cannot write its WAL")
+        remedy = fitness.space_remedy(
+            member, short, "free up space on that disk: etcd stops if it cannot write its WAL"
+        )
         return check.measuring(f"space in {data}").critical(f"too little space: {short[data]}", remedy)
     if short:
-        remedy = fitness.space_remedy(member, short, "delete files there: certificates could not be renewed")
+        remedy = fitness.space_remedy(member, short, "free up space on that disk, or certificates cannot be renewed")
         return check.measuring(f"space in {', '.join(short)}").warning(
             f"too little space: {', '.join(short.values())}", remedy
         )

@@ -77,7 +77,9 @@ def _judge_controller(check: Check, offset: ClockOffset) -> Finding:
     fault = f"this machine's clock is {offset.least:.1f} s {'ahead of' if is_ahead else 'behind'} all hosts"
     is_safe = offset.least < (BACKDATE.total_seconds() / 2 if is_ahead else DAY)
     report = check.critical if check.facts.concern.written and not is_safe else check.warning
-    return report(fault, "synchronise this machine with NTP (chrony, systemd-timesyncd): its clock dates certificates")
+    return report(
+        fault, "synchronise this machine with NTP (chrony, systemd-timesyncd): it sets the dates of certificates"
+    )
 
 
 def _compare_clock(check: Check, member: MemberState) -> Finding:
@@ -87,7 +89,7 @@ def _compare_clock(check: Check, member: MemberState) -> Finding:
     and right if the whole range is within it. Other members' clocks count unless they are wrong themselves. A wrong
     clock is critical before a change, and otherwise a warning.
     """
-    offset = check.require(member.host_details.offset, "the clock was not read", "see that date works on the host")
+    offset = check.require(member.host_details.offset, "the clock was not read", "check that `date` works on the host")
     check = check.showing(seconds_ahead_at_least=f"{offset.low:.3f}", seconds_ahead_at_most=f"{offset.high:.3f}")
     apart = [
         f"{difference.least:.1f} s {'ahead of' if difference.low > 0 else 'behind'} {clock}"
@@ -100,11 +102,11 @@ def _compare_clock(check: Check, member: MemberState) -> Finding:
         remedy = "synchronise it with NTP (chrony, systemd-timesyncd) and wait until it is correct"
         return report(f"the clock is {', '.join(apart)}, expected within {CLOCK_LIMIT:g} s", remedy)
     if offset.most > CLOCK_LIMIT:
-        fault = f"whether the clock is within {CLOCK_LIMIT:g} s of the controller's is not known"
+        fault = f"the clock could not be compared with the controller's to within {CLOCK_LIMIT:g} s"
         remedy = "run again when the connection is faster, or compare the clocks by hand"
         check = check.measuring("offset of the clock")
-        return check.unknown(f"{fault}: it is {offset.low:.1f} to {offset.high:.1f} s ahead", remedy)
-    return check.ok(f"the clock agrees with the controller's and the other members' to {CLOCK_LIMIT:g} s")
+        return check.unknown(f"{fault}: it is between {offset.low:.1f} and {offset.high:.1f} s ahead", remedy)
+    return check.ok(f"the clock is within {CLOCK_LIMIT:g} s of the controller's and the other members'")
 
 
 def _compared(check: Check, member: MemberState, offset: ClockOffset) -> Iterator[tuple[str, ClockOffset]]:
@@ -130,7 +132,7 @@ def _tools(check: Check, member: MemberState) -> Finding:
     Remedy: Install the commands that the finding lists.
     """
     missing = member.host_details.missing_tools
-    missing = check.require(missing, "the commands could not be looked for", "look at the host's shell")
+    missing = check.require(missing, "the search for the needed commands failed", "look at the host's shell")
     if missing:
         names = ", ".join(missing)
         return check.critical(f"commands are missing: {names}", f"install {names} in a folder of root's PATH")
@@ -153,21 +155,22 @@ def _runtime(check: Check, member: MemberState) -> Finding:
     for kubelet in () if not member.form.is_watched or isinstance(read.kubelets, Unknown) else read.kubelets:
         used = _named(kubelet.runtime)
         if kubelet.verdict == "same" and used not in {"", expected}:
-            fault = f"expected {expected}, found a kubelet that runs its Pods with {used} ({kubelet.runtime})"
+            fault = f"the kubelet runs its Pods with {used} ({kubelet.runtime}), but container_runtime is {expected}"
             return check.critical(fault, "set container_runtime to what the kubelet uses", found=used)
     if isinstance(read.runtime, Unknown):
-        fault = f"only {sockets} is there" if sockets and expected not in sockets else "it does not answer"
-        remedy = f"install and start {expected}, and see that {command} answers on the host"
-        return check.critical(f"expected {expected}: {fault}: {read.runtime.reason}", remedy)
+        others = f" (the host has only {sockets})" if sockets and expected not in sockets else ""
+        remedy = f"install and start {expected}, and check that {command} answers on the host"
+        return check.critical(f"{expected} does not answer{others}: {read.runtime.reason}", remedy)
     if read.runtime is None:
         container = member.host.container
         if not member.is_moving and (container is None or not container.running):
             remedy = "find out which runtime runs it, and set container_runtime to that"
-            return check.unknown(f"an etcd runs that {expected} does not list, so the runtime was not asked", remedy)
+            return check.unknown(f"an etcd runs that {expected} does not list, so the runtime was not checked", remedy)
         return check.ok(f"{expected} {'answers' if member.is_moving else 'runs this member'}")
     if read.runtime != expected:
-        remedy = f"set container_runtime to what the host runs, or see why {command} names another"
-        return check.critical(f"expected {expected}, found {read.runtime}", remedy, found=read.runtime)
+        remedy = f"set container_runtime to what the host runs, or check why {command} reports another runtime"
+        fault = f"another container runtime answers: expected {expected}, found {read.runtime}"
+        return check.critical(fault, remedy, found=read.runtime)
     return check.ok(f"{expected} answers")
 
 
@@ -201,7 +204,7 @@ def _image(check: Check) -> Finding:
         remedy = "correct etcd_version, registry or registry_project, or push the image with `nornir-etcd images push`"
         return check.critical(fault, remedy)
     if unread := sorted(member.name for member in members if isinstance(member.host_details.digests, Unknown)):
-        return check.unknown(f"the images of {', '.join(unread)} could not be listed", "see that the runtime answers")
+        return check.unknown(f"the images of {', '.join(unread)} could not be listed", "check that the runtime answers")
     lacking = sorted(started - present.keys())
     pulls = f"; {', '.join(lacking)} will pull it" if lacking else ""
     return check.ok(f"the image is the same on every host that has it{pulls}")
@@ -216,13 +219,13 @@ def _writable(check: Check, member: MemberState) -> Finding:
     Remedy: Look for disk errors with `dmesg`, and mount the file system read-write. If `lsattr -d` shows that the
     folder is immutable, run `chattr -i` on it.
     """
-    volumes = check.require(member.host_details.volumes, "the file systems could not be read", "see df on the host")
+    volumes = check.require(member.host_details.volumes, "the file systems could not be read", "run `df` on the host")
     paths = member.paths
     expected = paths.volumes if member.name in check.facts.concern.started else (paths.ca_dir,)
     check = check.showing(**{path: volumes[path].mount for path in expected})
     if refused := [path for path in expected if not volumes[path].writable]:
         mounts = ", ".join(dict.fromkeys(volumes[path].mount for path in refused))
-        remedy = f"see why it is read-only (mount, dmesg; file system at {mounts}) and mount it for writing"
+        remedy = f"find out with `mount` and `dmesg` why {mounts} is read-only, and mount it for writing"
         remedy += "; if `lsattr -d` shows that it is immutable, run `chattr -i`"
         return check.critical(f"not writable: {', '.join(refused)}", remedy)
     return check.ok("every folder is writable")
@@ -247,7 +250,7 @@ def _space(check: Check, member: MemberState) -> Finding:
         expected |= {paths.staging: settings.etcd_free_config_bytes, paths.data: settings.etcd_free_data_bytes}
     check, short = short_of_space(check, member, expected)
     if short:
-        remedy = "delete files there; etcd_free_data_bytes and etcd_free_config_bytes set how many bytes are expected"
+        remedy = "free up space on that disk; etcd_free_data_bytes and etcd_free_config_bytes set the minimum"
         check = check.measuring(f"space in {', '.join(short)}")
         return check.critical(f"too little space: {', '.join(short.values())}", space_remedy(member, short, remedy))
     if paths.data not in expected:
@@ -257,10 +260,10 @@ def _space(check: Check, member: MemberState) -> Finding:
 
 def short_of_space(check: Check, member: MemberState, expected: Mapping[str, int]) -> tuple[Check, dict[str, str]]:
     """Return a description of each folder with less space than expected (in bytes), and the check with evidence."""
-    volumes = check.require(member.host_details.volumes, "the free space could not be read", "see df on the host")
+    volumes = check.require(member.host_details.volumes, "the free space could not be read", "run `df` on the host")
     free = {path: volumes[path].free // MIB for path in expected}
     short = {
-        path: f"{path} (expected {least // MIB} MiB free, found {free[path]})"
+        path: f"{path} (expected {least // MIB} MiB free, found {free[path]} MiB)"
         for path, least in expected.items()
         if volumes[path].free < least
     }

@@ -33,8 +33,8 @@ def judge_ports(check: Check, member: MemberState) -> Finding:
     if not foreign:
         return check.ok(f"nothing else listens on ports {', '.join(map(str, PORTS))}")
     if isinstance(host.containers, Unknown) and all(listener.process == "etcd" for listener in foreign):
-        fault = f"an etcd has the ports, and whether it is this member's is not known: {host.containers.reason}"
-        return check.unknown(fault, "see that the runtime answers")
+        fault = f"an etcd listens on the ports, and it is not known if it is this member: {host.containers.reason}"
+        return check.unknown(fault, "check that the runtime answers")
     owners = dict.fromkeys(f"{listener.port} by {listening_process(listener)}" for listener in foreign)
     # Do not suggest stopping it, because others may depend on it.
     remedy = "let it listen on other ports, or choose another host: etcd's ports are fixed"

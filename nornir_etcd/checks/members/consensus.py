@@ -46,9 +46,9 @@ def _health(check: Check, member: MemberState) -> Finding:
     if endpoint.blind is not None and endpoint.refusal is not None and endpoint.refusal.cause != "tls":
         return check.unknown(endpoint.refusal.fault.reason, endpoint.refusal.fault.remedy)
     if endpoint.blind is not None and is_blind(endpoint):
-        certs = "if the member refuses the controller's certificate, run `nornir-etcd certs`"
+        certs = "if the member refuses the controller's certificate, run `nornir-etcd certs renew`"
         fault = f"the controller cannot connect to it: {endpoint.blind.reason}"
-        return check.unknown(fault, f"fix the cause that is named; {certs}")
+        return check.unknown(fault, f"correct that; {certs}")
     if isinstance(endpoint.read_seconds, Unknown):
         remedy = "look at its container and at the quorum of the cluster"
         fault = f"does not answer a linearizable read: {endpoint.read_seconds.reason}"
@@ -166,19 +166,20 @@ def _judge_round_trip(check: Check, trips: Mapping[str, Median], member: MemberS
     election = member.settings.etcd_election_timeout
     slowest = max(trips, key=lambda peer: trips[peer].seconds)
     worst = trips[slowest].seconds * 1000
-    message = f"round trip to {slowest}: {duration(trips[slowest].seconds)} (median of {trips[slowest].samples})"
+    median_of = f"median of {trips[slowest].samples} probes"
+    message = f"a round trip to {slowest} takes {duration(trips[slowest].seconds)} ({median_of})"
     check = check.measuring(f"round trip to {slowest}")
     check = check.showing(**{peer: duration(median.seconds) for peer, median in sorted(trips.items())})
     remedy = (
         "look at the network between the members and at their load; if the distance is the cause, set "
-        "etcd_heartbeat_interval to the round trip and etcd_election_timeout to ten of them, on every member"
+        "etcd_heartbeat_interval to the round-trip time and etcd_election_timeout to ten times that, on every member"
     )
     if worst >= election:
-        return check.critical(f"{message}; the election timeout is {election} ms", remedy)
+        return check.critical(f"{message}, which reaches the election timeout of {election} ms", remedy)
     if worst > heartbeat:
-        return check.warning(f"{message}; the heartbeat is {heartbeat} ms", remedy)
+        return check.warning(f"{message}, longer than the heartbeat interval of {heartbeat} ms", remedy)
     if worst * 10 > election:
-        return check.warning(f"{message}; the election timeout of {election} ms is less than ten of them", remedy)
+        return check.warning(f"{message}, more than a tenth of the election timeout of {election} ms", remedy)
     return check.ok(message)
 
 
@@ -234,7 +235,8 @@ def _leader(check: Check) -> Finding:
     read = {name: hexadecimal(leader) if leader else "none" for name, leader in leaders.items()}
     check = check.showing(**read)
     if lost := [name for name, leader in leaders.items() if not leader]:
-        return check.critical(f"{', '.join(lost)} knows no leader", "start enough members for a quorum")
+        verb = "knows" if len(lost) == 1 else "know"
+        return check.critical(f"{', '.join(lost)} {verb} no leader", "start enough members for a quorum")
     if len(set(leaders.values())) > 1:
         remedy = "look at the network between them; run `nornir-etcd verify` again"
         return check.critical("members name different leaders", remedy)

@@ -29,12 +29,12 @@ def _data(check: Check, member: MemberState) -> Finding:
     if fault := interruption(check.state) or next(data_refusals(member, check.state), None):
         return check.critical(fault.reason, fault.remedy)
     if data.state != "member":
-        message = "prepared for the first start" if member.has_definition else "nothing is deployed"
+        message = "the member is prepared for its first start" if member.has_definition else "nothing is deployed"
         return check.critical(f"there is no data: {message}", "run `nornir-etcd deploy`")
     check = check.showing(member=hexadecimal(data.node_id), cluster=hexadecimal(data.cluster_id))
     cluster_id, members = bootstrap_ids(check.state.cluster)
     if check.state.live is None and (data.cluster_id, data.node_id) != (cluster_id, members[member.name]):
-        return check.unknown("it has the data of a member, and no quorum answers to confirm its IDs")
+        return check.unknown("it has etcd data, but no quorum answers to confirm that it is this member's")
     return check.ok("the data directory is this member's")
 
 
@@ -78,7 +78,8 @@ def _unequal(check: Check, differing: Disagreement) -> Finding:
         remedy = returning(*differing.few)
         if others := [host.name for host in state.on(differing.few) if state.live and not is_itself(host, state.live)]:
             remedy = f"what answers at {', '.join(others)} is not a member of this cluster: check its address"
-        return check.critical(f"{', '.join(differing.few)} has other data than the majority", remedy)
+        verb = "has" if len(differing.few) == 1 else "have"
+        return check.critical(f"{', '.join(differing.few)} {verb} other data than the majority", remedy)
     return check.critical(
         f"{', '.join(differing.hashes)} have different data, and no majority shows which is right",
         "write no important data; take a snapshot of each member, find out which one has the right data, and replace "

@@ -45,7 +45,8 @@ def _missing(check: Check, member: MemberState) -> Finding:
         if entry is None:
             return _not_found(check, member)
     if entry is None and (addresses := lost_addresses(member)):
-        return check.critical(f"etcd is to listen at {', '.join(addresses)}, which its host no longer has", MOVED)
+        fault = f"etcd is configured to listen at {', '.join(addresses)}, which its host no longer has"
+        return check.critical(fault, MOVED)
     if check.state.live is None:
         return check.unknown(_no_list(check))
     if entry is None and (owner := check.state.owner_of_data(member)):
@@ -66,7 +67,7 @@ def _not_found(check: Check, member: MemberState) -> Finding:
         if endpoint.refusal is not None and endpoint.refusal.cause == "scheme":
             return check.unknown(why)
         if endpoint.client_port is True and (lacks_tls or endpoint.is_other_server):
-            remedy = "give the client URLs of the members, as `etcdctl member list` shows them"
+            remedy = "pass the client URLs of the members, as `etcdctl member list` shows them"
             return check.critical(
                 f"what answers there is not an etcd{' with TLS' * (member.tls('client') != 'none')}: {why}", remedy
             )
@@ -77,7 +78,7 @@ def _not_found(check: Check, member: MemberState) -> Finding:
     cluster_id = hexadecimal(endpoint.status.cluster_id)
     expected = f"which is not in the member list of cluster {hexadecimal(live.cluster_id)}"
     message = f"answers as member {member_id} of cluster {cluster_id}, {expected}"
-    return check.critical(message, "give the endpoints of one cluster")
+    return check.critical(message, "pass only the endpoints of one cluster")
 
 
 def _entry(check: Check, member: MemberState) -> MemberInfo:
@@ -200,7 +201,9 @@ def _unlisted(check: Check) -> Iterator[Finding]:
             fault = (
                 f"member {info.name or hexadecimal(info.id)} is live and was not checked: its endpoint was not given"
             )
-            remedy = f"give its endpoint as well: {', '.join(info.client_urls) or 'it has never started'}"
+            remedy = f"pass its endpoint as well: {', '.join(info.client_urls)}"
+            if never_started(info):
+                remedy = "it has never started; when it has, pass its endpoint as well"
             yield check.warning(fault, remedy, id=hexadecimal(info.id), client_urls=",".join(info.client_urls))
 
 
@@ -219,7 +222,7 @@ def _even(check: Check) -> Finding:
     if count % 2:
         return check.ok(f"{count} members, an odd number")
     remedy = f"add or remove one member ({SIZE})"
-    return check.warning(f"{count} members: an even number survives no more failures than {count - 1}", remedy)
+    return check.warning(f"{count} members, an even number, survive no more failures than {count - 1} would", remedy)
 
 
 @check.cluster("cluster.quorum", ENDPOINT, "critical", rule=SIZE)

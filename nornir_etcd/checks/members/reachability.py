@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
+from nornir_etcd.checks.certificates.pem import certificate_on_disk
+from nornir_etcd.checks.certificates.served import RENEW
 from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState, Finding, MemberState, declared
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.plan.ports import reaches
@@ -54,7 +56,7 @@ def _host(check: Check, member: MemberState) -> Finding:
         is_peer_silent = "silent" in port_states
         ports = f", {member.client_port} and {PEER_PORT}" if is_peer_silent else f" and port {member.client_port}"
         return check.plural("are").critical(f"is down: SSH{ports} do not answer", START)
-    return check.unknown(error, "make the host reachable over SSH; until then, all that is read on it is unknown")
+    return check.unknown(error, "make the host reachable over SSH; until then, the checks that need SSH cannot run")
 
 
 def _peer_port_states(state: ClusterState, member: MemberState) -> set[str]:
@@ -133,13 +135,12 @@ def _mesh(check: Check, member: MemberState) -> Iterator[Finding]:
     )
     doubtful = {link.target: link.reason for link in links if link.state == "unknown"}
     if any(link.reason for link in shut):
-        nat = "if there is NAT between the members, first add the address that peers see to etcd_extra_sans"
-        yield check.critical(f"its peers do not accept it: {blocked}", f"run `nornir-etcd certs`; {nat}")
+        yield check.critical(f"its peers do not accept it: {blocked}", _rejection_remedy(check, member))
     elif shut and all(reaches(member, check.state.member(link.target)) for link in shut):
         remedy = f"allow TCP port {PEER_PORT} between all members at all their addresses"
-        yield check.plural("do").warning(f"does not reach {blocked}, only another of its peer URLs", remedy)
+        yield check.plural("do").warning(f"does not reach {blocked}, but does reach another of its peer URLs", remedy)
     elif shut:
-        remedy = f"refused: see whether that member runs; silent: allow TCP port {PEER_PORT} between all members"
+        remedy = f"if refused, check that the member runs; if silent, allow TCP port {PEER_PORT} between all members"
         yield check.plural("do").critical(f"does not reach the peer port of {blocked}", remedy)
     elif doubtful:
         yield unknown_peers(check, doubtful)
@@ -147,8 +148,17 @@ def _mesh(check: Check, member: MemberState) -> Iterator[Finding]:
         yield check.ok(f"reaches {', '.join(states)}, and is accepted there")
 
 
+def _rejection_remedy(check: Check, member: MemberState) -> str:
+    """Return what to do about a certificate that peers reject."""
+    leaf = certificate_on_disk(member, "peer")
+    if not isinstance(leaf, Unknown) and leaf.info.not_after <= check.facts.now:
+        return RENEW
+    nat = "if there is NAT between the members, first add the address that peers see to etcd_extra_sans"
+    return f"run `nornir-etcd certs`; {nat}"
+
+
 def unknown_peers(check: Check, reasons: Mapping[str, str]) -> Finding:
     """Report peers whose port may or may not be reachable, and why this is unknown."""
-    fault = f"whether it reaches the peer port of {', '.join(reasons)} is not known"
-    remedy = "see that the host answers and has bash, or nc, and timeout"
+    fault = f"it is not known whether it reaches the peer port of {', '.join(reasons)}"
+    remedy = "check that the host answers, and that it has `timeout` and either `bash` or `nc`"
     return check.unknown(f"{fault}: {'; '.join(dict.fromkeys(reasons.values()))}", remedy)

@@ -116,7 +116,9 @@ class Survey(NamedTuple):
         peers = self.peers
         output = split(stdout.decode(errors="replace"), self.token)
         if not {"uid", "clock", "ended" if self.host_details else "images"} <= output.keys():
-            return HostObservation(host=host, error=Unknown(f"{host}: the observing command broke off"))
+            return HostObservation(
+                host=host, error=Unknown(f"{host}: the script that reads the host's state broke off")
+            )
         text_parts = {path: output[f"text:{path}"] for path in (*paths.texts, paths.unit)}
         files = _files(output, paths)
         texts = {path: part.stdout for path, part in text_parts.items() if not part.code}

@@ -46,13 +46,13 @@ def texts(world: World, name: str, **changes: str | None) -> None:
 @pytest.mark.parametrize(
     ("left", "severity", "message"),
     [
-        (366, OK, "'ca' is valid until {} (366 days)"),
-        (365, OK, "'ca' is valid until {} (365 days)"),
-        (364, WARNING, "'ca' expires on {} (364 days)"),
-        (30, WARNING, "'ca' expires on {} (30 days)"),
-        (29, CRITICAL, "'ca' expires on {} (29 days)"),
-        (0, CRITICAL, "'ca' expires on {} (0 days)"),
-        (-1, CRITICAL, "'ca' expired on 2026-11-21"),
+        (366, OK, "the CA 'ca' is valid until {} (366 days)"),
+        (365, OK, "the CA 'ca' is valid until {} (365 days)"),
+        (364, WARNING, "the CA 'ca' expires on {} (364 days)"),
+        (30, WARNING, "the CA 'ca' expires on {} (30 days)"),
+        (29, CRITICAL, "the CA 'ca' expires on {} (29 days)"),
+        (0, CRITICAL, "the CA 'ca' expires on {} (0 days)"),
+        (-1, CRITICAL, "the CA 'ca' expired on 2026-11-21"),
     ],
 )
 def test_days_left_of_a_ca_are_counted(left: int, severity: Severity, message: str) -> None:

@@ -32,9 +32,13 @@ PROVEN = RECENT._replace(proof=Proof(at=NOW - timedelta(hours=6), seconds=41))
         (
             BROKEN,
             {"etcd_backup_store": "s3://backups"},
-            {"backup.age": (UNKNOWN, "backups: s3://backups: access denied")},
+            {"backup.age": (UNKNOWN, "the backups could not be read: s3://backups: access denied")},
         ),
-        (BROKEN, {"etcd_backup_warning_hours": 26}, {"backup.age": (UNKNOWN, "backups: s3://backups: access denied")}),
+        (
+            BROKEN,
+            {"etcd_backup_warning_hours": 26},
+            {"backup.age": (UNKNOWN, "the backups could not be read: s3://backups: access denied")},
+        ),
         (
             Newest(),
             {"etcd_backup_warning_hours": 26},
@@ -45,7 +49,7 @@ PROVEN = RECENT._replace(proof=Proof(at=NOW - timedelta(hours=6), seconds=41))
             {"etcd_backup_warning_hours": 19},
             {
                 "backup.age": (WARNING, "the newest backup is 20.0 h old; expected at most 19 hours"),
-                "backup.proven": (ADVICE, "no backup was restored yet, so it is not proven that one can be"),
+                "backup.proven": (ADVICE, "no backup has been tested with a restore yet"),
             },
         ),
         (
@@ -53,7 +57,7 @@ PROVEN = RECENT._replace(proof=Proof(at=NOW - timedelta(hours=6), seconds=41))
             {},
             {
                 "backup.age": (OK, "the newest backup is 20.0 h old"),
-                "backup.proven": (OK, "a backup was restored successfully 6.0 h ago, in 41.0 s"),
+                "backup.proven": (OK, "a test restore of a backup succeeded 6.0 h ago, and took 41.0 s"),
             },
         ),
         (
@@ -61,7 +65,7 @@ PROVEN = RECENT._replace(proof=Proof(at=NOW - timedelta(hours=6), seconds=41))
             {"etcd_backup_warning_hours": 1},
             {
                 "backup.age": (OK, "the newest backup is 0.0 s old"),
-                "backup.proven": (ADVICE, "no backup was restored yet, so it is not proven that one can be"),
+                "backup.proven": (ADVICE, "no backup has been tested with a restore yet"),
             },
         ),
     ],

@@ -125,15 +125,13 @@ def test_a_good_certificate_proves_nothing_about_a_port_that_was_not_seen() -> N
 
 
 @pytest.mark.parametrize("declared", [True, False])
-def test_the_remedy_names_certs_if_that_command_may_write(*, declared: bool) -> None:
+def test_the_remedy_names_certs_renew_if_that_command_may_write(*, declared: bool) -> None:
     world = kubeadm()
     world.cluster = replace(world.cluster, declared=declared)
     leaf = pair(authority(), leaf_request(world[1].member), now=NOW - timedelta(days=400)).certificate
     endpoint(world, "master-1", served_client=leaf)
     remedy = findings(world)["cert.expiring", "master-1"].remedy
-    assert remedy == (
-        "run `nornir-etcd certs`, which renews it" if declared else "renew it with the tool that issued it"
-    )
+    assert remedy == ("run `nornir-etcd certs renew`" if declared else "renew it with the tool that issued it")
 
 
 def test_who_signed_a_certificate_is_proven_and_not_believed() -> None:

@@ -46,7 +46,7 @@ B = HashKv(0xB, 7, 3)
         ((A, B, HashKv(0xC, 7, 3)), CRITICAL, "master-1, master-2, master-3 have different data, and no majority"),
         ((A, B, NOT_READ), CRITICAL, "master-1, master-2 have different data, and no majority shows which is right"),
         ((A, B, A, B), CRITICAL, "master-1, master-2, master-3, master-4 have different data, and no majority"),
-        ((A, A, B, B, A), CRITICAL, "master-3, master-4 has other data than the majority"),
+        ((A, A, B, B, A), CRITICAL, "master-3, master-4 have other data than the majority"),
         # Two of three that were compared are none of five.
         ((A, A, B, NOT_READ, NOT_READ), CRITICAL, "master-1, master-2, master-3 have different data, and no majority"),
         ((A, A, NOT_READ), UNKNOWN, "no hash of master-3: not read"),
@@ -171,7 +171,7 @@ def test_errors_of_a_status_are_critical_and_named_in_one_line() -> None:
             WARNING,
             "the storage version of master-2 is not 3.6",
         ),
-        (("3.6.4",) * 3, ("3.6.0", "", "3.6.0"), UNKNOWN, "master-2 reports no storage version"),
+        (("3.6.4",) * 3, ("3.6.0", "", "3.6.0"), UNKNOWN, "the storage version of master-2 is not known"),
         (("3.6.4", "3.5.26", "3.6.4"), ("3.5.0", "", "3.5.0"), OK, "releases before 3.6"),  # an upgrade goes on
         (("3.6.4", "3.7.1", "3.6.4"), ("3.6.0", "3.6.0", "3.6.0"), OK, "the storage version is 3.6"),
         (("3.6.4", "?", "3.6.4"), ("3.6.0", "3.6.0", "3.6.0"), UNKNOWN, "the version of master-2 is not known"),

@@ -239,8 +239,8 @@ def test_a_key_that_others_can_read_is_critical(mode: int) -> None:
     assert one.severity is CRITICAL
     assert one.message == f"{KEY} has mode {mode:04o}, expected 0600"
     assert one.remedy == (
-        f"on master-2, run `chmod 0600 {KEY}`; if other people had access to the host, take master-2's pair out of "
-        "certs/example and run `nornir-etcd certs`"
+        f"on master-2, run `chmod 0600 {KEY}`; if other people had access to the host, "
+        "move master-2's certificate and key out of certs/example and run `nornir-etcd certs`"
     )
 
 
@@ -386,7 +386,9 @@ def test_keys_of_another_tool_are_held_to_the_same_modes() -> None:
     assert {code for code, _ in found} == {"flags.unequal", "file.mode", "manifest.drift", "manifests.leftover"}
     assert [found["file.mode", name].severity for name in sorted(world.names)] == [OK, CRITICAL, OK]
     assert found["file.mode", "master-2"].message == f"{keys[1]} has mode 0644, expected 0600"
-    assert found["file.mode", "master-2"].remedy.endswith("have a new pair issued"), "certs is not for its files"
+    assert found["file.mode", "master-2"].remedy.endswith("have a new certificate and key issued"), (
+        "certs is not for its files"
+    )
 
 
 def test_the_data_may_belong_to_any_user() -> None:

@@ -78,12 +78,12 @@ def test_clocks_are_compared_with_each_other_besides() -> None:
 @pytest.mark.parametrize(
     ("path", "left", "severity", "told"),
     [
-        ("/var/lib/etcd", 63 * MIB, CRITICAL, "expected 64 MiB free, found 63"),
+        ("/var/lib/etcd", 63 * MIB, CRITICAL, "expected 64 MiB free, found 63 MiB"),
         ("/var/lib/etcd", 64 * MIB, WARNING, "may grow by 2047 MiB"),
         ("/var/lib/etcd", 2 * GIB, WARNING, "2048 MiB free"),
         ("/var/lib/etcd", 3 * GIB, OK, "enough"),
-        ("/etc/kubernetes", 15 * MIB, WARNING, "/etc/kubernetes (expected 16 MiB free, found 15)"),
-        ("/etc/kubernetes/pki", 0, WARNING, "/etc/kubernetes/pki (expected 16 MiB free, found 0)"),
+        ("/etc/kubernetes", 15 * MIB, WARNING, "/etc/kubernetes (expected 16 MiB free, found 15 MiB)"),
+        ("/etc/kubernetes/pki", 0, WARNING, "/etc/kubernetes/pki (expected 16 MiB free, found 0 MiB)"),
         ("/etc/kubernetes/manifests", 0, WARNING, "/etc/kubernetes/manifests"),
     ],
 )
@@ -206,7 +206,8 @@ def test_a_probe_that_could_not_be_made_is_unknown_unless_another_connection_is_
     world = deployed()
     around(world, "master-1", peers={"192.0.2.12": "open", "192.0.2.13": Unknown("no timeout")})
     assert bad(world) == {("peer.mesh", "master-1"): UNKNOWN}
-    assert findings(world)["peer.mesh", "master-1"].message.endswith("master-3 is not known: no timeout")
+    message = findings(world)["peer.mesh", "master-1"].message
+    assert message == "it is not known whether it reaches the peer port of master-3: no timeout"
     around(world, "master-1", peers={"192.0.2.12": "silent", "192.0.2.13": Unknown("no timeout")})
     assert bad(world) == {("peer.mesh", "master-1"): CRITICAL}
 

@@ -37,7 +37,7 @@ def test_a_disk_is_slow_above_its_limit(code: str, field: str, milliseconds: flo
     metrics(world, "master-1", **{field: Quantile(milliseconds / 1000, 5000, 2)})
     one = found(world, code)
     assert one.severity is severity
-    assert f"up to {duration(milliseconds / 1000)} in 99 % of 5000 over 2 s" in one.message
+    assert f"up to {duration(milliseconds / 1000)} (99th percentile of 5000 samples in 2.0 s)" in one.message
     assert one.evidence["samples"] == "5000"
     assert set(bad(world)) == ({(code, "master-1")} if severity is WARNING else set())
 
@@ -54,13 +54,17 @@ def test_a_disk_is_judged_by_what_it_does_now(window: int, severity: Severity) -
     world = deployed()
     metrics(world, "master-1", wal_fsync=Quantile(0.3, 31, window))
     one = found(world, "member.disk.fsync")
-    assert (one.severity, "except for the 3 slowest of 31" in one.message) == (severity, True)
+    span = "in 2.0 s" if window else "since the member's start"
+    assert (one.severity, f"(31 samples {span}, ignoring the 3 slowest)" in one.message) == (severity, True)
 
 
 def test_a_latency_is_reported_with_its_samples_and_window() -> None:
     world = deployed()
     metrics(world, "master-1", backend_commit=Quantile(0.001, 500, 30))
-    assert found(world, "member.disk.commit").message == "commit of the database: up to 1.0 ms in 99 % of 500 over 30 s"
+    message = found(world, "member.disk.commit").message
+    assert message == "a database commit took up to 1.0 ms (99th percentile of 500 samples in 30.0 s)"
+    metrics(world, "master-1", backend_commit=Quantile(0.001, 4, 30))
+    assert found(world, "member.disk.commit").message.endswith("1.0 ms (median of 4 samples in 30.0 s)")
 
 
 @pytest.mark.parametrize(("seconds", "severity"), [(0.5, OK), (0.501, WARNING), (2.9, WARNING)])
@@ -149,7 +153,7 @@ def test_a_round_trip_is_held_against_heartbeat_and_election_timeout(
     metrics(world, "master-1", peer_round_trip={peer(world, 2): short, peer(world, 3): long})
     one = found(world, "member.round_trip")
     assert one.severity is severity
-    assert f"round trip to master-3: {duration(milliseconds / 1000)} (median of 500)" in one.message
+    assert f"a round trip to master-3 takes {duration(milliseconds / 1000)} (median of 500 probes)" in one.message
     assert one.evidence == {"master-2": "0.1 ms", "master-3": f"{duration(milliseconds / 1000)}"}
 
 

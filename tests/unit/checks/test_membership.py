@@ -178,7 +178,7 @@ def test_who_is_live_and_no_endpoint_is_unlisted_and_its_health_unknown() -> Non
     world.more = (extra,)
     found = findings(world)
     one = found["member.unlisted", "example"]
-    assert (one.severity, one.remedy) == (WARNING, "give its endpoint as well: https://10.9.9.9:2379")
+    assert (one.severity, one.remedy) == (WARNING, "pass its endpoint as well: https://10.9.9.9:2379")
     assert found["cluster.size", "example"].severity is WARNING, "the live list counts"
     assert margin(world).severity is UNKNOWN
 
@@ -258,7 +258,7 @@ def test_a_host_that_has_lost_the_address_of_its_member_is_named_also_without_a_
     world[1].up = False
     monkeypatch.setattr(membership, "lost_addresses", lambda _: {"192.0.2.99": "192.0.2.11"})
     one = findings(world)["member.missing", "master-1"]
-    assert one.message == "etcd is to listen at 192.0.2.99, which its host no longer has"
+    assert one.message == "etcd is configured to listen at 192.0.2.99, which its host no longer has"
     assert "run `nornir-etcd members apply`" in one.remedy
 
 

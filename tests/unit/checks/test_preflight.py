@@ -277,7 +277,7 @@ def test_a_host_with_docker_alone_is_reported_as_such() -> None:
     ground.change("master-1", runtime=Unknown("crictl: not found"), sockets=("/run/docker.sock",))
     found = ground.findings()["preflight.runtime", "master-1"]
     assert found.severity is CRITICAL
-    assert "only /run/docker.sock is there" in found.message
+    assert "containerd does not answer (the host has only /run/docker.sock)" in found.message
 
 
 @pytest.mark.parametrize(
@@ -305,7 +305,9 @@ def test_the_runtime_that_the_kubelet_uses_is_what_counts(
     one = ground.findings()["preflight.runtime", "master-1"]
     assert one.severity is (OK if not found and told in {None, expected} else CRITICAL)
     if found:
-        assert one.message == f"expected {expected}, found a kubelet that runs its Pods with {found} ({endpoint})"
+        assert (
+            one.message == f"the kubelet runs its Pods with {found} ({endpoint}), but container_runtime is {expected}"
+        )
         assert one.evidence["found"] == found
 
 

@@ -34,15 +34,15 @@ if TYPE_CHECKING:
 @pytest.mark.parametrize(
     ("version", "severity", "told"),
     [
-        ("3.5.32", ADVICE, "expected 3.5.33 or later"),
-        ("3.5.33", OK, "expected 3.5.33"),
-        ("3.6.13", ADVICE, "expected 3.6.14"),
-        ("3.6.14", OK, "expected 3.6.14"),
-        ("3.7.0", ADVICE, "expected 3.7.1"),
-        ("3.7.1", OK, "expected 3.7.1"),
+        ("3.5.32", ADVICE, "3.5.33 fixes this"),
+        ("3.5.33", OK, "has the security fix of 3.5.33"),
+        ("3.6.13", ADVICE, "3.6.14 fixes this"),
+        ("3.6.14", OK, "has the security fix of 3.6.14"),
+        ("3.7.0", ADVICE, "3.7.1 fixes this"),
+        ("3.7.1", OK, "has the security fix of 3.7.1"),
         ("3.4.41", ADVICE, "3.4 has ended"),
         ("3.3.27", ADVICE, "3.3 has ended"),
-        ("3.8.0", OK, "without a known security floor"),
+        ("3.8.0", OK, "no security fix is known"),
         ("not a version", UNKNOWN, "'not a version'"),
     ],
 )

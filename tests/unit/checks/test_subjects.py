@@ -127,7 +127,7 @@ def test_a_member_that_is_prepared_and_has_not_started_is_critical() -> None:
     world[2].up = False
     world[2].published = False
     found = findings(world)
-    assert found["member.data", "master-2"].message == "there is no data: prepared for the first start"
+    assert found["member.data", "master-2"].message == "there is no data: the member is prepared for its first start"
     assert found["member.data", "master-2"].severity is CRITICAL
     assert found["member.unstarted", "master-2"].message == "has never started"
     assert found["member.unstarted", "master-2"].severity is CRITICAL

@@ -145,5 +145,7 @@ def test_a_crash_of_3_7_is_damage_only_after_a_wal_without_a_member_id() -> None
     empty = zap("info", "restarting local member", **{"cluster-id": "0", "local-member-id": "0"})
     whole = zap("info", "restarting local member", **{"cluster-id": "c1", "local-member-id": "a1"})
     other = zap("info", "recovered/added member from store", **{"cluster-id": "0", "local-member-id": "0"})
-    assert str(damage([empty, crash])).startswith("its WAL does not show whose it is (member ID 0, then runtime error")
+    assert str(damage([empty, crash])).startswith(
+        "its WAL does not identify its member (member ID 0, then runtime error"
+    )
     assert [damage(lines) for lines in ([crash], [empty], [whole, crash], [other, crash])] == [None] * 4

@@ -108,7 +108,7 @@ def test_the_first_certificate_of_a_bundle_signs(authority: Authority, now: date
 
 def test_a_leaf_is_refused_as_ca(authority: Authority, now: datetime) -> None:
     leaf = issue(authority, client_request("nornir-etcd"), now=now)
-    with pytest.raises(PkiError, match=r"CA certificate 'nornir-etcd': expected a CA \(basicConstraints CA:TRUE\)"):
+    with pytest.raises(PkiError, match=r"CA certificate 'nornir-etcd' is not a CA: it lacks basicConstraints CA:TRUE"):
         load_authority(leaf.certificate_pem, leaf.key_pem, now=now)
 
 
@@ -117,17 +117,17 @@ def test_a_ca_that_may_not_sign_certificates_is_refused(openssl: OpenSsl, tmp_pa
         *("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", "ca.key"),
         *("-out", "ca.crt", "-subj", "/CN=crl-only", "-addext", "keyUsage=critical,cRLSign"),
     )
-    with pytest.raises(PkiError, match="'crl-only': expected the key usage keyCertSign"):
+    with pytest.raises(PkiError, match="'crl-only' may not sign certificates: it lacks the key usage keyCertSign"):
         load_authority((tmp_path / "ca.crt").read_bytes(), (tmp_path / "ca.key").read_bytes(), now=now)
 
 
 def test_a_key_of_another_ca_is_refused(authority: Authority, now: datetime) -> None:
     other = make_authority("other", now=now)
-    with pytest.raises(PkiError, match="found a key of another certificate"):
+    with pytest.raises(PkiError, match="does not match the private key"):
         load_authority(authority.pem, keys.dump_key(other.key), now=now)
 
 
-@pytest.mark.parametrize(("days", "found"), [(3651, "one that expired on"), (-1, "one that is valid from")])
+@pytest.mark.parametrize(("days", "found"), [(3651, "expired on"), (-1, "is not valid before")])
 def test_a_ca_outside_its_dates_is_refused(authority: Authority, now: datetime, days: int, found: str) -> None:
     with pytest.raises(PkiError, match=found):
         load_authority(authority.pem, keys.dump_key(authority.key), now=now + timedelta(days=days))
@@ -164,10 +164,8 @@ def test_an_intermediate_ca_without_its_issuers_is_refused(authority: Authority,
         with pytest.raises(PkiError) as caught:
             load_authority(pem, keys.dump_key(lower.key), now=now)
         assert str(caught.value) == (
-            "CA certificate 'lower': expected a self-signed CA, or an intermediate one with its issuers after it in "
-            "the same file, found one issued by 'upper', without the certificates up to a root; "
-            "append the certificates of its "
-            "issuers, the root last: gRPC and OpenSSL trust nothing without it"
+            "CA certificate 'lower' was issued by 'upper', and its file lacks the certificates up to a root; "
+            "append the certificates of its issuers, the root last: gRPC and OpenSSL trust nothing without it"
         )
 
 
@@ -204,5 +202,5 @@ def test_a_ca_ends_with_the_first_of_its_issuers(authority: Authority, now: date
     lower = intermediate(upper, "lower", now=now, days=100)
     loaded = load_authority(lower.pem, keys.dump_key(lower.key), now=now)
     assert loaded.not_after == upper.certificate.not_valid_after_utc
-    with pytest.raises(PkiError, match="CA certificate 'upper': expected a valid CA, found one that expired on"):
+    with pytest.raises(PkiError, match="CA certificate 'upper' expired on"):
         load_authority(lower.pem, keys.dump_key(lower.key), now=now + timedelta(days=11))

@@ -64,7 +64,7 @@ def test_an_address_with_a_zone_is_refused() -> None:
 
 
 def test_a_name_that_is_no_san_is_refused_when_issued(authority: Authority, now: datetime) -> None:
-    with pytest.raises(PkiError, match="expected DNS names and IP addresses"):
+    with pytest.raises(PkiError, match="a name is not a DNS name or an IP address"):
         issue(authority, LeafRequest("x", "client", ip_addresses=("nowhere",)), now=now)
 
 
@@ -172,14 +172,14 @@ def test_a_leaf_never_outlives_its_ca_and_the_shorter_validity_is_reported(now: 
     assert info.not_after == ca.not_after
     assert info.not_before >= ca.not_before
     assert shortfall(ca, request, now=now) == (
-        f"valid for 9 instead of 365 days: its CA 'short' expires on {ca.not_after:%Y-%m-%d}"
+        f"the new certificate is valid for 9 instead of 365 days: its CA 'short' expires on {ca.not_after:%Y-%m-%d}"
     )
     assert shortfall(ca, client_request("c", days=5), now=now) is None
 
 
 def test_an_expired_ca_issues_nothing(now: datetime) -> None:
     authority = make_authority("short", days=10, now=now)
-    with pytest.raises(PkiError, match="leaf for 'c': expected a valid CA, found one that expired on"):
+    with pytest.raises(PkiError, match="cannot issue a certificate for 'c': its CA expired on"):
         issue(authority, client_request("c"), now=now + timedelta(days=10))
 
 

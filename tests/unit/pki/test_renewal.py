@@ -107,10 +107,10 @@ def test_another_key_type_is_a_reason(asked: Asked) -> None:
     ("days", "reason"),
     [
         (334.5, None),
-        (335.5, "expires in 29 days, renewed below 30"),
-        (353, "expires in 11 days, renewed below 30"),
-        (363.5, "expires in 1 day, renewed below 30"),
-        (364.5, "expires in 0 days, renewed below 30"),
+        (335.5, "expires in 29 days (due with fewer than 30 left)"),
+        (353, "expires in 11 days (due with fewer than 30 left)"),
+        (363.5, "expires in 1 day (due with fewer than 30 left)"),
+        (364.5, "expires in 0 days (due with fewer than 30 left)"),
     ],
 )
 def test_a_leaf_is_renewed_below_the_days_set(asked: Asked, days: float, reason: str | None) -> None:
@@ -137,7 +137,7 @@ def test_a_leaf_shorter_than_its_ca_is_renewed_up_to_the_end_of_the_ca(now: date
     leaf = issue(authority, client_request("c", days=10), now=now)
     pems = (leaf.certificate_pem, leaf.key_pem)
     reason = due(*pems, ca_pem=authority.pem, request=client_request("c"), now=now, renew_days=30)
-    assert reason == "expires in 9 days, renewed below 30"
+    assert reason == "expires in 9 days (due with fewer than 30 left)"
 
 
 def test_a_leaf_that_outlives_its_ca_is_a_reason(asked: Asked, authority: Authority, now: datetime) -> None:
@@ -147,7 +147,7 @@ def test_a_leaf_that_outlives_its_ca_is_a_reason(asked: Asked, authority: Author
 
 def test_renewal_that_was_asked_for_is_a_reason_if_there_is_no_other(asked: Asked) -> None:
     assert asked(force=True) == "renewal was asked for"
-    assert asked(days=353, force=True) == "expires in 11 days, renewed below 30"
+    assert asked(days=353, force=True) == "expires in 11 days (due with fewer than 30 left)"
     assert asked(days=353, renew_days=5) is None
     assert asked(member_request("node-1", "10.0.0.2"), force=True) == "lacks the name 10.0.0.2"
 

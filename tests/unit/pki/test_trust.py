@@ -52,7 +52,7 @@ def test_a_file_with_other_content_is_one_clear_line(text: bytes) -> None:
     with pytest.raises(PkiError) as caught:
         load_trust(text, "certs/example/trust.json")
     assert str(caught.value) == (
-        "certs/example/trust.json: expected which CA signs and which ones are trusted, found something else; "
+        "certs/example/trust.json is damaged: it does not state which CA signs and which ones are trusted; "
         "restore the file: only it records the phase of a CA rotation"
     )
 

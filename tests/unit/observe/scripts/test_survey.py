@@ -442,7 +442,7 @@ def test_an_answer_that_is_cut_anywhere_invents_nothing(share: float, whole: tup
     seen = Survey(tree.paths, CONTAINERD, TOKEN).parse("node-1", output[: int(share * len(output))])
     invented_nothing(seen, full)
     if seen.error is not None:
-        assert seen.error.reason == "node-1: the observing command broke off"
+        assert seen.error.reason == "node-1: the script that reads the host's state broke off"
 
 
 def test_an_answer_that_is_cut_in_its_last_part_breaks_off(whole: tuple[Tree, bytes]) -> None:
@@ -512,4 +512,4 @@ def test_a_stat_that_makes_no_sense_leaves_the_path_unknown() -> None:
 
 def test_an_observation_that_broke_off_holds_no_fact() -> None:
     seen = Survey(PATHS, CONTAINERD, TOKEN).parse("h", b"")
-    assert seen == replace(HostObservation("h"), error=Unknown("h: the observing command broke off"))
+    assert seen == replace(HostObservation("h"), error=Unknown("h: the script that reads the host's state broke off"))
