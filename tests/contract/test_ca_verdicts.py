@@ -140,7 +140,7 @@ def test_what_etcd_refuses_is_a_fault_and_nothing_else(world: World, name: str, 
 @pytest.mark.parametrize("name", ["servers alone", "an extension that nobody knows", "a key for RSA-PSS"])
 def test_a_ca_none_of_whose_certificates_etcd_takes_signs_nothing(world: World, name: str) -> None:
     authority = world.authorities[name]
-    with pytest.raises(PkiError, match="expected a CA that etcd accepts"):
+    with pytest.raises(PkiError, match="etcd would not accept the CA certificate"):
         load_authority(authority.pem, keys.dump_key(authority.key), now=now())
 
 

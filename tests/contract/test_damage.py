@@ -103,22 +103,22 @@ DAMAGED: dict[str, tuple[Damage, str]] = {
         lambda data: os.truncate(wal(data), used(wal(data)) // 2),
         "acknowledged are missing from its WAL",
     ),
-    "WAL emptied": (lambda data: os.truncate(wal(data), 0), "does not show whose it is"),
+    "WAL emptied": (lambda data: os.truncate(wal(data), 0), "does not identify its member"),
     "database overwritten with zeros": (
         lambda data: patch(database(data), 0, bytes(database(data).stat().st_size)),
-        "neither head of its database is valid",
+        "both meta pages of its database are invalid",
     ),
     "heads of the database flipped": (
         lambda data: [flip(database(data), page * 4096 + 16, 16) for page in (0, 1)],
-        "neither head of its database is valid",
+        "both meta pages of its database are invalid",
     ),
     "checksums of the database's heads flipped": (
         lambda data: [flip(database(data), page * 4096 + 16 + 48) for page in (0, 1)],
-        "neither head of its database is valid",
+        "both meta pages of its database are invalid",
     ),
     "database cut to less than its head": (
         lambda data: os.truncate(database(data), 100),
-        "neither head of its database is valid",
+        "both meta pages of its database are invalid",
     ),
     "database emptied": (lambda data: os.truncate(database(data), 0), "database is missing, or older"),
     "database missing": (lambda data: database(data).unlink(), "database is missing, or older"),

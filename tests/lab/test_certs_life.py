@@ -117,7 +117,7 @@ def test_a_renewal_within_days_leaves_alone_what_holds_longer(workspace: Workspa
     assert certs(workspace, "renew", "--within", "90").cluster["outcome"] == "unchanged"
     planned = certs(workspace, "renew", "--within", "101", "--dry-run")
     assert planned.cluster["outcome"] == "planned"
-    assert "expires in 99 days, renewed below 101" in planned.steps("issue-certificate")[0]["reason"]
+    assert "expires in 99 days (due with fewer than 101 left)" in planned.steps("issue-certificate")[0]["reason"]
 
 
 def test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_last_phase(workspace: Workspace) -> None:

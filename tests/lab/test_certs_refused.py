@@ -145,14 +145,14 @@ def bad_ones(workspace: Workspace) -> list[Bad]:
     old = make_authority("example CA", now=NOW - timedelta(days=4000))
     below = intermediate(root, "example CA", now=NOW)
     return [
-        Bad("CA certificate 'example CA': expected the private key that belongs to it", key=keys.dump_key(root.key)),
+        Bad("CA certificate 'example CA' does not match the private key", key=keys.dump_key(root.key)),
         Bad(
-            "found one issued by 'root', without the certificates up to a root",
+            "was issued by 'root', and its file lacks the certificates up to a root",
             ca=below.certificate.public_bytes(Encoding.PEM),
             key=keys.dump_key(below.key),
         ),
         Bad(
-            "CA certificate 'example CA': expected a valid CA, found one that expired",
+            "CA certificate 'example CA' expired on",
             ca=old.pem,
             key=keys.dump_key(old.key),
         ),

@@ -101,11 +101,11 @@ def test_a_runtime_other_than_the_inventorys_is_reported_in_both_directions_and_
             "node-3", "echo 'containerRuntimeEndpoint: unix:///run/cri-dockerd.sock' >>/var/lib/kubelet/config.yaml"
         )
     found = {one["subject"]: one["message"] for one in told.findings("preflight.runtime", "critical")}
-    kubelet = "found a kubelet that runs its Pods with"
+    kubelet = "the kubelet runs its Pods with"
     assert found == {
-        "node-1": f"expected docker, {kubelet} containerd (unix:///run/containerd/containerd.sock)",
-        "node-2": f"expected containerd, {kubelet} docker (unix:///run/cri-dockerd.sock)",
-        "node-3": "expected containerd, found docker",
+        "node-1": f"{kubelet} containerd (unix:///run/containerd/containerd.sock), but container_runtime is docker",
+        "node-2": f"{kubelet} docker (unix:///run/cri-dockerd.sock), but container_runtime is containerd",
+        "node-3": "another container runtime answers: expected containerd, found docker",
     }
     assert told.cluster["outcome"] == "refused"
     assert told.cluster["plan"] == []
@@ -167,7 +167,7 @@ def test_the_kubelet_restarts_what_ends_or_fails_its_probe_and_comes_back_after_
     assert newest["Name"].endswith("_1")
     assert newest["Config"]["Labels"]["annotation.io.kubernetes.container.restartCount"] == "1"
     seen = {one["subject"]: one for one in workspace.verify().findings("container.restarts", "ok")}
-    assert "restarted 1 times" in seen["node-3"]["message"]
+    assert "restarted 1 time," in seen["node-3"]["message"]
 
     mute = yaml.safe_load(lab.run("node-3", f"cat {MANIFEST}").stdout)
     container = mute["spec"]["containers"][0]

@@ -279,7 +279,7 @@ def test_a_renewal_within_days_is_of_those_that_have_fewer() -> None:
     assert not world.plan(command=CERTS).steps
     planned = world.plan(command=command_of("certs_renew", within=100))
     assert [step.id for step in planned.steps] == ["master-2/issue-certificate", "master-2/place-files"]
-    assert "expires in 65 days, renewed below 100" in planned.steps[0].reason
+    assert "expires in 65 days (due with fewer than 100 left)" in planned.steps[0].reason
 
 
 def test_expired_certificates_are_renewed_side_by_side_if_no_quorum_answers() -> None:

@@ -288,7 +288,7 @@ def test_an_expired_ca_signs_nothing(signer: Signer) -> None:
     signer.write()
     short = make_authority("short", days=1, now=NOW - timedelta(days=2))
     for settings in (signer.settings(), make_cluster(1).members[0].settings):
-        assert "expected a valid CA, found one that expired on" in refused(short, settings)
+        assert "its CA expired on" in refused(short, settings)
     assert not signer.seen.exists()
 
 

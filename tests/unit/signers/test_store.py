@@ -174,7 +174,7 @@ def test_a_ca_that_does_not_fit_its_key_is_refused_with_its_folder(
     put_ca(store, authority, "ca.crt", "ca.key")
     (store.directory / "ca.key").write_bytes(keys.dump_key(make_authority("other", now=NOW).key))
     content = store.read()
-    with pytest.raises(PkiError, match=f"{store.directory}: CA certificate 'ca': expected the private key"):
+    with pytest.raises(PkiError, match=f"{store.directory}: CA certificate 'ca' does not match the private key"):
         content.authority(now=NOW)
 
 
@@ -423,7 +423,7 @@ def test_a_run_killed_anywhere_while_it_writes_a_leaf_is_resumed(tmp_path: Path,
         if alive:
             break
     assert alive
-    assert reasons == {"expires in 1 day, renewed below 30", "the certificate does not match its key", None}
+    assert reasons == {"expires in 1 day (due with fewer than 30 left)", "the certificate does not match its key", None}
 
 
 def _reason(store: CertificateStore, authority: Authority) -> str | None:

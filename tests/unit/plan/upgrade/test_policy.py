@@ -357,7 +357,7 @@ def test_flags_that_the_target_release_does_not_know_are_refused_once_for_all_me
     assert not judge("3.5.36", "3.6.17", expected_flags=dict.fromkeys(NAMES, flags)).refusals
     (refused,) = as_lines(judge("3.6.17", "3.7.4", expected_flags=dict.fromkeys(NAMES, flags)).refusals)
     assert refused == (
-        "node-1, node-2, node-3: --experimental-corrupt-check-time: expected flags that etcd 3.7.4 knows, "
+        "node-1, node-2, node-3: --experimental-corrupt-check-time: expected a flag that etcd 3.7.4 knows, "
         "found one that was removed in 3.7.0; write corrupt-check-time in its place"
     )
 
