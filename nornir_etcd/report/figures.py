@@ -2,8 +2,6 @@
 
 from datetime import datetime, timezone
 
-from nornir_etcd.etcd.answers import SLOWEST, Quantile
-
 MINUTE = 60
 HOUR = 3600
 DAY = 86400
@@ -30,17 +28,6 @@ def duration(seconds: float) -> str:
     if distance >= 1 or not distance:
         return f"{seconds:.1f} s"
     return f"{seconds * 1000:.{1 if distance < 0.1 else 0}f} ms"  # noqa: PLR2004 - three figures
-
-
-def percentile(quantile: Quantile) -> str:
-    """Return a high percentile with its number of samples: up to 12.3 ms in 99 % of 4711 since start."""
-    span = f"over {_span(quantile.window)}" if quantile.window else "since start"
-    share = f"except for the {SLOWEST} slowest" if quantile.samples < 100 * SLOWEST else "in 99 %"
-    return f"up to {duration(quantile.seconds)} {share} of {quantile.samples} {span}"
-
-
-def _span(seconds: float) -> str:
-    return f"{seconds:g} s" if seconds < MINUTE else duration(seconds)
 
 
 def since(begun: datetime, now: datetime | None = None) -> str:
