@@ -19,6 +19,8 @@ from nornir_etcd.report.model import Finding
 from nornir_etcd.unknown import Unknown
 
 PLACE = "run `nornir-etcd certs`, which places the issued certificate"
+RENEW = "run `nornir-etcd certs renew`"
+REISSUE = "run `nornir-etcd certs`, which issues it again"
 DEPLOY = "run `nornir-etcd deploy --dry-run`, which shows what changes, and then `nornir-etcd deploy`"
 
 check = Checks()
@@ -35,13 +37,22 @@ def _any_with_files(facts: ClusterFacts, _cluster: str) -> bool:
 
 
 def _needs_client_certificate(facts: ClusterFacts, _cluster: str) -> bool:
-    """Only clusters that the controller asks with a client certificate."""
+    """Only clusters that the controller connects to with a client certificate."""
     return any(member.tls("client") == "mutual" for member in facts.state.members)
 
 
 @check.member("cert.placed", HOST, "critical", only=managed)
 def _placed(check: Check, member: MemberState) -> Finding:
-    """Does the host have the certificate that the controller issued?"""
+    """Does the host have the certificate that the controller issued?
+
+    Severity: critical if the host has no certificate; warning if it has another one; unknown if the controller's folder
+    has none for this member.
+
+    Cause: A renewal was interrupted or made from another copy of the workspace, or the file was replaced on the host.
+
+    Remedy: Run `nornir-etcd certs`, which installs the issued certificate. If the certificate is still that of the
+    Ansible role, run `nornir-etcd deploy`.
+    """
     issued_pem = check.facts.issued.get(member.name)
     if issued_pem is None and is_roles(member):
         return check.warning("the certificate on the host is the one that the Ansible role placed", DEPLOY)
@@ -61,9 +72,15 @@ def _placed(check: Check, member: MemberState) -> Finding:
 
 @check.member("cert.exposed", HOST, "critical", only=_with_files)
 def _exposed(check: Check, member: MemberState) -> Finding:
-    """Do the files that all users of the host can read contain no private keys?
+    """Are the certificate files that all users of the host can read free of private keys?
 
     Earlier releases copied a CA's file to the hosts unchanged, including its key if it contained one.
+
+    Cause: A certificate file also holds a private key, and all users of the host can read it.
+
+    Remedy: Treat the key as stolen. For a CA's key, run `nornir-etcd certs`, which removes it from the host if the
+    controller has it too, and then `nornir-etcd certs rotate-ca`. Move any other key to a file that only root can read,
+    and replace it.
     """
     host = member.host
     paths = present_layout(member)
@@ -75,18 +92,27 @@ def _exposed(check: Check, member: MemberState) -> Finding:
         remedy = "keep it in a file that only root can read, and replace that key and everything that it signed"
         if check.state.cluster.managed:
             remedy = (
-                "run `nornir-etcd certs`, which removes a CA's key that the controller has too, and then `nornir-etcd "
-                "certs rotate-ca`; keep any other key in a file that only root can read, and replace it"
+                "run `nornir-etcd certs`, which removes a CA's key from the host if the controller has a copy, and "
+                "then `nornir-etcd certs rotate-ca`; move any other key to a file that only root can read, and "
+                "replace it"
             )
         fault = f"{', '.join(exposed)} holds a private key, and every user of the host can read it"
         return check.critical(fault, remedy)
-    return check.ok("they hold only certificates")
+    return check.ok("its certificate files expose no private key")
 
 
 @check.member("cert.served.peer", BOTH, "critical", only=declared)
 @check.member("cert.served.client", BOTH, "critical", only=declared)
 def _served(check: Check, member: MemberState) -> Iterator[Finding]:
-    """Does the port serve the certificate on the host?"""
+    """Does the port serve the certificate on the host?
+
+    Severity: critical; warning while the member still runs with the Ansible role's manifest.
+
+    Cause: etcd was started with another certificate file than its manifest or unit names now.
+
+    Remedy: Check which file the running etcd uses. If the manifest is still that of the Ansible role, run
+    `nornir-etcd deploy`.
+    """
     if member.host.error is None and not member.has_definition:
         return  # there is no etcd yet, so there is no certificate to serve
     port: Port = "client" if check.code.endswith("client") else "peer"
@@ -111,6 +137,11 @@ def _shared(check: Check) -> Finding:
     """Does each member have its own certificate?
 
     If several members share one, a key stolen from one host impersonates all of them.
+
+    Cause: One certificate was copied to several hosts, as the Ansible role does.
+
+    Remedy: Run `nornir-etcd deploy`, which gives each member its own. If another tool manages the certificates, issue
+    one for each member with that tool.
     """
     hosts: dict[str, set[str]] = defaultdict(set)
     for member in filter(pem.checked_ports, check.state.members):
@@ -127,10 +158,10 @@ def _shared(check: Check) -> Finding:
     return check.ok("no two members have the same certificate")
 
 
-def _renew(check: Check) -> str:
-    managed = "run `nornir-etcd certs`, which renews it"
+def _remedy(check: Check, own: str) -> str:
+    """Return this program's remedy for a certificate, if it can issue one for the cluster."""
     cluster = check.state.cluster
-    return managed if cluster.declared and cluster.has_mutual_tls else "renew it with the tool that issued it"
+    return own if cluster.declared and cluster.has_mutual_tls else "renew it with the tool that issued it"
 
 
 @check.member(
@@ -144,6 +175,14 @@ def _expiring(check: Check, member: MemberState) -> Finding:
     """How long are the certificates of the client and the peer port valid?
 
     The certificate that expires first counts: peers that cannot connect are as bad as clients that cannot.
+
+    Severity: warning with fewer days left than `etcd_renew_days`; critical with fewer than `etcd_cert_critical_days`,
+    or if it has expired.
+
+    Cause: Nothing has renewed the certificate, for example because the nightly job does not run.
+
+    Remedy: Run `nornir-etcd certs renew`. It restarts no member, and also works after the certificates have expired.
+    Without an inventory or mutual TLS, renew it with the tool that issued it.
     """
     leaves = pem.member_certificates(check, member)
     if not leaves:
@@ -157,7 +196,7 @@ def _expiring(check: Check, member: MemberState) -> Finding:
 def _judge_lifetime(check: Check, info: CertificateInfo, name: str) -> Finding:
     settings = check.state.members[0].settings
     days = settings.etcd_cert_critical_days, settings.etcd_renew_days
-    return pem.judge_lifetime(check, info, name, days, _renew(check))
+    return pem.judge_lifetime(check, info, name, days, _remedy(check, RENEW))
 
 
 @check.cluster(
@@ -168,16 +207,31 @@ def _judge_lifetime(check: Check, info: CertificateInfo, name: str) -> Finding:
     settings=("etcd_renew_days", "etcd_cert_critical_days"),
 )
 def _controller(check: Check) -> Finding:
-    """How long is the controller's client certificate for etcd valid?"""
+    """How long is the controller's client certificate for etcd valid?
+
+    Severity: warning with fewer days left than `etcd_renew_days`; critical with fewer than `etcd_cert_critical_days`,
+    or if it has expired.
+
+    Cause: Nothing has renewed the certificate, for example because the nightly job does not run.
+
+    Remedy: Run `nornir-etcd certs renew`. If you passed the certificate with `--cert`, renew it with the tool that
+    issued it.
+    """
     if check.facts.client is None:
         return check.unknown("the controller has no client certificate for etcd")
-    info = check.require(pem.parsed_pem(check.facts.client, describe, "its file"))
+    info = check.require(pem.parsed_pem(check.facts.client, describe, "the controller's client certificate"))
     return _judge_lifetime(check, info, "the controller's client certificate")
 
 
 @check.member("cert.chain", ENDPOINT, "critical", only=authorities.with_ca, rule=RULES)
 def _chain(check: Check, member: MemberState) -> Finding:
-    """Are the certificates signed by the CA that etcd and the controller trust?"""
+    """Are the certificates signed by the CA that etcd and the controller trust?
+
+    Cause: The certificate was issued by another CA, or the CA was replaced on the host or on the controller.
+
+    Remedy: Find out whether the certificate or the CA is right. Run `nornir-etcd certs` to issue the certificate again,
+    or restore the CA that signed it.
+    """
     faults: defaultdict[str, list[str]] = defaultdict(list)
     for port in pem.checked_ports(member):
         leaves = pem.port_certificates(check, member, port)
@@ -191,13 +245,13 @@ def _chain(check: Check, member: MemberState) -> Finding:
             if not signed_by:
                 faults[f"{leaf.place} was signed by '{leaf.info.issuer}'"].append(place)
     if faults:
-        remedy = "see which of the two is right: clients and peers that trust this CA refuse the certificate"
+        remedy = "replace the certificate or the CA: clients and peers that trust this CA refuse the certificate"
         if check.state.cluster.managed:
-            remedy = "run `nornir-etcd certs`, which issues it again, or restore the CA that signed it"
+            remedy = f"{REISSUE}, or restore the CA that signed it"
         # If both ports have the same certificate and CA, check them only once.
         texts = [f"{fault}, not by {' and '.join(dict.fromkeys(places))}" for fault, places in faults.items()]
         return check.critical("; ".join(texts), remedy)
-    return check.ok("signed by the trusted CA")
+    return check.ok("its certificates are signed by the trusted CA")
 
 
 @check.member("cert.usages", ENDPOINT, "critical", only=pem.with_certificates, rule=RULES)
@@ -205,6 +259,13 @@ def _usages(check: Check, member: MemberState) -> Finding:
     """Do the certificates allow use by servers, clients and peers?
 
     This checks the extended key usages. etcd uses its serving certificate also to connect to its peers.
+
+    Severity: critical; warning if only the client port's certificate lacks clientAuth, which etcd's gRPC gateway needs.
+
+    Cause: The certificate was issued with a profile for only servers, or only clients.
+
+    Remedy: Run `nornir-etcd certs`. If another tool issues the certificates, use a profile with serverAuth and
+    clientAuth.
     """
     leaves = pem.member_certificates(check, member)
     usages = {"mutual": ("serverAuth", "clientAuth"), "server": ("serverAuth",)}
@@ -213,16 +274,25 @@ def _usages(check: Check, member: MemberState) -> Finding:
     message = "; ".join(dict.fromkeys(f"{leaf.place} lacks {usage}" for leaf, usage in lacking))
     check = check.showing(**{leaf.place: ", ".join(leaf.info.usages) for leaf in leaves})
     if any((leaf.port, usage) != ("client", "clientAuth") for leaf, usage in lacking):
-        return check.critical(f"{message}: its connections are refused", _renew(check))
+        return check.critical(f"{message}: its connections are refused", _remedy(check, REISSUE))
     if lacking:
         # etcd also uses it to connect to itself, for JSON over HTTP (gRPC gateway) and its own endpoint's health.
-        return check.warning(f"{message}: etcd's gRPC gateway is refused", _renew(check))
-    return check.ok("for servers and for clients" if len(needed) > len(leaves) or not leaves else "for servers")
+        return check.warning(f"{message}: requests through etcd's gRPC gateway fail", _remedy(check, REISSUE))
+    users = "for servers and for clients" if len(needed) > len(leaves) or not leaves else "for servers"
+    return check.ok(f"its certificates are valid {users}")
 
 
 @check.member("cert.sans", ENDPOINT, "critical", only=pem.with_certificates, settings=("etcd_extra_sans",), rule=RULES)
 def _sans(check: Check, member: MemberState) -> Finding:
-    """Do the certificates contain the member's name and address?"""
+    """Do the certificates contain the member's name and address?
+
+    Severity: critical if the member's address is missing; warning for any other name.
+
+    Cause: The member's address or `etcd_extra_sans` has changed, or the certificate is that of another member.
+
+    Remedy: Run `nornir-etcd certs`, which issues a certificate with all names. Without an inventory or mutual TLS,
+    issue it again with the tool that issued it.
+    """
     leaves = pem.member_certificates(check, member)
     expected = [member.address]
     # The others are those that `certs` issues. If only the endpoint is known, there is only an address.
@@ -232,7 +302,7 @@ def _sans(check: Check, member: MemberState) -> Finding:
     message = "; ".join(f"{place} does not name {', '.join(missing)}" for place, missing in names.items() if missing)
     check = check.showing(**{leaf.place: ", ".join((*leaf.info.dns_names, *leaf.info.ip_addresses)) for leaf in leaves})
     if any(member.address in missing for missing in names.values()):
-        return check.critical(f"{message}: clients that connect to that address refuse it", _renew(check))
+        return check.critical(f"{message}: clients that connect to that address refuse it", _remedy(check, REISSUE))
     if message:
-        return check.warning(message, _renew(check))
-    return check.ok("they name the member and its address")
+        return check.warning(message, _remedy(check, REISSUE))
+    return check.ok("its certificates name the member and its address")

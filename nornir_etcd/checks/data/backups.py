@@ -25,14 +25,18 @@ check = Checks()
 def _age(check: Check) -> Findings:
     """Is the newest backup recent?
 
-    Without etcd_backup_warning_hours, every age is ok, and a cluster without backups has no finding.
+    If `etcd_backup_warning_hours` is 0, every age is ok, and a cluster without backups has no finding.
+
+    Cause: The scheduled backup does not run or fails, or it writes to another store.
+
+    Remedy: Run `nornir-etcd backup create`, and check the log of the scheduled backup.
     """
     settings = check.state.members[0].settings
     hours = settings.etcd_backup_warning_hours
     newest = check.facts.backups
     if newest is None or (isinstance(newest, Unknown) and not hours and settings.etcd_backup_store == DEFAULT_STORE):
         return ()
-    begun = check.require(newest, "backups").begun
+    begun = check.require(newest, "the backups could not be read").begun
     if begun is None:
         missing = f"the store {settings.etcd_backup_store} has no backup of this cluster"
         return check.warning(f"{missing}; expected one every {hours} hours", NEW_BACKUP) if hours else ()
@@ -45,22 +49,33 @@ def _age(check: Check) -> Findings:
 
 @check.cluster("backup.proven", NOTHING, "advice", only=declared)
 def _proven(check: Check) -> Findings:
-    """Was a backup restored successfully, as a rehearsal?"""
+    """Has a test restore (a rehearsal) proven that a backup works?
+
+    Cause: No backup in the store was rehearsed, that is, restored into a temporary etcd as a test.
+
+    Remedy: Run `nornir-etcd backup check --rehearse`. It does not change the cluster.
+    """
     newest = check.facts.backups
     if newest is None or isinstance(newest, Unknown) or newest.begun is None:
         return ()  # backup.age reports it
     if newest.proof is None:
-        text = "no backup was restored yet, so it is not proven that one can be"
+        text = "no backup has been tested with a restore yet"
         return check.advice(text, "run `nornir-etcd backup check --rehearse`")
-    rehearsed = f"restored successfully {duration(_age_of(check, newest.proof.at))} ago"
-    return check.ok(f"a backup was {rehearsed}, in {duration(newest.proof.seconds)}", at=newest.proof.at)
+    rehearsed = f"a test restore of a backup succeeded {duration(_age_of(check, newest.proof.at))} ago"
+    return check.ok(f"{rehearsed}, and took {duration(newest.proof.seconds)}", at=newest.proof.at)
 
 
 @check.cluster("backup.line", NOTHING, "warning", only=declared)
 def _line(check: Check) -> Findings:
-    """Does the cluster continue the data of its backups?
+    """Is the cluster's data a continuation of the data in its backups?
 
     Without a quorum, this only compares the backups with each other.
+
+    Cause: The cluster was created again, or its data was replaced by other means than this program, so it may lack data
+    that the backups have.
+
+    Remedy: To get the former data back, run the `nornir-etcd restore` command in the finding. If the present data is
+    right, run `nornir-etcd backup create --accept-new-line`.
     """
     newest = check.facts.backups
     if newest is None or isinstance(newest, Unknown) or not newest.history.manifests:
@@ -68,10 +83,11 @@ def _line(check: Check) -> Findings:
     present = present_of(check.state)
     breaks = newest.history.breaks_for(present) if present else newest.history.breaks
     if not breaks:
-        return check.ok("the backups form one line")
+        return check.ok("each backup continues the data of the one before")
     subject = "the cluster" if present else "the newest backup"
     remedy = break_remedy(breaks, check.state.members[0].name)
-    return check.warning(f"{subject} does not continue {break_text(breaks)}", remedy, after=breaks[0].after)
+    fault = f"{subject} does not continue the data of {break_text(breaks)}"
+    return check.warning(fault, remedy, after=breaks[0].after)
 
 
 def has_no_data(state: ClusterState) -> bool:

@@ -21,11 +21,19 @@ def _could_use_more(facts: ClusterFacts, name: str) -> bool:
     "apiserver.endpoints", HOST, "advice", only=_could_use_more, settings=("etcd_apiserver_endpoints",), rule=MIRROR_POD
 )
 def _endpoints(check: Check, member: MemberState) -> Finding:
-    """Does the API server on the host keep answering while one member restarts?"""
+    """Does the API server on the host keep answering while one member restarts?
+
+    Cause: `--etcd-servers` or `--etcd-servers-overrides` of the API server lists only one member. kubeadm sets it up
+    that way.
+
+    Remedy: Run `nornir-etcd apiservers`, which gives the API servers all members. Edit `--etcd-servers-overrides` by
+    hand. To keep the endpoints as they are, set `etcd_apiserver_endpoints` to `keep`.
+    """
     sole = improvable(check.state)
     if member.name not in sole and (name := overridden(check.state).get(member.name)):
         remedy = "list all members in --etcd-servers-overrides of the API servers, separated by semicolons"
-        return check.advice(f"its API server stops when {name} does: an override has only it", remedy, member=name)
+        fault = f"its API server stops when {name} does: --etcd-servers-overrides lists only that member"
+        return check.advice(fault, remedy, member=name)
     if member.name not in sole:
         return check.ok("its API server does not rely on a single member")
     # Reports show only the remedy of an advice, once for all members.

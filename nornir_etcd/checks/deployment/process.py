@@ -17,7 +17,7 @@ from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY, masking, missing_definition_remedy
 from nornir_etcd.plan.members.data_directory import returning
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
-from nornir_etcd.report.figures import DAY, moment
+from nornir_etcd.report.figures import DAY, moment, plural
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 
@@ -39,17 +39,27 @@ def _container(check: Check, member: MemberState) -> Container | None:
 
 
 def _see_runtime(member: MemberState) -> str:
-    return f"see that {member.form.runtime.client} works on the host"
+    return f"check that {member.form.runtime.client} works on the host"
 
 
 @check.member("container.down", HOST, "critical")
 def _running(check: Check, member: MemberState) -> Finding:
-    """Does the etcd container run?"""
+    """Does the etcd container run?
+
+    Severity: critical; warning if etcd runs, but is started in another way than `etcd_deploy_mode` expects.
+
+    Cause: The manifest or unit is missing, a defragmentation was interrupted, or etcd exits at its start: because of a
+    wrong flag or certificate, a full disk or damaged data. The message quotes the reason from etcd's log, if it has
+    one.
+
+    Remedy: Run the command in the finding. Mostly it is `nornir-etcd deploy`, which corrects the files and waits for
+    the member. A member with damaged data is replaced with `nornir-etcd members apply`.
+    """
     container = _container(check, member)
     runtime = member.form.runtime
     if member.is_moving and member.host.listens_on(CLIENT_PORT):
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"
-        return check.warning(f"{member.starting_file} starts etcd, expected {member.paths.definition}", remedy)
+        return check.warning(f"etcd is started by {member.starting_file}, not by {member.paths.definition}", remedy)
     runs = container is not None and container.running
     stopped = None if runs or masking(member) else stopped_for_defragmentation(member)
     if stopped and not explain_crash(member, check.state)[0]:
@@ -61,7 +71,7 @@ def _running(check: Check, member: MemberState) -> Finding:
         return check.critical("nothing has started etcd yet", f"{DEPLOY}; if it does not start, read `{log}` there")
     check = check.showing(container=container.id[:13], state=container.state, restarts=container.attempt)
     if container.running:
-        return check.ok(f"the container runs, {container.attempt} restarts")
+        return check.ok(f"the container runs, {plural(container.attempt, 'restart')}")
     reason, remedy = explain_crash(member, check.state)
     remedy = remedy or f"{DEPLOY}; if it does not start, read `{runtime.log_command(container.id)}` there"
     return check.critical(f"etcd does not run{reason and f': {reason}'}", remedy)
@@ -93,7 +103,7 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
         return "", ""
     for error, remedy in DISK_REMEDIES.items():
         if re.search(error, reason, re.IGNORECASE):
-            return reason, f"{remedy}; it has {member.paths.data}"
+            return reason, f"{remedy}; the data directory is {member.paths.data}"
     if not state.cluster.managed:  # its files belong to another tool
         return reason, "correct that on the host; then run `nornir-etcd verify`"
     return reason, f"{DEPLOY}: it corrects files that differ, and waits for the member"
@@ -101,19 +111,33 @@ def explain_crash(member: MemberState, state: ClusterState) -> tuple[str, str]:
 
 @check.member("container.second", HOST, "critical")
 def _second(check: Check, member: MemberState) -> Finding:
-    """Does only one file on the host start etcd on this data?"""
+    """Does only one file on the host start etcd on this data?
+
+    Cause: The host has both a static Pod manifest and a systemd unit for the same data, for example after a move from
+    one to the other by hand.
+
+    Remedy: Keep the one that `etcd_deploy_mode` names. Move the other manifest out of its folder, or disable and remove
+    the other unit.
+    """
     if member.host.error is not None:
         return check.unknown(member.host.error.reason)
     if not member.starts_twice:
         return check.ok("no second etcd starts on this data")
     remedy = member.paths.other.form.disable_remedy
     fault = f"{member.paths.definition} and {member.paths.elsewhere} start etcd on the same data"
-    return check.critical(f"{fault}: after a restart of the host, either may win", remedy)
+    return check.critical(f"{fault}: after a reboot, either one may start first", remedy)
 
 
 @check.member("container.image", HOST, "warning", only=startable, settings=("etcd_image",))
 def _image(check: Check, member: MemberState) -> Finding:
-    """Does the container run the image that the inventory expects?"""
+    """Does the container run the image that the inventory expects?
+
+    Cause: The inventory has a new version or registry that is not rolled out yet, or the manifest was edited on the
+    host.
+
+    Remedy: If the inventory is right, run the command in the finding: `nornir-etcd deploy`, or `nornir-etcd upgrade`
+    for another release. Otherwise correct the inventory.
+    """
     host = member.host
     expected = member.settings.etcd_image
     images = check.require(host.error or host.images, remedy=_see_runtime(member))
@@ -121,7 +145,7 @@ def _image(check: Check, member: MemberState) -> Finding:
         return check.unknown("there is no container to look at", expected=expected)
     running = host.container.image_id
     if not running:
-        return check.unknown("no program runs that could be compared", expected=expected)
+        return check.unknown("etcd does not run, so its program cannot be compared", expected=expected)
     if images.get(expected) == running:
         return check.ok("the container runs the expected image", image=expected, digest=running)
     image = next((tag for tag, image_id in images.items() if image_id == running), running)
@@ -133,7 +157,14 @@ def _image(check: Check, member: MemberState) -> Finding:
 def _restarts(check: Check, member: MemberState) -> Finding:
     """Has the container restarted only a few times?
 
-    Its kubelet counts the restarts for as long as the Pod exists, so a day without one is enough.
+    The kubelet's count lasts as long as the Pod exists, so the warning ends after a day without a restart.
+
+    Severity: warning if it restarted more often than `etcd_restarts_warning`, and the last restart is less than a day
+    ago.
+
+    Cause: etcd crashes, runs out of memory, or fails its liveness probe, often because of a slow disk.
+
+    Remedy: Read the log of the previous start with the command in the finding, and correct what it shows.
     """
     container = _container(check, member)
     if container is None:
@@ -144,9 +175,10 @@ def _restarts(check: Check, member: MemberState) -> Finding:
     check = check.showing(restarts=container.attempt, accepted=limit)
     if not container.attempt:
         return check.ok("it has never restarted")
+    restarted = f"it restarted {plural(container.attempt, 'time')}"
     if not container.created_ns or not member.host.clock:
-        return check.unknown(f"it restarted {container.attempt} times, and the time of the last restart is not known")
-    message = f"it restarted {container.attempt} times, the last time {_since(container, member.host.clock)}"
+        return check.unknown(f"{restarted}, and the time of the last restart is not known")
+    message = f"{restarted}, the last time {_since(container, member.host.clock)}"
     is_too_often = container.attempt > limit and is_recent
     return check.at_most(str(limit), message, f"read on the host why it ended: {log}", exceeded=is_too_often)
 
@@ -159,12 +191,19 @@ def _since(container: Container, clock: float) -> str:
     for unit, length in (("days", 1440), ("hours", 60)):
         if minutes >= 2 * length:
             return f"{time}, {minutes // length} {unit} ago"
-    return f"{time}, {minutes} minutes ago"
+    return f"{time}, {plural(minutes, 'minute')} ago"
 
 
 @check.member("member.probes", ENDPOINT, "critical", settings=("etcd_timeout",), rule=HEALTH_CHECK)
 def _probes(check: Check, member: MemberState) -> Finding:
-    """Does the member answer all health probes of its release?"""
+    """Does the member answer all health probes of its release?
+
+    Severity: critical if the release's liveness or readiness probe fails; warning if only another path fails.
+
+    Cause: The member has no leader, is overloaded, or the cluster has an alarm.
+
+    Remedy: See `member.unhealthy` and `cluster.alarm` first. The member's log shows why a probe has failed.
+    """
     answers = check.require(member.endpoint.probes).answers
     if not answers:
         return check.unknown("no probe was sent")
@@ -197,6 +236,12 @@ def _digest(check: Check) -> Finding:
 
     Two hosts have the same image if they have a digest in common. If the tag was moved to another image, they have
     none.
+
+    Cause: The tag was moved to another image in the registry, the hosts pull from different registries, or services run
+    different builds.
+
+    Remedy: Pull the image again on the host that differs, or install the same build there. Neither disturbs a running
+    member.
     """
     tagged = image_digests(check.state)
     running = _running_images(check.state)
@@ -209,7 +254,7 @@ def _digest(check: Check) -> Finding:
             return check.warning(f"members run {version} from different images: {differing}", remedy)
     listings = {member.name: (member.host_details.digests, member.host.containers) for member in check.state.members}
     if unread := [name for name, listing in listings.items() if any(isinstance(part, Unknown) for part in listing)]:
-        return check.unknown(f"the images of {', '.join(unread)} could not be listed", "see that the runtime answers")
+        return check.unknown(f"the images of {', '.join(unread)} could not be listed", "check that the runtime answers")
     together = {name: digests for images in running.values() for name, digests in images.items()}
     if "" in running and (differing := image_difference(together)):
         silent = ", ".join(running[""])

@@ -15,19 +15,26 @@ check = Checks()
 
 @check.member("member.data", BOTH, "critical", settings=("etcd_data_dir",))
 def _data(check: Check, member: MemberState) -> Finding:
-    """Does the member have its own data?"""
+    """Does the member have its own data?
+
+    Cause: The member was never deployed, its data was lost or is from another cluster, `etcd_data_dir` is wrong, or a
+    restore was interrupted.
+
+    Remedy: Run the command in the finding: `nornir-etcd deploy` for a new cluster, `nornir-etcd members apply` to
+    replace a member whose data is lost, or `nornir-etcd restore` if no host has data and there are backups.
+    """
     data = check.known(member.host.error or member.host.data)
     check = check.showing(directory=member.settings.etcd_data_dir, state=data.state)
     # During a restore, its data is where the restore needs it.
     if fault := interruption(check.state) or next(data_refusals(member, check.state), None):
         return check.critical(fault.reason, fault.remedy)
     if data.state != "member":
-        message = "prepared for the first start" if member.has_definition else "nothing is deployed"
+        message = "the member is prepared for its first start" if member.has_definition else "nothing is deployed"
         return check.critical(f"there is no data: {message}", "run `nornir-etcd deploy`")
     check = check.showing(member=hexadecimal(data.node_id), cluster=hexadecimal(data.cluster_id))
     cluster_id, members = bootstrap_ids(check.state.cluster)
     if check.state.live is None and (data.cluster_id, data.node_id) != (cluster_id, members[member.name]):
-        return check.unknown("it has the data of a member, and no quorum answers to confirm its IDs")
+        return check.unknown("it has etcd data, but no quorum answers to confirm that it is this member's")
     return check.ok("the data directory is this member's")
 
 
@@ -36,6 +43,12 @@ def _hash(check: Check) -> Finding:
     """Do all members have the same keys and values at the same revision?
 
     The check compares HashKV hashes. They must have the same revision and the same compact revision.
+
+    Cause: A member's data is damaged, by its disk or by a bug in etcd (see `version.bad`). If a compaction runs during
+    the check, the finding is unknown: run it again.
+
+    Remedy: If a majority agrees, replace the member that differs with the `nornir-etcd members apply` command in the
+    finding. Otherwise stop important writes, take a snapshot of each member, and find out which one is right.
     """
     hashes = {member.name: member.endpoint.hash for member in check.state.members}
     check = check.showing(
@@ -65,7 +78,8 @@ def _unequal(check: Check, differing: Disagreement) -> Finding:
         remedy = returning(*differing.few)
         if others := [host.name for host in state.on(differing.few) if state.live and not is_itself(host, state.live)]:
             remedy = f"what answers at {', '.join(others)} is not a member of this cluster: check its address"
-        return check.critical(f"{', '.join(differing.few)} has other data than the majority", remedy)
+        verb = "has" if len(differing.few) == 1 else "have"
+        return check.critical(f"{', '.join(differing.few)} {verb} other data than the majority", remedy)
     return check.critical(
         f"{', '.join(differing.hashes)} have different data, and no majority shows which is right",
         "write no important data; take a snapshot of each member, find out which one has the right data, and replace "
