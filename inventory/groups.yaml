@@ -20,10 +20,14 @@ etcd:
   data:
     deploy_name: example
     etcd_version: "3.5.36-0"  # newest 3.5 release in November 2026; the default is 3.5.16-0
+    # A private registry. Replace it with yours, or use the public images of Kubernetes (tags such as 3.5.32-0):
+    #   registry: registry.k8s.io
+    #   registry_project: ""
     registry: registry.ikubeops.local
     registry_project: ikubeops
 
-    # All other variables with their defaults. Values can refer to other variables.
+    # Some other variables, with their defaults. Values can refer to other variables.
+    # The manual lists all of them, in docs/reference/settings.md.
     # etcd_image: "{{ registry }}/{{ registry_project }}/etcd:{{ etcd_version }}"
     # etcd_data_dir: /var/lib/etcd
     # kube_base_dir: /etc/kubernetes
@@ -42,6 +46,7 @@ etcd:
     # etcd_health_timeout: 150  # seconds to wait for its member to become healthy
     # etcd_restart_pause_ms: 3000  # how long a restart keeps a static Pod's manifest out; 0: replace it in place
     # etcd_apiserver_endpoints: ask  # all: API servers on the hosts get all members; keep: never suggest that
+    # etcd_apiserver_preset: "{{ etcd_preset }}"  # or kubeadm: file names of the API server's client certificate
     # etcd_extra_sans: []  # more IP addresses and DNS names for certificates, such as a load balancer's
     # etcd_cert_days: 365
     # etcd_renew_days: 30
@@ -50,9 +55,15 @@ etcd:
     # etcd_key_type: ecdsa-p256  # or rsa-2048, rsa-3072, rsa-4096
     # cert_signer: local  # or cfssl, from cfssl_dir on this machine or from PATH
     # etcd_ca_passphrase_file: null  # file with the passphrase of the CA key, 0600; or etcd_ca_passphrase_env
+
+    # Backups.
     # etcd_backup_store: backups  # a folder on this machine, or s3://BUCKET/PREFIX
     # etcd_backup_recipients: []  # public keys (age1..., ssh-ed25519 ...); backups contain every Secret of Kubernetes
-    # etcd_apiserver_preset: "{{ etcd_preset }}"  # or kubeadm: file names of the API server's client certificate
+    # Each new backup deletes the older ones that none of these four rules keeps.
+    # etcd_backup_keep_last: 7
+    # etcd_backup_keep_hourly: 24  # the newest of each hour, for this many hours that have a backup
+    # etcd_backup_keep_daily: 7
+    # etcd_backup_keep_weekly: 4
 
     # Thresholds of verify (`nornir-etcd checks` prints them all).
     # etcd_cert_critical_days: 7

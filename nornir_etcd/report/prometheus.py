@@ -151,7 +151,8 @@ def _backup(cluster: ClusterData) -> Iterator[Sample]:
     if backup.proven_at is not None:
         meaning = "Time at which a rehearsal last restored a backup successfully."
         yield "nornir_etcd_backup_proven_timestamp_seconds", meaning, epoch(backup.proven_at), {}
-        yield "nornir_etcd_backup_restore_seconds", "Duration of that rehearsal.", backup.restore_seconds, {}
+        meaning = "Duration of the last successful rehearsal."
+        yield "nornir_etcd_backup_restore_seconds", meaning, backup.restore_seconds, {}
 
 
 def _usage(usage: UsageReport) -> Iterator[Sample]:
@@ -168,8 +169,8 @@ def _usage(usage: UsageReport) -> Iterator[Sample]:
     for member in usage.members:
         for name, meaning, value in (
             ("watchers", "Watchers of the member.", member.watchers),
-            ("slow_watchers", "Those that are behind the newest revision.", member.slow_watchers),
-            ("watch_streams", "Streams that have these watchers.", member.watch_streams),
+            ("slow_watchers", "Watchers that are behind the newest revision.", member.slow_watchers),
+            ("watch_streams", "Watch streams of the member. Each can have many watchers.", member.watch_streams),
             ("memory_bytes", "Resident memory of the member.", member.memory),
         ):
             if value is not None:
@@ -180,9 +181,11 @@ def _usage(usage: UsageReport) -> Iterator[Sample]:
             name = f"{prefix}_{kind}"
             label = {kind: share.name}
             yield f"{name}_keys", f"Keys of the {kind}.", share.key_count, label
-            yield f"{name}_bytes", "Size of their newest revisions.", share.size, label
-            yield f"{name}_former_revisions", "Their other revisions.", share.former_revisions, label | estimated
-            yield f"{name}_former_bytes", "Size of their other revisions.", share.former_size, label | estimated
+            yield f"{name}_bytes", f"Size of the newest revisions of the {kind}'s keys.", share.size, label
+            meaning = f"Former revisions that are kept of the {kind}'s keys."
+            yield f"{name}_former_revisions", meaning, share.former_revisions, label | estimated
+            meaning = f"Size of the former revisions of the {kind}'s keys."
+            yield f"{name}_former_bytes", meaning, share.former_size, label | estimated
 
 
 def _member(member: MemberReport) -> Iterator[Sample]:

@@ -1,4 +1,7 @@
-"""The variables: names, defaults, meanings. Defaults and values may refer to other variables."""
+"""The variables: names, defaults, meanings. Defaults and values may refer to other variables.
+
+The docstring of each field is its text in docs/reference/settings.md.
+"""
 
 from typing import Annotated, Literal
 
@@ -26,47 +29,52 @@ class Settings(BaseModel):
 
     # Variables of the role.
     etcd_deploy_mode: Literal["manifest", "systemd", "docker", "process"] = "manifest"
-    """How etcd runs: as a static Pod (manifest), or as a service (systemd). Only in clusters that others built: as a
-    service that runs Docker (docker), or started by something else, so that it is never stopped (process)."""
+    """How etcd runs on the host. `manifest`: as a static Pod. `systemd`: as a service. Change it and run `deploy` to
+    move a live cluster. Only for adopted clusters: `docker` is a service that runs a Docker container, and `process` is
+    an etcd that something else starts, which nornir-etcd never stops."""
     etcd_data_dir: NodePath = "/var/lib/etcd"
     """Data directory on the host."""
     etcd_version: Annotated[str, BeforeValidator(values.etcd_version)] = "3.5.16-0"
-    """Version of etcd, as the tag of its image."""
+    """Version of etcd, written exactly as the tag of its image. For a running cluster, change it and run `upgrade`."""
     kube_base_dir: NodePath = "/etc/kubernetes"
-    """Kubernetes' folder on the host. Static Pods are in its folder manifests."""
+    """Kubernetes' folder on the host. The kubelet runs the static Pods in its subfolder `manifests`."""
     ca_dir: NodePath = "{{ kube_base_dir }}/pki"
     """Folder for certificates on the host."""
     registry: Annotated[str, BeforeValidator(addresses.registry)] = "registry.ikubeops.local"
-    """Image registry, as host or host:port."""
+    """Registry of the etcd image. The default is the private registry of the Ansible role. For the public image, set
+    `registry.k8s.io`, and leave registry_project empty."""
     registry_project: Annotated[str, BeforeValidator(addresses.registry_project)] = "ikubeops"
-    """Project in the registry. Empty if it has none, as registry.k8s.io."""
+    """Part of the image name between the registry and `/etcd`. Set it to `""` if there is none, as for
+    `registry.k8s.io`."""
     etcd_image: Annotated[str, BeforeValidator(addresses.image)] = (
         "{{ registry }}/{{ registry_project }}/etcd:{{ etcd_version }}"
     )
-    """Full image reference; its tag is etcd_version."""
+    """Full name of the image. Set it only if the image is not called `etcd`. Its tag must be etcd_version."""
     container_runtime: Literal["containerd", "docker"] = "containerd"
-    """Container runtime of the host: containerd or docker."""
+    """Container runtime of the host. The hosts of a cluster may differ."""
     etcd_initial_cluster: Annotated[str, BeforeValidator(addresses.initial_cluster)] | None = None
-    """Value of --initial-cluster. Derived from the inventory if it is not set."""
+    """Value of etcd's --initial-cluster. Default: the names and addresses of the members in the inventory."""
     deploy_name: Name = "example"
     """Name of the cluster. Hosts with the same name are its members."""
     generate_certs_dir: ControllerPath = "certs/{{ deploy_name }}"
-    """Folder for certificates on the controller."""
+    """Folder with the cluster's CA, its private key and all issued certificates. Keep a copy in a safe place."""
     cfssl_version: Annotated[str, BeforeValidator(values.plain_version)] = "1.6.5"
-    """Version of cfssl, if it signs."""
+    """Version of cfssl that is expected with `cert_signer: cfssl`."""
     cfssl_dir: ControllerPath = "{{ generate_certs_dir }}/cfssl"
-    """Folder of cfssl's tools on the controller. If there is none, cfssl is searched in PATH."""
+    """Folder with the cfssl programs. If it does not exist, cfssl is searched in `PATH`."""
 
     # Which tool created the files, and where verify finds them. Names and paths of kubeadm:
     # https://kubernetes.io/docs/setup/best-practices/certificates/ ("Certificate paths").
     etcd_preset: Preset = "cfssl"
-    """Who built the cluster. cfssl: this program or the role. Others keep their files, names and flags: kubeadm, or
-    found (all paths are set, as `adopt` writes them)."""
+    """Who built the cluster, which decides the default file names. `cfssl`: nornir-etcd or the Ansible role. `kubeadm`:
+    kubeadm. `found`: another tool, and the inventory has every path. With `kubeadm` and `found`, the existing files,
+    names and flags are kept."""
     etcd_client_tls: Tls = "mutual"
-    """TLS of the client port in a cluster that others built: mutual, server (clients need no certificate), auto (etcd's
-    self-signed certificate, which is not verified) or none."""
+    """TLS of the client port in an adopted cluster. `mutual`: clients need a certificate. `server`: they need none.
+    `auto`: etcd serves a self-signed certificate, which is not verified. `none`: plain HTTP."""
     etcd_peer_tls: Tls = "mutual"
-    """The same for the peer port. Unless both are mutual, a cluster is only verified, backed up and maintained."""
+    """TLS of the peer port, with the values of etcd_client_tls. Unless both are `mutual`, the cluster can only be
+    verified, backed up and maintained."""
     etcd_pki_dir: NodePath = "{{ ca_dir }}/etcd"
     """Folder of etcd's own certificates on the host."""
     etcd_server_certificate: NodePath = (
@@ -74,32 +82,34 @@ class Settings(BaseModel):
     )
     """Certificate that the client port serves."""
     etcd_server_key: NodePath = "{{ etcd_pki_dir }}/{{ 'server.key' if etcd_preset == 'kubeadm' else 'etcd-key.pem' }}"
-    """Its private key. Only mode and owner are checked."""
+    """Private key of the client port's certificate. `verify` checks only its mode and owner."""
     etcd_peer_certificate: NodePath = "{{ etcd_pki_dir }}/{{ 'peer.crt' if etcd_preset == 'kubeadm' else 'etcd.pem' }}"
     """Certificate that the peer port serves."""
     etcd_peer_key: NodePath = "{{ etcd_pki_dir }}/{{ 'peer.key' if etcd_preset == 'kubeadm' else 'etcd-key.pem' }}"
-    """Its private key. Only mode and owner are checked."""
+    """Private key of the peer port's certificate. `verify` checks only its mode and owner."""
     etcd_trusted_ca: NodePath = "{{ etcd_pki_dir }}/{{ 'ca.crt' if etcd_preset == 'kubeadm' else 'ca.pem' }}"
-    """CA by which etcd trusts its clients."""
+    """CA with which etcd verifies its clients."""
     etcd_peer_trusted_ca: NodePath = "{{ etcd_trusted_ca }}"
-    """CA by which etcd trusts its peers."""
+    """CA with which etcd verifies its peers."""
     etcd_general_ca: NodePath = "{{ ca_dir }}/{{ 'ca.crt' if etcd_preset == 'kubeadm' else 'ca.pem' }}"
     """CA of the Kubernetes cluster on the host."""
     etcd_client_certificates: Annotated[tuple[str, ...], BeforeValidator(values.node_paths)] = (
         "{{ '[\"' ~ etcd_pki_dir ~ '/healthcheck-client.crt\"]' if etcd_preset == 'kubeadm' else '[]' }}"  # type: ignore[assignment]  # as below
     )
-    """Other certificates of etcd's CA on the host, in clusters that others built. They are renewed with etcd's own."""
+    """Client certificates on the host that etcd's CA has signed, in an adopted cluster. They are renewed together with
+    etcd's own."""
     etcd_manifest_path: NodePath = "{{ kube_base_dir }}/manifests/etcd.yaml"
     """Manifest of the static Pod on the host."""
     etcd_unit_path: NodePath = "/etc/systemd/system/etcd.service"
-    """Unit of the service on the host."""
+    """Unit file on the host, if etcd runs as a service."""
     etcd_user: Name = "{{ 'etcd' if etcd_preset == 'cfssl' else 'root' }}"
-    """User of the service on the host, who owns data and keys."""
+    """User that runs the service and owns its data and keys. It is created if it does not exist."""
     etcd_programs: ControllerPath | None = None
-    """Directory or archive on the controller with the programs etcd, etcdctl and etcdutl for the service. Default: they
-    are taken from etcd_image."""
+    """For a service: a folder or release archive with the programs etcd, etcdctl and etcdutl. Default: they are taken
+    from etcd_image."""
     etcd_apiserver_preset: Preset = "{{ etcd_preset }}"  # type: ignore[assignment]  # rendered before it is validated
-    """File names of the client certificate of an API server on the host: those of cfssl or kubeadm."""
+    """Selects the default file names of the API server's client certificate: `.crt` and `.key` with `kubeadm`,
+    otherwise `.pem` and `-key.pem`."""
     etcd_apiserver_certificate: NodePath = (
         "{{ ca_dir }}/apiserver-etcd-client.{{ 'crt' if etcd_apiserver_preset == 'kubeadm' else 'pem' }}"
     )
@@ -107,62 +117,66 @@ class Settings(BaseModel):
     etcd_apiserver_key: NodePath = (
         "{{ ca_dir }}/apiserver-etcd-client{{ '.key' if etcd_apiserver_preset == 'kubeadm' else '-key.pem' }}"
     )
-    """Its private key, which is never read."""
+    """Private key of the API server's client certificate. It is never read."""
     etcd_apiserver_manifest: NodePath = "{{ kube_base_dir }}/manifests/kube-apiserver.yaml"
     """Manifest of the static Pod of an API server on the host."""
 
     # Variables of nornir-etcd.
     etcd_apiserver_endpoints: Literal["ask", "all", "keep"] = "ask"
-    """Which members an API server on the host uses. all: all of them; deploy, upgrade and members apply see to that.
-    ask: if it has only one, verify, deploy and upgrade suggest all. keep: they do not."""
+    """Which members the API server on the host uses. `all`: `deploy`, `upgrade` and `members apply` give it all
+    members. `ask`: if it has only one, `verify`, `deploy` and `upgrade` suggest all. `keep`: they do not suggest it."""
     etcd_name: Name | None = None
-    """Name of the member in etcd's member list, if it is not that of the host."""
+    """Name of the member in etcd's member list. Default: the name of the host."""
     etcd_member: Literal["present", "absent"] = "present"
-    """Whether the host should be a member. If it is absent, `members apply` removes the member and clears the host."""
+    """Whether the host should be a member. With `absent`, `members apply` removes the member, deletes its manifest and
+    certificates, and renames its data directory."""
     etcd_address: Annotated[str, BeforeValidator(addresses.member_address)]
-    """Address at which clients and members reach this member. Defaults to the host's hostname, or to its name."""
+    """Address at which clients and other members reach this member. Default: the `hostname` of the host, or else its
+    name."""
     etcd_via: Literal["direct", "ssh", "auto"] = "auto"
-    """Connection to etcd: direct, ssh (through the host's SSH session), or auto (ssh if the controller cannot reach the
-    ports)."""
+    """How the controller reaches etcd. `direct`: at its ports. `ssh`: through the host's SSH session. `auto`: through
+    SSH if the ports cannot be reached."""
     # Enough for three elections with etcd's default (1 s).
     etcd_timeout: Seconds = 3
     """Seconds that the controller waits for an answer from a port or a member."""
     etcd_initial_cluster_token: Name = "etcd-{{ deploy_name }}"  # noqa: S105 - no secret
-    """Token of the cluster."""
+    """Value of etcd's --initial-cluster-token, from which a new cluster derives its ID."""
     etcd_quota_backend_bytes: Annotated[int, BeforeValidator(values.size(2**20))] = 2**31
-    """Size in bytes at which etcd rejects writes. At most 8 GiB is recommended."""
+    """Size of the database at which etcd rejects writes. etcd recommends at most 8 GiB."""
     # Six WAL segments of 64 MiB (SegmentSizeBytes, https://github.com/etcd-io/etcd/blob/v3.5.16/server/storage/wal/wal.go;
     # --max-wals keeps 5, one is allocated ahead) and 128 MiB for snapshots.
     etcd_free_data_bytes: Bytes = 536870912
-    """Free bytes that the data directory needs to start a member."""
+    """Free space that the disk of the data directory must have before a member is started."""
     etcd_free_config_bytes: Bytes = 16777216
-    """Free bytes that ca_dir and kube_base_dir need. etcd's files take some 20 kB."""
+    """Free space that the disks of ca_dir and kube_base_dir must have. etcd's files there take about 20 kB."""
     etcd_snapshot_count: Entries = 10000
-    """Committed entries after which a member snapshots its log."""
+    """Number of committed entries after which a member shortens its raft log. This is not about backups."""
     etcd_heartbeat_interval: Annotated[int, BeforeValidator(values.duration(1, 10000, "milliseconds"))] = 100
     """Milliseconds between the leader's heartbeats."""
     # At most 50000 ms: maxElectionMs, https://github.com/etcd-io/etcd/blob/v3.5.16/server/embed/config.go
     etcd_election_timeout: Annotated[int, BeforeValidator(values.duration(5, 50000, "milliseconds"))] = 1000
-    """Milliseconds without a heartbeat until an election; at least five heartbeats."""
+    """Milliseconds without a heartbeat until a follower starts an election. At least 5 times
+    etcd_heartbeat_interval."""
     etcd_tls_min_version: Literal["TLS1.2", "TLS1.3"] = "TLS1.2"
     """Minimum TLS version that etcd accepts."""
     etcd_extra_args: Annotated[dict[str, str], BeforeValidator(values.extra_flags)] = {}
-    """More flags of etcd: name without dashes -> value. Flags that the manifest sets itself are refused."""
+    """More flags for etcd, without their leading dashes, such as `{max-txn-ops: 256}`. Flags that the template sets
+    itself are refused."""
     etcd_ca: Literal["cluster", "dedicated"] = "cluster"
-    """Which CA etcd trusts: the Kubernetes cluster's (as with the role), or etcd's own. For an existing cluster, `certs
-    rotate-ca` changes it."""
+    """Which CA etcd trusts. `cluster`: the CA of Kubernetes, as with the Ansible role. `dedicated`: a CA for etcd
+    alone. For a running cluster, change it and run `certs rotate-ca`."""
     etcd_extra_sans: Annotated[tuple[str, ...], BeforeValidator(addresses.subject_alternative_names)] = ()
-    """More IP addresses and DNS names for the member's certificate."""
+    """More IP addresses and DNS names for the member's certificate, such as those of a load balancer."""
     etcd_key_type: Literal["ecdsa-p256", "rsa-2048", "rsa-3072", "rsa-4096"] = "ecdsa-p256"
     """Key type for new certificates."""
     etcd_cert_days: Days = 365
-    """Days that a new certificate is valid."""
+    """Days that a new certificate is valid. At most etcd_ca_days."""
     etcd_ca_days: Days = 3650
     """Days that a new CA is valid."""
     etcd_renew_days: Days = 30
-    """Days left below which a certificate is renewed."""
+    """A certificate with fewer days left is due for renewal, and `verify` warns. Must be less than etcd_cert_days."""
     cert_signer: Literal["local", "cfssl"] = "local"
-    """What signs certificates: local (nornir-etcd) or cfssl (on the controller)."""
+    """What signs certificates. `local`: nornir-etcd itself. `cfssl`: cfssl on the controller."""
     etcd_ca_passphrase_env: EnvironmentVariable | None = None
     """Environment variable on the controller with the passphrase of the CA's key."""
     etcd_ca_passphrase_file: ControllerPath | None = None
@@ -170,85 +184,95 @@ class Settings(BaseModel):
     # kubeadm's budgets: 5 minutes for the new container (UpgradeManifestTimeout), 10 tries of 15 s for the cluster
     # (performEtcdStaticPodUpgrade), both in cmd/kubeadm/app/phases/upgrade/staticpods.go.
     etcd_start_timeout: Seconds = 300
-    """Seconds to wait for a new container to start."""
+    """Seconds to wait for a new container or service to start."""
     etcd_health_timeout: Seconds = 150
     """Seconds to wait for the cluster to become healthy."""
     # With less than 2.5 s, a kubelet 1.36 had not forgotten the old Pod in 2 of 8 restarts, and took 15 to 17 s.
     etcd_restart_pause_ms: Annotated[int, BeforeValidator(values.duration(0, 60000, "milliseconds"))] = 3000
-    """Milliseconds for which a restart keeps the manifest of a static Pod out after its container has gone. 0: it is
-    replaced in place, which takes twice as long."""
+    """To restart a static Pod, its manifest is taken out and put back. This is the time between the end of the
+    container and putting it back. 0: replace the manifest in place, which takes twice as long."""
     etcd_snapshot_timeout: Seconds = 600
-    """Seconds to wait until a member has sent its whole database."""
+    """Seconds to wait until a member has sent its whole database for a backup."""
     etcd_maintenance_timeout: Seconds = 600
     """Seconds to wait until a member has compacted or defragmented its database."""
     etcd_divert_clients: Literal["auto", "always", "never"] = "auto"
-    """Whether a member refuses its clients while it is defragmented, so that they use the others. auto: if API servers
-    on the members' hosts use it, and all of them have other members."""
+    """Whether a firewall rule rejects a member's clients while it is defragmented, so that they use the other members.
+    `auto`: only if API servers on the members' hosts use this member, and each of them also has another one."""
     # As in the example of https://etcd.io/docs/v3.5/op-guide/maintenance/ ("Auto Compaction").
     etcd_compaction_revisions: Entries = 1000
-    """Revisions that maintain keeps if a database is near its quota and nothing else compacts it."""
+    """Number of newest revisions that `maintain` keeps when it compacts a database that is near its quota and that
+    nothing else compacts."""
     # Backups. Names of the settings for retention: those of restic's `forget --keep-...`.
     etcd_backup_store: Annotated[str, BeforeValidator(backups.backup_location)] = "backups"
-    """Where backups are stored: a folder on the controller, or s3://BUCKET/PREFIX."""
+    """Where backups are stored: a folder on the controller, or `s3://BUCKET/PREFIX`."""
     etcd_backup_endpoint: Annotated[str, BeforeValidator(backups.store_url)] | None = None
-    """URL of an S3 store that is not Amazon's."""
+    """URL of an S3 store other than Amazon's, such as `https://minio.example.com:9000`. The bucket stays in
+    etcd_backup_store. Credentials do not belong in the URL: set `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`."""
     etcd_backup_recipients: Annotated[tuple[str, ...], BeforeValidator(backups.recipients)] = ()
-    """Public keys for which backups are encrypted: those of age (age1...) or SSH (ssh-ed25519 ...)."""
+    """Public keys for which backups are encrypted: age (`age1...`) or SSH (`ssh-ed25519 ...`). Without one, backups are
+    not encrypted, although they contain every Secret of Kubernetes."""
     etcd_backup_identity: Annotated[str, BeforeValidator(backups.identity)] | None = None
-    """File on the controller with the private key that decrypts backups. Only check and restore need it."""
+    """File with the private key that decrypts backups. It is needed to check, rehearse, count or restore an encrypted
+    backup, but not to save one."""
     etcd_backup_content: Literal["all", "database"] = "all"
-    """Content of encrypted backups: all that a new machine needs (CAs with their keys, manifests, the API server's
-    encryption configuration), or only the database. Backups that are not encrypted only have the database."""
+    """What an encrypted backup contains. `all`: the database, the CAs with their keys, the manifests and the API
+    server's encryption configuration. `database`: only the database. A backup that is not encrypted always has only the
+    database."""
     etcd_backup_keep_last: Annotated[int, BeforeValidator(values.whole_number(1, 10000, "backups"))] = 7
-    """Number of newest backups to keep."""
+    """Keep this many of the newest backups. Each new backup deletes those that none of the four rules keeps. The task
+    save_snapshot keeps this many snapshots, and deletes older ones."""
     etcd_backup_keep_hourly: Annotated[int, BeforeValidator(values.whole_number(0, 10000, "backups"))] = 24
-    """Number of hours of which to keep the newest backup."""
+    """Also keep the newest backup of each hour, for this many of the last hours that have one. 0: this rule keeps
+    none."""
     etcd_backup_keep_daily: Annotated[int, BeforeValidator(values.whole_number(0, 10000, "backups"))] = 7
-    """Number of days of which to keep the newest backup."""
+    """Also keep the newest backup of each day, for this many of the last days that have one. 0: this rule keeps
+    none."""
     etcd_backup_keep_weekly: Annotated[int, BeforeValidator(values.whole_number(0, 10000, "backups"))] = 4
-    """Number of weeks of which to keep the newest backup."""
+    """Also keep the newest backup of each week (Monday to Sunday), for this many of the last weeks that have one. 0:
+    this rule keeps none."""
     etcd_backup_warning_hours: Annotated[int, BeforeValidator(values.duration(0, 100000, "hours"))] = 0
-    """Age in hours above which the newest backup is a warning. 0: none."""
+    """`verify` warns if the newest backup is older than this. 0: it does not warn."""
     etcd_rehearsal_host: Name | None = None
     """Inventory name of the host on which `backup check --rehearse` restores backups. Default: the controller."""
     # Thresholds of verify.
     etcd_cert_critical_days: Days = 7
-    """Days left below which a certificate is critical. Below etcd_renew_days it is a warning."""
+    """A certificate with fewer days left is critical. The warning begins at etcd_renew_days."""
     etcd_ca_warning_days: Days = 365
-    """Days left below which a CA is a warning."""
+    """`verify` warns if a CA has fewer days left."""
     etcd_ca_critical_days: Days = 30
-    """Days left below which a CA is critical."""
+    """A CA with fewer days left is critical."""
     # https://etcd.io/docs/v3.5/faq/ ("What does the etcd warning ... mean"): p99 of wal_fsync below 10 ms, of
     # backend_commit below 25 ms.
     etcd_wal_fsync_warning_ms: Milliseconds = 10
-    """99th percentile of a WAL fsync above which the disk is a warning."""
+    """`verify` warns if the 99th percentile of the time for a WAL fsync is higher."""
     etcd_backend_commit_warning_ms: Milliseconds = 25
-    """99th percentile of a backend commit above which the disk is a warning."""
+    """`verify` warns if the 99th percentile of the time for a backend commit is higher."""
     etcd_metrics_window: Annotated[int, BeforeValidator(values.duration(0, 300, "seconds"))] | None = None
-    """Least seconds during which verify measures the disk. A longer time finds a slow disk under less load. 0: it is
-    not measured. Default: verify only waits, for 2 s, if the disk looks slow."""
+    """Minimum time for which `verify` measures the disks. A longer time also finds a slow disk under little load. 0: do
+    not measure them. Default: `verify` waits 2 s, and only if a disk looks slow."""
     etcd_read_warning_ms: Milliseconds = 500
-    """Milliseconds of a linearizable read above which the member is a warning."""
+    """`verify` warns if a linearizable read from a member takes longer."""
     etcd_index_lag_warning: Entries = 1000
-    """Entries that a member may be behind in its Raft index, or in applying it."""
+    """`verify` warns if a member is more entries behind in receiving or applying the raft log."""
     etcd_leader_changes_warning: Annotated[int, BeforeValidator(values.whole_number(1, 1000000, "changes"))] = 10
-    """Leader changes per day, on average since the member's start, above which it is a warning."""
+    """`verify` warns if a member has seen more leader changes per day, on average since it started."""
     etcd_quota_warning_percent: Annotated[int, BeforeValidator(values.percentage(1))] = 80
-    """Percentage of the quota above which the size of the database is a warning."""
+    """`verify` warns if a database takes more than this share of its quota."""
     # etcd names no threshold. The operator of OpenShift takes 45 % and 100 MiB (maxFragmentedPercentage and
     # minDefragBytes, https://github.com/openshift/cluster-etcd-operator), etcd's mixin alerts at 50 % and 100 MiB.
     etcd_fragmentation_warning_bytes: Bytes = 104857600
-    """Free bytes inside the database file above which verify warns and maintain defragments, if the percentage is
-    exceeded too."""
+    """If a database file has more free space than this, and more than etcd_fragmentation_warning_percent, `verify`
+    warns and `maintain` defragments it."""
     etcd_fragmentation_warning_percent: Annotated[int, BeforeValidator(values.percentage(0))] = (
         "{{ 45 if etcd_fragmentation_warning_bytes | bytes == 104857600 else 0 }}"  # type: ignore[assignment]  # as above
     )
-    """The same as a percentage of the file. If only the bytes are changed, they alone decide. 100: only a database that
-    is near its quota is defragmented."""
+    """The same limit as a share of the file. Its default becomes 0 if you change etcd_fragmentation_warning_bytes, so
+    that the bytes alone decide. 100: defragment only a database that is near its quota."""
     etcd_restarts_warning: Annotated[int, BeforeValidator(values.whole_number(1, 1000000, "restarts"))] = 3
-    """Restarts of the container above which it is a warning."""
+    """`verify` warns if a member's container has restarted more often."""
     etcd_waivers: Annotated[tuple[waivers.WaiverRule, ...], BeforeValidator(waivers.waivers)] = ()
-    """Accepted findings: code (or a pattern), subject (a member, the cluster or '*'), reason, and until (a date) of
-    each. They no longer count."""
+    """Findings that you accept. They stay in the report, but no longer count. Each waiver has `code` (a code, its
+    beginning or a pattern) and `reason`, and may have `subject` (a member or the cluster; default: all) and `until`
+    (its last day)."""
     etcd_sudo_password_env: EnvironmentVariable | None = None
     """Environment variable on the controller with the sudo password for the host."""

@@ -43,16 +43,19 @@ class AuthorityReport(Part):
 class Link(Part):
     """A connection: can this source reach the peer port of a member?"""
 
-    source: Annotated[str, Field(description='Member, or "controller"')]
-    target: Annotated[str, Field(description="Member")]
-    state: Literal["open", "refused", "silent", "unknown"]
+    source: Annotated[str, Field(description='The member that connects, or "controller"')]
+    target: Annotated[str, Field(description="The member whose peer port it connects to")]
+    state: Annotated[
+        Literal["open", "refused", "silent", "unknown"],
+        Field(description="Result of the attempt; silent: no answer in time"),
+    ]
     reason: Annotated[str, Field(description="Why it is unknown, or why the certificate is refused")] = ""
 
 
 class BackupReport(Part):
     """The newest backup of a cluster: the one that the run has saved, or the one that verify found in the store."""
 
-    newest_at: Annotated[datetime, Field(description="When it was begun")]
+    newest_at: Annotated[datetime, Field(description="When the backup began")]
     id: Annotated[str, Field(description="Its ID, as restore takes it")] = ""
     path: Annotated[str, Field(description="Path or URL of its archive; empty if its manifest is unreadable")] = ""
     size: Annotated[int | None, Field(description="Bytes of its archive")] = None
@@ -65,22 +68,34 @@ class ClusterData(Part):
 
     model_config = ConfigDict(defer_build=True)  # runs only create the subclass
 
-    name: str
-    outcome: Outcome
-    members: list[MemberReport]
-    plan: list[StepReport] = []
+    name: Annotated[str, Field(description="Its deploy_name")]
+    outcome: Annotated[Outcome, Field(description="The result of the run for this cluster")]
+    members: Annotated[list[MemberReport], Field(description="Its members in the inventory")]
+    plan: Annotated[list[StepReport], Field(description="The steps, in their order")] = []
     refusals: Annotated[list[str], Field(description="Why nothing, or not everything, was done")] = []
     refused: Annotated[list[RefusalReport], Field(description="The refusals as data, in the same order")] = []
-    notes: list[str] = []
-    findings: list[Finding] = []
+    notes: Annotated[list[str], Field(description="Other information, for people")] = []
+    findings: Annotated[list[Finding], Field(description="The results of the checks")] = []
     hidden: Annotated[list[Finding], Field(description="Findings below min_severity; only metrics use them")] = []
-    certificates: Annotated[list[CertificateReport], Field(description="The controller's own, with their CA")] = []
-    authority: Annotated[AuthorityReport | None, Field(description="Null if no CA is known")] = None
-    mesh: Annotated[list[Link], Field(description="Peer ports, from the controller and from every member")] = []
-    backup: Annotated[BackupReport | None, Field(description="Null if there is none, or it was not looked for")] = None
+    certificates: Annotated[
+        list[CertificateReport], Field(description="The controller's own certificates, with their CA")
+    ] = []
+    authority: Annotated[
+        AuthorityReport | None, Field(description="The CAs, and the phase of a rotation; null if no CA is known")
+    ] = None
+    mesh: Annotated[list[Link], Field(description="Who reaches whose peer port: the controller and every member")] = []
+    backup: Annotated[
+        BackupReport | None,
+        Field(
+            description="The backup that the run has saved; after verify, the newest one in the store; "
+            "null if there is none"
+        ),
+    ] = None
     usage: Annotated[UsageReport | None, Field(description="What fills the database; null if not counted")] = None
     error: Annotated[str, Field(description="Why the run of this cluster ended early; empty if it did not")] = ""
-    omitted_ok: Annotated[int, Field(description="Findings that are ok, and only in the cluster's own report")] = 0
+    omitted_ok: Annotated[
+        int, Field(description="Number of findings that are ok and left out, in the report of a large fleet")
+    ] = 0
 
     @property
     def stopped(self) -> bool:

@@ -25,7 +25,7 @@ class Severity(str, Enum):
 class Waiver(Part):
     """An entry in etcd_waivers: the finding is known and accepted."""
 
-    reason: str
+    reason: Annotated[str, Field(description="Why the finding is accepted")]
     until: Annotated[date | None, Field(description="Last day on which it applies; null if it has no end")] = None
 
     @property
@@ -37,24 +37,29 @@ class Waiver(Part):
 class Cause(Part):
     """The finding that explains another one."""
 
-    code: str
-    subject: str
+    code: Annotated[str, Field(description="Code of that finding")]
+    subject: Annotated[str, Field(description="Subject of that finding")]
 
 
 class Finding(Part):
     """A result of a check. Findings form a tree: those with a cause follow from it, and do not count."""
 
     code: Annotated[str, Field(description="Stable code, such as member.unstarted")]
-    severity: Severity
+    severity: Annotated[Severity, Field(description="How serious it is")]
     subject: Annotated[str, Field(description="The member or cluster that it concerns")]
-    message: str
+    message: Annotated[str, Field(description="What was found. Unlike the code, it may change between releases")]
     plural_verb: Annotated[str, Field(description="If the message begins with a verb: its plural, such as are")] = ""
     evidence: Annotated[dict[str, str], Field(description="What was read, by name")] = {}
     remedy: Annotated[str, Field(description="What the operator can do; empty if nothing is needed")] = ""
     waiver: Annotated[Waiver | None, Field(description="Set if the finding is waived and no longer counts")] = None
     cause: Annotated[Cause | None, Field(description="Set if the finding follows from another one")] = None
     since: Annotated[datetime | None, Field(description="When it began, if the members' logs show it")] = None
-    measure: Annotated[str, Field(description="What the figures in the message measure; empty if it has none")] = ""
+    measure: Annotated[
+        str,
+        Field(
+            description="What the figures in the message measure. Members with the same code and measure share a line"
+        ),
+    ] = ""
 
     @property
     def counts(self) -> bool:

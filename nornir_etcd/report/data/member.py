@@ -13,12 +13,12 @@ class CertificateReport(Part):
     """A certificate of a member or of the controller."""
 
     place: Annotated[str, Field(description='"client" or "peer" (as served), or its path')]
-    subject: str
-    issuer: str
-    serial: str
-    not_before: datetime
-    not_after: datetime
-    is_ca: bool = False
+    subject: Annotated[str, Field(description="Common name of its subject")]
+    issuer: Annotated[str, Field(description="Common name of its issuer")]
+    serial: Annotated[str, Field(description="Serial number")]
+    not_before: Annotated[datetime, Field(description="Start of its validity")]
+    not_after: Annotated[datetime, Field(description="End of its validity")]
+    is_ca: Annotated[bool, Field(description="Whether it is a CA")] = False
     sans: Annotated[list[str], Field(description="DNS names, then IP addresses")] = []
     usages: Annotated[list[str], Field(description="Extended key usages: serverAuth, clientAuth, or the OID")] = []
     served: Annotated[list[int], Field(description="Ports of the member that serve it")] = []
@@ -27,54 +27,62 @@ class CertificateReport(Part):
 class Histogram(Part):
     """How long an operation of a member took, from its start on."""
 
-    counts: Annotated[dict[str, int], Field(description="Operations by the seconds that they took at most, or inf")]
-    seconds: Annotated[float, Field(description="Of all operations together")]
+    counts: Annotated[
+        dict[str, int], Field(description="Number of operations that took at most this many seconds, or inf")
+    ]
+    seconds: Annotated[float, Field(description="Duration of all operations together")]
 
 
 class DiskCounters(Part):
     """The counters of a member's disk. A later run measures the disk from here on."""
 
-    read_at: Annotated[float, Field(description="Seconds since the epoch")]
+    read_at: Annotated[float, Field(description="When they were read, in seconds since the epoch")]
     started_at: Annotated[float, Field(description="When the member started, in seconds since the epoch")]
-    wal_fsync: Histogram
-    backend_commit: Histogram
+    wal_fsync: Annotated[Histogram, Field(description="Durations of WAL fsyncs")]
+    backend_commit: Annotated[Histogram, Field(description="Durations of backend commits")]
 
 
 class MemberReport(Part):
     """A member in the inventory, even if it was unreachable. An empty string or null means unknown."""
 
-    name: str
-    address: str
+    name: Annotated[str, Field(description="Name of its host in the inventory")]
+    address: Annotated[str, Field(description="Its etcd_address")]
     ssh: Annotated[str, Field(description='"ok", or why the host could not be read')]
-    changed: bool = False
-    member_id: Annotated[str, Field(description="Hexadecimal, as etcdctl prints it")] = ""
-    role: Literal["leader", "follower", "learner", "unknown"] = "unknown"
-    healthy: bool | None = None
-    version: str = ""
-    db_size: Annotated[int | None, Field(description="Bytes")] = None
-    container: str = ""
-    container_state: str = ""
-    restarts: int | None = None
-    certificate_days_left: int | None = None
-    certificates: list[CertificateReport] = []
-    db_size_in_use: Annotated[int | None, Field(description="Bytes")] = None
-    db_quota: Annotated[int | None, Field(description="Bytes")] = None
-    raft_term: int | None = None
-    raft_index: int | None = None
-    raft_applied_index: int | None = None
+    changed: Annotated[bool, Field(description="Whether the run has changed its host")] = False
+    member_id: Annotated[str, Field(description="Its ID in hexadecimal, as etcdctl prints it")] = ""
+    role: Annotated[Literal["leader", "follower", "learner", "unknown"], Field(description="Its role in raft")] = (
+        "unknown"
+    )
+    healthy: Annotated[bool | None, Field(description="Whether it answers a read through the quorum")] = None
+    version: Annotated[str, Field(description="The release of etcd that it reports")] = ""
+    db_size: Annotated[int | None, Field(description="Bytes of its database file")] = None
+    container: Annotated[str, Field(description="ID of its newest container, or run of its service")] = ""
+    container_state: Annotated[str, Field(description="State of that container")] = ""
+    restarts: Annotated[int | None, Field(description="Restarts of its container or service")] = None
+    certificate_days_left: Annotated[int | None, Field(description="Days left of the certificate for its clients")] = (
+        None
+    )
+    certificates: Annotated[list[CertificateReport], Field(description="Its certificates: served, and in files")] = []
+    db_size_in_use: Annotated[int | None, Field(description="Bytes of its database without free pages")] = None
+    db_quota: Annotated[int | None, Field(description="Bytes at which etcd rejects writes")] = None
+    raft_term: Annotated[int | None, Field(description="Its raft term")] = None
+    raft_index: Annotated[int | None, Field(description="Its raft index")] = None
+    raft_applied_index: Annotated[int | None, Field(description="The last raft index that it has applied")] = None
     read_seconds: Annotated[float | None, Field(description="Latency of a linearizable read")] = None
-    hash: Annotated[str, Field(description="HashKV, hexadecimal")] = ""
+    hash: Annotated[str, Field(description="Hash of its keys (HashKV), in hexadecimal")] = ""
     hash_revision: Annotated[int | None, Field(description="Revision at which the hash was computed")] = None
-    alarms: list[str] = []
-    leader_changes: Annotated[int | None, Field(description="Since the member started")] = None
-    wal_fsync_p99_seconds: float | None = None
-    backend_commit_p99_seconds: float | None = None
+    alarms: Annotated[list[str], Field(description="The alarms that it has raised")] = []
+    leader_changes: Annotated[int | None, Field(description="Leader changes since the member started")] = None
+    wal_fsync_p99_seconds: Annotated[float | None, Field(description="99th percentile of a WAL fsync")] = None
+    backend_commit_p99_seconds: Annotated[float | None, Field(description="99th percentile of a backend commit")] = None
     disk_window_seconds: Annotated[
         float, Field(description="Time span of both percentiles; 0: since the member started")
     ] = 0.0
     clock_offset_seconds: Annotated[
         float | None, Field(description="Host's clock minus the controller's: middle of the possible range")
     ] = None
-    image: Annotated[str, Field(description="Tag, or digest if the tag is unknown")] = ""
-    disk_counters: DiskCounters | None = None
+    image: Annotated[str, Field(description="Its image: the tag, or the digest if the tag is unknown")] = ""
+    disk_counters: Annotated[
+        DiskCounters | None, Field(description="Its metrics, from which a later run measures the disk")
+    ] = None
     usage: Annotated[MemberUsage | None, Field(description="Watchers and memory; null if metrics were not read")] = None

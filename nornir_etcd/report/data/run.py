@@ -20,13 +20,15 @@ class ReportData(Part):
 
     model_config = ConfigDict(defer_build=True)  # runs only create the subclass
 
-    schema_version: Literal["1"] = SCHEMA_VERSION
-    tool: str
-    runbook: str
-    dry_run: bool
-    started_at: datetime
-    finished_at: datetime
-    warnings: Annotated[list[str], Field(description="About the inventory")] = []
+    schema_version: Annotated[
+        Literal["1"], Field(description="Version of this format. Later releases add fields without changing it")
+    ] = SCHEMA_VERSION
+    tool: Annotated[str, Field(description="Name and version of the program")]
+    runbook: Annotated[str, Field(description="Name of the command or runbook")]
+    dry_run: Annotated[bool, Field(description="Whether it was a dry run")]
+    started_at: Annotated[datetime, Field(description="When the run began")]
+    finished_at: Annotated[datetime, Field(description="When the run ended")]
+    warnings: Annotated[list[str], Field(description="Warnings about the inventory")] = []
     clusters: Sequence[ClusterData]
 
     @property

@@ -30,27 +30,28 @@ class StepStatus(str, Enum):
 class StepReport(Part):
     """A step in the plan, and its result."""
 
-    id: str
-    host: Annotated[str, Field(description="Empty for a step on the controller")]
-    action: str
-    reason: str
-    disruptive: bool
+    id: Annotated[str, Field(description="Unique in the plan, such as master-1/pull-image")]
+    host: Annotated[str, Field(description="Where it runs; empty for a step on the controller")]
+    action: Annotated[str, Field(description="What it does; task for a user's task")]
+    reason: Annotated[str, Field(description="Why it is needed")]
+    disruptive: Annotated[bool, Field(description="Whether a member stops or pauses")]
     margin: Annotated[str, Field(description="Voters that keep running during the step; empty if none stops")] = ""
-    precondition: str
-    proof: str
-    undo: str
-    diff: str = ""
-    status: StepStatus = StepStatus.PLANNED
-    started_at: Annotated[datetime | None, Field(description="Null if it was not started")] = None
-    seconds: Annotated[float, Field(ge=0.0)] = 0.0
-    error: str = ""
+    precondition: Annotated[str, Field(description="What must hold before it starts")]
+    proof: Annotated[str, Field(description="What shows that it has worked")]
+    undo: Annotated[str, Field(description="How to undo it")]
+    diff: Annotated[str, Field(description="What it changes")] = ""
+    status: Annotated[StepStatus, Field(description="Its result")] = StepStatus.PLANNED
+    started_at: Annotated[datetime | None, Field(description="When it began; null if it was not started")] = None
+    seconds: Annotated[float, Field(ge=0.0, description="How long it took")] = 0.0
+    error: Annotated[str, Field(description="Why it failed")] = ""
     refusal: Annotated[RefusalReport | None, Field(description="Why it was not started; null unless refused")] = None
     log: Annotated[list[str], Field(description="Last lines of the container's log, if the step failed")] = []
     pause_seconds: Annotated[float | None, Field(description="How long a defragmented member did not answer")] = None
-    changed: Annotated[bool | None, Field(description="Whether it changed something; null if unknown or not run")] = (
-        None
-    )
-    output: Annotated[str, Field(description="What a user's task returned, as text")] = ""
+    changed: Annotated[
+        bool | None,
+        Field(description="Whether it changed a host, etcd or the controller's files; null if unknown or not run"),
+    ] = None
+    output: Annotated[str, Field(description="What a user's task returned, as text: its last 100,000 characters")] = ""
 
     @property
     def title(self) -> str:

@@ -1,0 +1,103 @@
+"""The page of the exit codes. Those of reports are computed, for an example of each case."""
+
+from __future__ import annotations
+
+from datetime import datetime, timezone
+from typing import Any, Final
+
+from docs.generator.commands import all_commands
+from docs.generator.markdown import blocks, codes, paragraph, table
+from nornir_etcd.cli.backup import DAMAGED
+from nornir_etcd.cli.hosts import REFUSED, UNREACHED
+from nornir_etcd.cli.report import WORSE
+from nornir_etcd.report.exit_codes import INTERRUPTED, NAGIOS_UNKNOWN, NOT_CHECKED, USAGE, exit_code
+from nornir_etcd.report.model import Report
+from nornir_etcd.report.parts import PROOF
+from nornir_etcd.runbooks import catalogue
+
+INTRODUCTION: Final = f"""
+# Exit codes
+
+For every command, 0 is success, {USAGE} is wrong usage or a wrong inventory, and {INTERRUPTED} is Ctrl-C. Only
+`--exit-style nagios` changes that.
+"""
+NOTES: Final = f"""
+If several cases of a report apply, also in different clusters, the code is the first that applies of 3, 1 and
+{NOT_CHECKED}. With `--exit-style nagios`, it is the first of 2, 3 and 1. Advice, waived findings and findings that follow from
+another one never count.
+
+With `--exit-style nagios`, the first line is `ETCD OK|WARNING|CRITICAL|UNKNOWN - ...` with the cause, even with
+`--quiet`. If Ctrl-C ends the program at once, without a report, the code is {INTERRUPTED} in both styles.
+
+`usage` exits with 0 whatever fills the database, with 3 if a cluster or its backup cannot be read, and with {USAGE} if the
+file of `--from` cannot be read.
+
+In a systemd unit, do not add 1 to `SuccessExitStatus`: Python also exits with 1 if the program cannot be loaded. For the
+same reason, the units in `schedule/` do not use `--exit-style nagios`, in which warnings exit with 1.
+"""  # noqa: E501 - the lines are shorter on the page
+WITHOUT_REPORT: Final = (
+    ("Wrong usage, inventory or SSH options, or all hosts refuse your key or password. Nothing was changed.", USAGE),
+    ("A file of `--output` could not be written, or there was an internal error.", USAGE),
+    ("Another run holds the file of `--lock`.", NOT_CHECKED),
+    ("Ctrl-C: the running steps were finished, and the report is printed.", INTERRUPTED),
+)
+SAFE_TO_STOP: Final = (
+    (0, "Yes. The line names what stays, and what was not checked. With `--release`: the owner has no hold now."),
+    (1, "No. The line has the reason and the remedy."),
+    (USAGE, "Wrong usage or inventory. A host without a member counts as wrong, so that a typing error is no yes."),
+    (NOT_CHECKED, "Not known, for example because the members cannot be asked. Do not stop the host."),
+)
+OTHERS: Final = (
+    (("backup list", "backup check", "backup prune"), DAMAGED, "A backup is damaged. For `check` also: there is none."),
+    (("backup check",), USAGE, "No cluster has this ID, or the file cannot be read."),
+    (("backup list", "backup check", "backup prune"), NOT_CHECKED, "Any other error, such as a store that is down."),
+    (("hosts trust",), USAGE, "There is no terminal to confirm on, and `--yes` is missing."),
+    (("hosts trust",), REFUSED, "A host's key has changed, or you did not confirm."),
+    (("hosts trust",), UNREACHED, "A host could not be reached."),
+    (("images push", "images load"), REFUSED, "An image could not be pushed or loaded."),
+    (("images load",), UNREACHED, "A host could not be reached, or a command failed on it."),
+    (("report diff",), WORSE, "Something got worse."),
+    (("report show", "report diff"), USAGE, "A report cannot be read."),
+    (("init", "adopt", "images list", "lab up", "lab down", "lab status"), USAGE, "Any error."),
+)
+
+
+def _findings(severity: str) -> dict[str, Any]:
+    return {"findings": [{"code": "a", "severity": severity, "subject": "a", "message": "a"}]}
+
+
+CASES: Final[dict[str, dict[str, Any]]] = {
+    "Every check ran, and found no problem.": _findings("ok"),
+    "There are warnings.": _findings("warning"),
+    "There are critical findings.": _findings("critical"),
+    "A check could not run, for example because a host was not reached.": _findings("unknown"),
+    "A step failed.": {"outcome": "failed", "plan": [PROOF.model_dump() | {"status": "failed"}]},
+    "The run was [refused](refusals.md), also because another one has locked the cluster.": {"outcome": "refused"},
+    "A cluster failed without a failed step, for example because the run left it worse off.": {"outcome": "failed"},
+    "A cluster was skipped, because another one was not well.": {"outcome": "skipped"},
+}
+
+
+def _report(cluster: dict[str, Any]) -> Report:
+    time = datetime(2026, 1, 1, tzinfo=timezone.utc)
+    run = {"tool": "a", "runbook": "a", "dry_run": False, "started_at": time, "finished_at": time}
+    return Report.model_validate(run | {"clusters": [{"name": "a", "outcome": "checked", "members": []} | cluster]})
+
+
+def page() -> str:
+    """Return the page."""
+    with_report = [command.name for command in all_commands() if command.function in catalogue.commands()]
+    rows = [(case, exit_code(_report(part)), exit_code(_report(part), "nagios")) for case, part in CASES.items()]
+    rows += [(case, code, NAGIOS_UNKNOWN) for case, code in WITHOUT_REPORT]
+    return blocks(
+        INTRODUCTION,
+        "## Commands with a report",
+        paragraph(f"These are {codes(with_report)}, and the scripts of your own runbooks."),
+        table(["case", "exit code", "`--exit-style nagios`"], rows),
+        NOTES,
+        "## safe-to-stop",
+        table(["exit code", "answer"], SAFE_TO_STOP),
+        "## Other commands",
+        "If several cases apply, the code is the highest. `lab ssh` exits with the code of `ssh`.",
+        table(["commands", "exit code", "case"], [(codes(names), code, case) for names, code, case in OTHERS]),
+    )

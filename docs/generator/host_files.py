@@ -1,0 +1,220 @@
+"""The page of everything that is written: on hosts, in etcd, and on the controller. Paths and modes are the code's."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Sequence
+from datetime import datetime, timezone
+from typing import Final
+
+from docs.generator.markdown import blocks, code, codes, table
+from docs.generator.settings import default_settings
+from nornir_etcd.apply.data.diversion import TABLE
+from nornir_etcd.apply.locks import host_lock
+from nornir_etcd.apply.locks.etcd import KEY
+from nornir_etcd.backups.manifest import Backup
+from nornir_etcd.forms.systemd import PROGRAM
+from nornir_etcd.images.programs import KEPT_DAYS
+from nornir_etcd.model import paths
+from nornir_etcd.runtimes.systemd import PROGRAMS
+from nornir_etcd.signers.store import BUNDLE, TRUST
+from nornir_etcd.ssh import transfer
+from nornir_etcd.ssh.push import PREFIX
+
+INTRODUCTION: Final = """
+# Files on hosts and on the controller
+
+This page lists what nornir-etcd creates or changes. Paths are those of the default [settings](settings.md). `TIME` is a
+time in UTC, such as `20260102T030405Z`. To clear a host, set `etcd_member: absent` and run `members apply`.
+
+In a cluster that another tool built, certificates, keys and manifests keep their paths, modes and owners. nornir-etcd
+edits them in place, including a unit's drop-ins, its environment file and etcd's configuration file.
+"""
+HEADER: Final = ("path", "mode", "purpose", "removed")
+CLEARED: Final = "when the host is cleared"
+BY_YOU: Final = "by you"
+AFTER_STEP: Final = "when the step ends"
+POD: Final = paths.layout(default_settings())
+SERVICE: Final = paths.layout(default_settings().model_copy(update={"etcd_deploy_mode": "systemd"}))
+Row = tuple[str, int | None, str, str]
+"""Path, mode (None: it has none of its own), purpose, and when it is removed."""
+
+
+def _certificates() -> list[Row]:
+    apiserver = "Client certificate of an API server on the host, from a CA rotation on."
+    return [
+        (POD.etcd, paths.DIRECTORY_MODE, "etcd's certificate files. Its container sees no others.", CLEARED),
+        (f"{POD.etcd}/..data", None, "Link to the folder with the present files. One rename switches all.", CLEARED),
+        (POD.certificate, paths.CERTIFICATE_MODE, "The member's certificate, for both ports.", CLEARED),
+        (POD.key, paths.KEY_MODE, "Its private key.", CLEARED),
+        (POD.trusted_ca, paths.CERTIFICATE_MODE, "The CAs that etcd trusts.", CLEARED),
+        *(
+            (path, None, f"Link to `{target}`, at the Ansible role's path.", CLEARED)
+            for path, target in POD.links.items()
+        ),
+        (f"{POD.ca_dir}/NAME{PREFIX}*", paths.KEY_MODE, "Copy of a file that such a link has replaced.", BY_YOU),
+        (POD.ca, paths.CERTIFICATE_MODE, "The cluster's CA, if the host lacks it and etcd uses it.", BY_YOU),
+        (POD.apiserver_certificate, paths.CERTIFICATE_MODE, apiserver, BY_YOU),
+        (POD.apiserver_key, paths.KEY_MODE, "Its private key.", BY_YOU),
+        (f"{POD.etcd}{paths.REMOVED}TIME", paths.DIRECTORY_MODE, "Another tool's keys, from a cleared host.", BY_YOU),
+    ]
+
+
+def _manifests() -> list[Row]:
+    mode = paths.MANIFEST_MODE
+    apiserver = posixpath.basename(POD.apiserver_manifest)
+    return [
+        (POD.pod, mode, "The manifest of the static Pod.", CLEARED),
+        (POD.former, mode, "The last manifest that the member ran with, for a rollback.", f"{CLEARED}, if it is ours"),
+        (f"{POD.former}-TIME", mode, "An older manifest, or one that did not start.", BY_YOU),
+        (POD.taken_out, None, "The manifest, during the seconds of a restart.", AFTER_STEP),
+        (POD.stopped, None, "The manifest, while `restore` or `recover` has stopped the member.", "when that ends"),
+        (POD.moving, None, "The manifest, while the member moves to a service.", "when the move ends"),
+        (POD.cleared, None, "Another tool's manifest from a cleared host, for its owner and mode.", BY_YOU),
+        (POD.roles_manifest, mode, "The manifest of the Ansible role, which `deploy` has replaced.", BY_YOU),
+        (POD.apiserver_manifest, None, "Edited: the API server's etcd endpoints and certificate files.", "never"),
+        (f"{POD.staging}/{apiserver}{PREFIX}TIME", mode, "The API server's manifest before each edit.", BY_YOU),
+        (POD.apiserver_stopped, None, "The API server's manifest, during `restore` or `recover`.", "when that ends"),
+    ]
+
+
+def _service() -> list[Row]:
+    kept = (
+        "The unit before its last change. `.former-TIME`, `.stopped`, `.moving` and `.cleared` are as for a manifest."
+    )
+    return [
+        (SERVICE.unit, SERVICE.definition_mode, "The unit. It is enabled.", CLEARED),
+        (SERVICE.former, paths.MANIFEST_MODE, kept, f"{CLEARED}, if it is ours"),
+        (SERVICE.condition, paths.UNIT_MODE, "Keeps the service from starting beside the Pod.", "when the move ends"),
+        (PROGRAM, 0o755, "etcd. `etcdctl` and `etcdutl` are beside it.", BY_YOU),
+        (f"{PROGRAMS}/RELEASE", None, "The programs of each release, so that a member can go back.", BY_YOU),
+    ]
+
+
+def _data() -> list[Row]:
+    removed = "The data of a removed or repaired member."
+    replaced = "The data before a restore or recovery. Also as above, if the data directory is a link or a mount point."
+    return [
+        (POD.data, paths.DIRECTORY_MODE, "The data directory.", f"renamed {CLEARED}"),
+        (POD.guard, paths.DIRECTORY_MODE, "etcd's data. The member cannot start without it.", "only with `--purge`"),
+        (f"{POD.data}{paths.REMOVED}TIME", None, removed, BY_YOU),
+        (f"{POD.guard}{paths.REMOVED}TIME", None, replaced, BY_YOU),
+        (f"{POD.guard}{paths.PURGED}TIME", None, "Data that `--purge` is deleting.", AFTER_STEP),
+        (f"{POD.data}/.restoring-*", None, "A snapshot that is being restored.", AFTER_STEP),
+        (f"{POD.guard}{paths.RESTORED}*", None, "Restored data that is not in use yet.", "renamed to `member`"),
+        (f"{POD.guard}{paths.REPLACED}*", None, "The former data, during a restore.", "renamed when that ends"),
+        (f"{POD.data}/.replay-*", None, "A copy of the data, on which `recover` applies the log.", AFTER_STEP),
+        (f"{POD.data}/{paths.REHEARSAL}*", None, "A copy of the data, on which an upgrade is rehearsed.", AFTER_STEP),
+        (
+            POD.defragmenting,
+            None,
+            "The database of a stopped member, while it is defragmented.",
+            "when it answers again",
+        ),
+    ]
+
+
+def _temporary() -> list[Row]:
+    stale = f"after use; if incomplete, by an upload {transfer.STALE_DAYS} days later"
+    return [
+        (
+            f"{host_lock.FOLDER}/lock",
+            0o600,
+            "The host's lock (`flock`). It names the run that holds it.",
+            "by a reboot",
+        ),
+        (f"{transfer.FOLDER}/*.part", 0o600, "An upload: an image, programs or a snapshot.", stale),
+        (f"{transfer.FOLDER}/rehearsal-*", 0o700, "A backup's rehearsal on `etcd_rehearsal_host`.", "when that ends"),
+        (f"{PREFIX}*", None, "A file that is being written, near its target.", "when it is renamed to the target"),
+        ("*.nornir-etcd-copy", None, "A file that is being moved to another file system.", "when it is renamed"),
+        (
+            "/run/nornir-etcd-v2store.*",
+            0o700,
+            "Links for the check for v2 data, before an upgrade.",
+            "after that check",
+        ),
+    ]
+
+
+def _other() -> list[tuple[str, str, str]]:
+    return [
+        (
+            f"the key {code(KEY.decode())} in etcd",
+            "The lock of a run, or a hold of `safe-to-stop`.",
+            "when the run ends, the hold is released, or its lease expires",
+        ),
+        (
+            f"the nftables table {code(f'inet {TABLE}')}",
+            "Rejects a member's clients while it is defragmented (`etcd_divert_clients`).",
+            f"{AFTER_STEP}; if it stays, it stops rejecting by itself",
+        ),
+        ("the ConfigMap `kubeadm-config`", "Edited with `--update-kubeadm-config`: image tag or endpoints.", "never"),
+        (f"the user and group {code(SERVICE.user)}", "They run the service (`etcd_user`).", BY_YOU),
+        ("images in the container runtime", "Pulled or loaded for a member.", BY_YOU),
+        ("temporary containers", "They run etcd's tools, and rehearsals.", AFTER_STEP),
+    ]
+
+
+def _controller() -> dict[str, str]:
+    certs = "certs/CLUSTER"
+    backup = Backup("CLUSTER", datetime(2026, 1, 1, tzinfo=timezone.utc))
+    store = default_settings().etcd_backup_store
+    files = {
+        backup.archive(encrypted=False): "A backup. If it is encrypted, its name ends in `.age`.",
+        backup.manifest: "Its manifest. A backup without one is incomplete.",
+        backup.proof: "The result of its last successful rehearsal.",
+    }
+    return {
+        codes(["config.yaml", "inventory/"]): "Nornir's configuration and your hosts. `init` and `adopt` write them.",
+        codes(["templates/", "runbooks/", "notebooks/", "schedule/"]): "Files for you to change. `init` writes them.",
+        code("known_hosts"): "The SSH keys of the hosts, from `hosts trust` or `adopt`.",
+        code("nornir.log"): "The log.",
+        code(".gitignore"): "Keeps keys and backups out of Git. Their folders have one too.",
+        code(f"{certs}/"): "`generate_certs_dir`. Its mode must be 0700, and that of its keys 0600.",
+        codes([f"{certs}/ca.pem", "ca-key.pem"]): "The cluster's CA. `ca.crt` and `ca.key` are read too.",
+        codes([f"{certs}/client.pem", "client-key.pem"]): "The controller's client certificate.",
+        codes([f"{certs}/members/", "apiservers/"]): "Certificate and key of each member and API server.",
+        code(f"{certs}/authorities/NAME/"): "A CA for etcd alone. It stays when it is no longer trusted.",
+        code(f"{certs}/{TRUST}"): "Which CA signs, and which ones are trusted.",
+        code(f"{certs}/{BUNDLE}"): "Both CAs, during a rotation.",
+        code(f"{certs}/.lock"): "Keeps two runs from writing certificates at once.",
+        **{code(f"{store}/{path.replace(backup.id, 'TIME')}"): text for path, text in files.items()},
+        code(f"{store}/CLUSTER/*.start"): "Records that `deploy`, `restore` or `recover` has started a cluster.",
+        code(f"{store}/etcd-CLUSTER-TIME-rev*.db"): "A snapshot of the task `save_snapshot`.",
+        code("~/.cache/nornir-etcd/programs/"): f"Programs for services. Removed after {KEPT_DAYS} days without use.",
+        code("~/.cache/nornir-etcd/etcd/"): "Programs of etcd that were copied from a host, for rehearsals.",
+        code("~/.cache/nornir-etcd/"): "Also has the downloads of the lab. You can delete the whole cache.",
+        code("$TMPDIR/nornir-etcd-*"): "Private folders for tunnels and rehearsals. Removed when the run ends.",
+        code("~/.local/share/nornir-etcd/"): "The script of `--install-completion`, which `.bashrc` or `.zshrc` reads.",
+        code("~/.config/fish/completions/nornir-etcd.fish"): "The same for fish.",
+    }
+
+
+def _table(rows: Sequence[Row]) -> str:
+    return table(HEADER, [(code(path), f"{mode:04o}" if mode else "", *texts) for path, mode, *texts in rows])
+
+
+def page() -> str:
+    """Return the page."""
+    return blocks(
+        INTRODUCTION,
+        "## Certificates",
+        _table(_certificates()),
+        "## Manifests",
+        "Copies stay outside the folder `manifests`, because the kubelet runs every file in it.",
+        _table(_manifests()),
+        "## Service",
+        "With `etcd_deploy_mode: systemd`:",
+        _table(_service()),
+        "## Data",
+        "Former data is renamed, and stays until you delete it. Only `members apply --purge` deletes a member's data.",
+        _table(_data()),
+        "## Locks and temporary files",
+        _table(_temporary()),
+        "## Other changes",
+        table(["what", "purpose", "removed"], _other()),
+        "## On the controller",
+        "Relative paths are in the workspace. [Settings](settings.md#which-backups-are-deleted) shows when backups are "
+        "deleted.",
+        table(["path", "purpose"], _controller().items()),
+    )

@@ -1,0 +1,107 @@
+"""The page of the limits, from the constants that enforce them."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from docs.generator.markdown import blocks, table
+from nornir_etcd import textfile
+from nornir_etcd.ansible import ask, playbook
+from nornir_etcd.backups import containers, files, snapshot, stream
+from nornir_etcd.backups.containers import _MOST_PADDING, _MOST_ZIP_DIRECTORY
+from nornir_etcd.backups.snapshot import _SPARE_BYTES
+from nornir_etcd.images import archive, blob
+from nornir_etcd.notation import quantities
+from nornir_etcd.report import document, saved
+from nornir_etcd.run import groups
+from nornir_etcd.settings import inline
+from nornir_etcd.settings.layers import _MAX_REFERENCES
+from nornir_etcd.settings.values import _MAX_PATH
+from nornir_etcd.signers.passphrase import _MAX_BYTES as MAX_PASSPHRASE
+from nornir_etcd.ssh import known_hosts
+from nornir_etcd.texts import pod, yaml_limits
+from nornir_etcd.texts.pod import _MAX_BRACKETS
+from nornir_etcd.texts.yaml_text import _MOST_NODES
+
+INTRODUCTION: Final = """
+# Limits
+
+A file or value that exceeds a limit is refused with one line that names it and the limit, before anything is changed. The
+exit code is 2. What belongs to one cluster, such as the manifest of a member or the snapshot for `restore`, is in the
+report of that cluster instead. A backup whose manifest is too large counts as damaged.
+
+[How to write values](values.md) shows which notations and encodings are read, and [Settings](settings.md) the range of each
+variable.
+"""
+MEMORY: Final = """
+A report is read into memory: `report diff` of two files of 40 MB needs about 500 MiB. If the process cannot get that
+much, it prints one line and exits with 2 as well.
+"""
+HEADER: Final = ("what", "limit")
+
+
+def _size(count: int) -> str:
+    units = {"GiB": 2**30, "MiB": 2**20, "KiB": 2**10, "bytes": 1}
+    return next(f"{count // size:,} {unit}" for unit, size in units.items() if count % size == 0)
+
+
+def _sizes() -> dict[str, str]:
+    return {
+        "a configuration, inventory, playbook, template, certificate or key": _size(textfile.MAX_BYTES),
+        "the manifest of a backup": _size(files.SMALL),
+        "`known_hosts`": _size(known_hosts.MAX_BYTES),
+        "a saved report": _size(saved.MAX_BYTES),
+        "a YAML file, with all that its aliases stand for": f"{yaml_limits.MAX_VALUES:,} values and "
+        f"{yaml_limits.MAX_CHARACTERS:,} characters",
+        "the manifest of a static Pod, rendered or on a host": f"{_size(pod.SIZE_LIMIT)}, {_MOST_NODES:,} values, "
+        f"{_MAX_BRACKETS:,} brackets, no aliases",
+        "YAML in a variable or in `--set`": f"{inline.MAX_LENGTH:,} characters, no aliases",
+        "a number, size or duration": f"{quantities.MAX_LENGTH} characters",
+        "a path in a variable": f"{_MAX_PATH:,} characters",
+        "the passphrase of a CA": _size(MAX_PASSPHRASE),
+    }
+
+
+def _nesting() -> dict[str, str]:
+    return {
+        "lists and mappings in a YAML file": f"{yaml_limits.MAX_DEPTH} levels",
+        "lists and mappings in a report": f"{document.MAX_DEPTH} levels",
+        "lists and mappings in a variable or in `--set`": f"{inline.MAX_DEPTH} levels",
+        "variables that refer to each other": f"a chain of {_MAX_REFERENCES}",
+        "groups, of which each is in the next": f"a chain of {groups.MAX_CHAIN}, no cycle",
+        "groups from which a host inherits, counted once for each path to them": f"{groups.MAX_PATHS:,}",
+        "`import_playbook`": f"{playbook.MAX_IMPORTS} levels",
+    }
+
+
+def _archives() -> dict[str, str]:
+    return {
+        "a database that is not packed": "none",
+        "a packed database": f"{_size(snapshot.MOST_BYTES)}, and {_size(_SPARE_BYTES)} after its last page",
+        "what is unpacked into `TMPDIR`": f"{stream.USABLE_PERCENT} % of its free space",
+        "other files in a tar; a zip inside another file": _size(snapshot.MOST_OTHER_BYTES),
+        "files in a folder, or in its archives": f"{containers.MOST_FILES:,}",
+        "all headers of a tar": _size(containers.MOST_TAR_HEADERS),
+        "data after the end of a tar": _size(_MOST_PADDING),
+        "the directory of a zip": _size(_MOST_ZIP_DIRECTORY),
+        "layers of compression, encryption and archives": f"{snapshot.MOST_LAYERS}",
+        "an archive of images": f"{blob.MEMBERS:,} files, {_size(archive.LIMIT)} for each manifest, "
+        f"{archive.DEPTH} levels of indexes",
+    }
+
+
+def page() -> str:
+    """Return the page."""
+    return blocks(
+        INTRODUCTION,
+        "## Size",
+        table(HEADER, _sizes().items()),
+        MEMORY,
+        "## Nesting",
+        table(HEADER, _nesting().items()),
+        "Ansible reads its inventories itself. It fails at some hundred levels of groups or values, so keep to "
+        f"{ask.DEEPEST} there too.",
+        "## Snapshots and archives",
+        table(HEADER, _archives().items()),
+        "A database has its size in its first page, so one that is too large is refused before it is unpacked.",
+    )

@@ -1,0 +1,108 @@
+"""The page of the metrics, from what the format writes for a report that has everything."""
+
+from __future__ import annotations
+
+from datetime import datetime, timezone
+from typing import Any, Final
+
+from prometheus_client.parser import text_string_to_metric_families
+
+from docs.generator.markdown import blocks, code, codes, table
+from nornir_etcd.report.model import MemberReport, Report
+from nornir_etcd.report.prometheus import to_prometheus
+from nornir_etcd.report.usage.model import MemberUsage
+from nornir_etcd.report.usage.tally import NAMESPACES, RESOURCES
+
+INTRODUCTION: Final = """
+# Metrics
+
+`--output FILE.prom` writes these gauges for the textfile collector of Prometheus' node exporter.
+[Monitor](../how-to/monitor.md) shows the setup, and [Alerts](alerts.md) the rules.
+
+- Every metric has the label `cluster`. So workspaces with different clusters can each write a file into one folder.
+- Unknown values are left out, and so are findings that only follow from another one. `--min-severity` hides nothing.
+- The file is replaced by a rename, so the exporter never reads an incomplete one.
+- If runs stop, the file and its metrics stay as they were. The alert `nornirEtcdNotVerified` reports this.
+
+## Which command writes which series
+
+No two commands write the same series. Give each command only one file for a cluster. In your own queries,
+`{runbook=""}` selects the verification.
+
+| command | its series |
+| --- | --- |
+| `verify`, `nightly` | All but those of the database's content. Give both the same file. With two files, the command that came second adds the label `runbook`. |
+| `usage` | Only those of the [database's content](#content-of-the-database). |
+| any other | Those that it knows, with its name as a label, such as `runbook="backup create"`. |
+"""  # noqa: E501 - rows of tables
+USAGE: Final = f"""
+`usage` writes these for the {RESOURCES} largest resources and the {NAMESPACES} largest namespaces. With `--from`, they have the label
+`source="backup"`, and those of members are missing. `estimated` is `true` if a running member was counted. If `maintain`
+or `nightly` has counted a full database, its file has them too, with the label `runbook`.
+"""  # noqa: E501 - the line is shorter on the page
+SECTIONS: Final = {
+    "Run": ("nornir_etcd_run_", "nornir_etcd_exit_code"),
+    "Findings": ("nornir_etcd_finding",),
+    "Members": ("nornir_etcd_member", "nornir_etcd_peer_"),
+    "Certificates": ("x509_",),
+    "Backups": ("nornir_etcd_backup_",),
+    "Content of the database": ("nornir_etcd_usage_",),
+}
+"""How the names of the metrics under each heading begin."""
+NOTES: Final = {
+    "Certificates": "The names are those of x509-certificate-exporter. `place` is `client`, `peer` or `file`. The "
+    'controller\'s own\ncertificates have `member="controller"`.',
+    "Content of the database": USAGE,
+}
+_TIME: Final = datetime(2026, 1, 1, tzinfo=timezone.utc)
+
+
+def _cluster() -> dict[str, Any]:
+    certificate = dict.fromkeys(("subject", "issuer", "serial", "place"), "a")
+    figures = {name: 1 for name, field in MemberReport.model_fields.items() if field.default is None}
+    member = figures | {"name": "a", "address": "a", "ssh": "ok", "role": "leader", "alarms": ["NOSPACE"]}
+    member |= {"disk_counters": None, "usage": None}
+    member |= {"certificates": [certificate | {"not_before": _TIME, "not_after": _TIME}]}
+    finding = {"code": "a", "severity": "warning", "subject": "a", "message": "a"}
+    return {
+        "name": "a",
+        "outcome": "checked",
+        "members": [member],
+        "findings": [finding, finding | {"waiver": {"reason": "a"}}],
+        "mesh": [{"source": "a", "target": "a", "state": "open"}],
+        "backup": {"newest_at": _TIME, "proven_at": _TIME, "restore_seconds": 1},
+    }
+
+
+def _usage() -> dict[str, Any]:
+    share = {"name": "a", "key_count": 1, "size": 1, "former_revisions": 1, "former_size": 1}
+    return {
+        **dict.fromkeys(("revision", "last_revision", "compact_revision", "db_size", "lease_count"), 1),
+        **dict.fromkeys(("total", "helm"), share),
+        **{name: [share] for name in ("resources", "namespaces")},
+        **{name: [] for name in ("largest", "most_revised")},
+        "source": "a",
+        "live": True,
+        "taken_at": _TIME,
+        "members": [dict.fromkeys(MemberUsage.model_fields, 1) | {"name": "a"}],
+    }
+
+
+def _written(runbook: str, cluster: dict[str, Any]) -> str:
+    run = {"tool": "a", "runbook": runbook, "dry_run": False, "started_at": _TIME, "finished_at": _TIME}
+    return to_prometheus(Report.model_validate(run | {"clusters": [cluster]}))
+
+
+def page() -> str:
+    """Return the page."""
+    text = _written("verify", _cluster()) + _written("usage", _cluster() | {"usage": _usage()})
+    rows: dict[str, list[tuple[str, str, str]]] = {heading: [] for heading in SECTIONS}
+    for family in text_string_to_metric_families(text):
+        (heading,) = (heading for heading, beginnings in SECTIONS.items() if family.name.startswith(beginnings))
+        labels = sorted(family.samples[0].labels.keys() - {"cluster"})
+        rows[heading].append((code(family.name), codes(labels), family.documentation))
+    sections = (
+        blocks(f"## {heading}", NOTES.get(heading, ""), table(["metric", "labels", "meaning"], rows[heading]))
+        for heading in SECTIONS
+    )
+    return blocks(INTRODUCTION, *sections)

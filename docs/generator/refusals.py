@@ -1,0 +1,181 @@
+"""The page of the refusals. A test compares its codes with those in the source."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from docs.generator.markdown import blocks, code, table
+
+INTRODUCTION: Final = """
+# Refusals
+
+A command refuses what is not safe, and prints one line for each reason, with what to do. In a
+[report](report.md#refusalreport), `refusals` has these lines, and `refused` has their parts in the same order. A step that
+was refused just before its start has them in `refusal`.
+
+```python
+if any(refusal.code == "lock.held" for refusal in report.clusters[0].refused):
+    print("another run works on this cluster")
+```
+
+Codes are stable. The texts are not, and each may be empty. If a check refuses a change, the code is that of its
+[finding](findings.md).
+"""
+CODES: Final = {
+    "Quorum and cluster": {
+        "quorum.none": "No quorum answers.",
+        "quorum.lost": "Too few voters would stay.",
+        "cluster.absent": "The inventory describes another tool's cluster, but its hosts have no etcd.",
+        "cluster.differing_lists": "The members disagree about who is a member.",
+        "cluster.no_inventory": "Only endpoints are known, and the command needs an inventory.",
+        "cluster.unwell": "The cluster is not well enough for maintenance.",
+        "links.parted": "The voters that stay do not reach each other.",
+        "links.shut_out": "The member could not connect to its peers again after a restart.",
+        "leader.unfit": "There is no healthy leader, or no healthy successor.",
+        "leader.cuts_off": "The new leader does not reach all voters.",
+    },
+    "Access": {
+        "host.unreadable": "A host could not be read over SSH.",
+        "host.not_root": "The SSH user is not root, and did not get root with sudo.",
+        "runtime.silent": "The host's container runtime does not answer.",
+        "etcd.denied": "etcd refuses the controller.",
+        "etcd.unreachable": "The controller cannot ask the members. The cluster may be healthy.",
+        "tls.not_mutual": "The command needs mutual TLS on both ports.",
+    },
+    "Locks": {
+        "lock.held": "Another run holds the cluster's lock.",
+        "lock.hold": "Somebody has a hold from `safe-to-stop`.",
+        "lock.failed": "A lock could not be taken.",
+        "lock.lost": "The lock was lost during the run.",
+    },
+    "Confirmations": {
+        "confirm.downtime": "etcd would be down for a while. Confirm with `--accept-downtime`.",
+        "confirm.empty": "A cluster that has backups would start empty. Confirm with `--accept-empty`.",
+        "confirm.no_margin": "One more failure during the step would stop the cluster. Confirm with `--accept-no-margin`.",
+        "confirm.repair": "A member would lose its data and join again. Confirm with `--yes`.",
+        "confirm.restore": "The cluster's data would be replaced. Confirm with `--confirm CLUSTER`.",
+    },
+    "Selection and plan": {
+        "selection.partial": "The change needs more hosts than you have selected.",
+        "selection.possible": "The hosts that could be read can be changed alone. The remedy has the command.",
+        "plan.outdated": "The host has changed since the plan was made.",
+        "plan.no_progress": "A step that was carried out is needed again.",
+    },
+    "Machines and API servers": {
+        "machine.no_return": "etcd would not start after a reboot.",
+        "machine.other_etcd": "Another etcd cluster needs this machine.",
+        "apiserver.last": "No other API server is known to be ready.",
+        "apiserver.unknown": "It is unknown whether an API server runs on the host.",
+        "apiserver.manifest": "An API server runs, but its manifest was not found.",
+        "kubeadm.config": "kubeadm's configuration cannot be updated.",
+    },
+    "State of a member": {
+        "member.unhealthy": "A member does not answer, and all must.",
+        "member.may_serve": "No quorum is known, but the member may be serving clients.",
+        "member.overdue": "A member still runs with an older manifest than the one on its host.",
+        "member.unprovable": "The controller could not check the member's health after its start.",
+        "member.masked": "The member's unit is masked.",
+        "member.read_only": "Something else starts this member, so nornir-etcd cannot.",
+    },
+    "Membership": {
+        "member.joining": "A member has not finished joining.",
+        "member.learner": "The member is a learner, and the command needs a voter.",
+        "member.last": "The last member cannot be removed.",
+        "member.moved": "The member list has another address for the member than the inventory.",
+        "member.not_listed": "The host is in the inventory, but not in etcd's member list.",
+        "member.unlisted": "A member is in etcd's member list, but not in the inventory.",
+        "member.taken": "Another member has the name or the peer URL.",
+        "member.unbindable": "The host lacks an address at which etcd would listen.",
+    },
+    "Data": {
+        "data.foreign": "The data directory has something other than this member's data.",
+        "data.copy": "The data directory has a copy of another member's data.",
+        "data.obsolete": "The data is that of a removed member, or of a replaced cluster.",
+        "data.lost": "The member has lost its data, or a part of it.",
+        "data.corrupt": "A member's data is corrupt.",
+        "data.unreadable": "A member's data cannot be read.",
+        "data.elsewhere": "The member's data is not in `etcd_data_dir`.",
+        "data.unclaimed": "The data may belong to another tool's etcd, which does not run.",
+        "data.owner": "Another user owns the data, so etcd could not read it.",
+    },
+    "Files, flags and images": {
+        "file.missing": "The member's manifest or unit is missing.",
+        "file.unreadable": "The flags in a manifest or unit cannot be read.",
+        "file.unwritable": "A file of the plan cannot be written.",
+        "file.uneditable": "A file cannot be edited safely.",
+        "flag.rejected": "etcd would not start with a flag.",
+        "image.differs": "The same tag is not the same image on all hosts.",
+    },
+    "Who runs etcd": {
+        "origin.process": "Something other than the expected kubelet or unit has started etcd.",
+        "origin.runtime": "etcd runs in another container runtime than `container_runtime`.",
+        "origin.tool": "Another tool has written the manifest, and the cluster was not adopted.",
+        "origin.mismatch": "A variable does not match the adopted member.",
+        "origin.address": "`etcd_address` is not the address in the member's peer URL.",
+        "origin.forwarded": "etcd's port is forwarded to a container or another machine.",
+        "role.not_taken_over": "The member still has the Ansible role's setup. Run `deploy` first.",
+        "role.allowed_names": "The role's members accept only certain names, and would reject the new certificates.",
+        "move.impossible": "The member cannot be moved to the other `etcd_deploy_mode`.",
+        "move.pending": "The move to the other `etcd_deploy_mode` must come first.",
+    },
+    "Certificates": {
+        "ca.missing": "The cluster uses a CA that the controller does not have.",
+        "ca.no_key": "The private key of the CA is missing.",
+        "ca.cannot_sign": "The CA cannot sign the certificates of the plan.",
+        "ca.other": "The host has another CA than the controller.",
+        "ca.setting": "`etcd_ca` does not match the CA that etcd uses.",
+        "certificate.address": "The new certificate would lack the member's address.",
+        "certificate.due": "Certificates must be renewed before the upgrade.",
+        "certificate.expired": "A peer certificate has expired, so a stopped member could not connect again.",
+        "rotation.foreign": "The CA of another tool's cluster is not rotated.",
+        "rotation.shared_ca": "The CA is also that of Kubernetes. Set `etcd_ca: dedicated`.",
+        "rotation.drift": "A manifest differs from the inventory. Run `deploy` first.",
+    },
+    "Releases and upgrades": {
+        "version.bad": "The release has a [known fault](releases.md#releases-with-known-faults).",
+        "version.differs": "`etcd_version` differs from the release that runs. That needs `upgrade`.",
+        "version.older": "The release is older than that of another member.",
+        "version.unknown": "A member's release could not be read.",
+        "version.unsupported": "The minor release is not [supported](releases.md#supported-releases).",
+        "upgrade.apart": "The members' minor releases are too far apart.",
+        "upgrade.too_far": "The change spans more than one minor release.",
+        "upgrade.patch_first": "The members need a [later patch release](releases.md#before-the-next-minor-release) first.",
+        "upgrade.authentication": "Authentication is on, which a change between 3.4 and 3.5 does not allow.",
+        "upgrade.v2_data": "A member has data of the v2 API, with which 3.6 does not start.",
+        "upgrade.cluster_version": "The cluster's version is too low for the release.",
+        "upgrade.downgrade_enabled": "A downgrade is enabled in etcd, or that could not be ruled out.",
+        "upgrade.no_way_back": "The members cannot go back to the older release.",
+        "upgrade.shared_program": "Another etcd on the host uses the same program, and would not start with the release.",
+        "upgrade.stage": "The inventory is invalid for a release on the way.",
+        "upgrade.not_rehearsed": "`--rehearse-only` cannot rehearse this downgrade before it is enabled.",
+    },
+    "Maintenance": {
+        "defragment.unsafe": "The member cannot be defragmented safely now.",
+        "defragment.release": "The database is full, and its release has no safe way to shrink it.",
+        "database.full": "The database is too large for its quota even after maintenance.",
+    },
+    "Backup, restore and recover": {
+        "backup.store": "The store cannot take the backup.",
+        "restore.source": "There is no usable backup or snapshot.",
+        "restore.choice": "The backups have several lines. Choose a backup with `--backup`.",
+        "restore.candidate": "One of the backups to choose from: the last one of a line.",
+        "restore.version": "`etcd_version` does not fit the release that wrote the data.",
+        "restore.quota": "The database is too large for `etcd_quota_backend_bytes`.",
+        "restore.space": "The host's disk has too little space.",
+        "restore.interrupted": "A restore or recovery was interrupted. Finish it first.",
+        "recover.needless": "A quorum of members still has its data. Start them instead.",
+        "recover.may_serve": "A member may still have a leader, or vote.",
+        "recover.no_data": "No disk has usable data.",
+        "recover.mixed_disks": "The disks belong to different clusters.",
+        "recover.no_member": "`--lost` names a host that is no member.",
+    },
+}
+
+
+def page() -> str:
+    """Return the page."""
+    sections = (
+        blocks(f"## {heading}", table(["code", "meaning"], [(code(name), text) for name, text in meanings.items()]))
+        for heading, meanings in CODES.items()
+    )
+    return blocks(INTRODUCTION, *sections)

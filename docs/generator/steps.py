@@ -1,0 +1,114 @@
+"""The page of the steps: each action with what it does, needs and proves, and the gate."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, get_args
+
+from docs.generator.markdown import blocks, code, codes, paragraph, table
+from docs.generator.source import Docstring, covering, sentence
+from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS
+from nornir_etcd.plan.actions import Action, Disturbance, Touches
+from nornir_etcd.plan.gate.dangers import ALL, DANGERS
+from nornir_etcd.report.data.step import REBOOT, TASK
+from nornir_etcd.report.parts import PROOF
+
+INTRODUCTION: Final = """
+# Steps
+
+A plan is a list of steps. Each has an action, a host or the controller, and an ID such as `master-1/pull-image`.
+`--dry-run` shows the plan, and the [report](report.md#stepreport) has the result of each step.
+
+For a service, read "unit" for "manifest", "run of the service" for "container", and "programs" for "image".
+"""
+TOUCHES: Final = {
+    "controller": "files on the controller, or the store of backups",
+    "etcd": "the leader, a downgrade, or keys in etcd",
+    "membership": "the member list, or the alarms of removed members",
+    "nothing": "nothing; it only waits or reads",
+    "image": "an image on the host, or a copy of data",
+    "files": "certificates on the host, or its API server",
+    "manifest": "the member's manifest",
+    "data": "the member's data",
+    "running": "the database, alarms or role of a running member",
+}
+DISTURBANCES: Final = {
+    "restart": "The member stops and starts again.",
+    "offline": "The member stays stopped for work on its data, and then starts as it was.",
+    "pause": "The member does not answer for a while.",
+    "readdress": "Its peers lose the member until it runs at its new address.",
+    "wipe": "The member stops, and its data is renamed.",
+    "remove": "The member leaves the member list.",
+    "hand-over": "The leader gives its role to any other voter.",
+    "take-over": "A chosen member becomes the leader.",
+    "machine": "The whole machine stops: `safe-to-stop`, and each turn in your own runbook.",
+}
+GATE: Final = """
+## The gate
+
+The gate decides whether a member may be disturbed now. It is asked for the whole plan before the first step, and again
+before each step that disturbs a member, after reading hosts and members again. `restore` and `recover` do not ask it:
+they stop all members, and need your confirmation instead.
+"""
+SUMMARIES: Final = {
+    Action.MAKE_CA: "Create the CA of a cluster that has none.",
+    Action.MAKE_ETCD_CA: "Create a CA for etcd alone, in a cluster that has none.",
+    Action.ISSUE_CERTIFICATE: "Issue the certificates of the host's member.",
+    Action.ISSUE_APISERVER: "Issue the client certificate of the host's API server.",
+    Action.PREPARE_MEMBER: "Copy certificates to the host, and create the data directory for a first start.",
+    Action.REPLACE_APISERVER: "Restart the API server with other certificate files in its manifest.",
+    Action.REPLACE_ETCD_SERVERS: "Restart the API server with other etcd endpoints in its manifest.",
+    Action.REHEARSE_AGAIN: "Repeat the rehearsal of the new release when it is the member's turn.",
+    Action.START_MEMBER: "Write the manifest if it differs, and wait until the member answers.",
+}
+"""Actions that share their function, whose docstring describes both."""
+OTHERS: Final = {
+    PROOF.action: f"In `nightly`: {PROOF.reason}. Proof: {PROOF.proof}.",
+    TASK: "A task of [your own runbook](../python/runbooks.md). Its reason is the task's name or command.",
+    REBOOT: "In your own runbook: reboots the host, and waits until it and its members are back.",
+}
+
+
+def _effect(action: Action) -> str:
+    if action.effect == "replace-cluster":
+        return "Part of a restore or recovery, which stops all members."
+    return f"`{action.disturbance}`: {DISTURBANCES[action.disturbance]}" if action.disturbance else "None."
+
+
+def _section(action: Action) -> Iterator[str]:
+    conditions = CONDITIONS[action]
+    facts = {
+        "Changes": sentence(TOUCHES[action.touches]),
+        "Disturbance": _effect(action),
+        "Needs": sentence(conditions["precondition"]),
+        "Proof": sentence(conditions["proof"]),
+        "Undo": sentence(conditions["undo"]),
+    }
+    yield f"### {action}"
+    yield paragraph(SUMMARIES.get(action) or Docstring.of(FUNCTIONS[action]).paragraphs[0])
+    yield "\n".join(paragraph(f"- {label}: {text}").replace("\n", "\n  ") for label, text in facts.items())
+
+
+def page() -> str:
+    """Return the page."""
+    covering(get_args(Touches), TOUCHES)
+    disturbances = get_args(Disturbance)
+    dangers = [
+        (code(danger.code), "all" if danger.concerns == ALL else codes(d for d in disturbances if d in danger.concerns))
+        for danger in DANGERS
+    ]
+    disturbing = [
+        (name, meaning, ", ".join(f"[`{action}`](#{action})" for action in Action if code(action.disturbance) == name))
+        for name, meaning in covering(disturbances, DISTURBANCES)
+    ]
+    return blocks(
+        INTRODUCTION,
+        GATE,
+        table(["disturbance", "what happens", "actions"], disturbing),
+        "It checks these dangers. Each is the code of a [refusal](refusals.md).",
+        table(["danger", "is checked before"], dangers),
+        "## Actions",
+        *(text for action in sorted(Action) for text in _section(action)),
+        "## Other actions",
+        table(["action", "what it does"], [(code(name), text) for name, text in OTHERS.items()]),
+    )
