@@ -1,6 +1,6 @@
 """Text files of users: reads them as people save them, and writes them atomically and through no link of others.
 
-All code reads such files here, so that each has the same limits (docs/limits.md), encodings and errors.
+All code reads such files here, so that each has the same limits (docs/reference/limits.md), encodings and errors.
 """
 
 from __future__ import annotations

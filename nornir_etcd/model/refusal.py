@@ -12,7 +12,7 @@ class Refusal:
     """One reason to refuse. Code decides by its fields; its line is only for people.
 
     Attributes:
-        code: stable, such as `quorum.lost`. docs/refusals.md lists all.
+        code: stable, such as `quorum.lost`. docs/reference/refusals.md lists all.
         host: the host or the cluster that it concerns; empty if the line does not begin with one.
         problem: what is wrong or is not done, if `expected` and `found` do not show it.
         expected: what was expected.
