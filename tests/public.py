@@ -65,7 +65,8 @@ def class_of(thing: Any) -> type:
 
 def pages() -> str:
     """Return the text of the documentation."""
-    return "\n".join(path.read_text(encoding="utf-8") for path in (ROOT / "README.md", *(ROOT / "docs").glob("*.md")))
+    paths = (ROOT / "README.md", *sorted(ROOT.glob("docs/**/*.md")))
+    return "\n".join(path.read_text(encoding="utf-8") for path in paths)
 
 
 def sources(folder: Path) -> Iterator[str]:
@@ -180,5 +181,6 @@ def value(path: str) -> object:
 
 
 if __name__ == "__main__":
-    code = " ".join(re.findall(r"`([^`]+)`", (ROOT / "docs" / "python-reference.md").read_text(encoding="utf-8")))
+    reference = [(ROOT / f"docs/reference/{name}.md").read_text(encoding="utf-8") for name in ("python", "report")]
+    code = " ".join(re.findall(r"`([^`\n]+)`", "\n".join(reference)))
     print(json.dumps(public(set(re.findall(r"\w+", code))), indent=1))  # noqa: T201 - its result

@@ -20,9 +20,9 @@ GROUPS: Final = {
     "etcd": """
 ## From etcd's own metrics
 
-The group `etcd` has the names and thresholds of [etcd's mixin](https://github.com/etcd-io/etcd/tree/main/contrib/mixin):
-remove it if you already use the mixin. It needs a scrape job with etcd in its name, and the label `cluster` on its
-targets.
+The group `etcd` has the names and thresholds of
+[etcd's mixin](https://github.com/etcd-io/etcd/tree/main/contrib/mixin): remove it if you already use the mixin. It
+needs a scrape job with etcd in its name, and the label `cluster` on its targets.
 """,
     "nornir-etcd": """
 ## From the metrics of nornir-etcd

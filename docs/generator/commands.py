@@ -64,9 +64,12 @@ class Command(NamedTuple):
 @cache
 def all_commands() -> list[Command]:
     """Return every command, in the order of `--help`."""
+    program = get_command(app)
+    children = dict(_children(program)) | {"lab": get_command(lab)}
+    grouped = getattr(program, "command_groups", lambda names: {"All commands": names})
     commands: list[Command] = []
-    for name, parsed in _children(get_command(app)):
-        commands += _runnable(name, _panel(parsed) or "All commands", get_command(lab) if name == "lab" else parsed)
+    for panel, names in grouped(list(children)).items():
+        commands += [command for name in names for command in _runnable(name, panel, children[name])]
     return commands
 
 
@@ -123,8 +126,8 @@ def _row(parameter: Any) -> tuple[str, str, str]:
 
 def _key(option: Any) -> tuple[str, str]:
     """Return what makes options the same. Some have one meaning in several wordings."""
-    is_always_same = flag(option) in {"--config", "--set", "--ask-sudo-password"}
-    return flag(option), "" if is_always_same else option.help
+    is_always_same = flag(option) in {"--config", "--set", "--ask-sudo-password"} and "--to-verify" not in option.help
+    return flag(option), "" if is_always_same else _row(option)[1]
 
 
 @cache

@@ -22,19 +22,19 @@ For every command, 0 is success, {USAGE} is wrong usage or a wrong inventory, an
 `--exit-style nagios` changes that.
 """
 NOTES: Final = f"""
-If several cases of a report apply, also in different clusters, the code is the first that applies of 3, 1 and
-{NOT_CHECKED}. With `--exit-style nagios`, it is the first of 2, 3 and 1. Advice, waived findings and findings that follow from
+If several cases of a report apply, also in different clusters, 3 takes precedence over 1, and 1 over 4. With
+`--exit-style nagios`, 2 takes precedence over 3, and 3 over 1. Advice, waived findings and findings that follow from
 another one never count.
 
 With `--exit-style nagios`, the first line is `ETCD OK|WARNING|CRITICAL|UNKNOWN - ...` with the cause, even with
 `--quiet`. If Ctrl-C ends the program at once, without a report, the code is {INTERRUPTED} in both styles.
 
-`usage` exits with 0 whatever fills the database, with 3 if a cluster or its backup cannot be read, and with {USAGE} if the
-file of `--from` cannot be read.
+`usage` exits with 0 whatever fills the database, with 3 if a cluster or its backup cannot be read, and with
+{USAGE} if the file of `--from` cannot be read.
 
-In a systemd unit, do not add 1 to `SuccessExitStatus`: Python also exits with 1 if the program cannot be loaded. For the
-same reason, the units in `schedule/` do not use `--exit-style nagios`, in which warnings exit with 1.
-"""  # noqa: E501 - the lines are shorter on the page
+In a systemd unit, do not add 1 to `SuccessExitStatus`: Python also exits with 1 if the program cannot be loaded. For
+the same reason, the units in `schedule/` do not use `--exit-style nagios`, in which warnings exit with 1.
+"""
 WITHOUT_REPORT: Final = (
     ("Wrong usage, inventory or SSH options, or all hosts refuse your key or password. Nothing was changed.", USAGE),
     ("A file of `--output` could not be written, or there was an internal error.", USAGE),

@@ -41,7 +41,7 @@ Row = tuple[str, int | None, str, str]
 
 
 def _certificates() -> list[Row]:
-    apiserver = "Client certificate of an API server on the host, from a CA rotation on."
+    apiserver = "Client certificate of an API server on the host, if nornir-etcd issues it."
     return [
         (POD.etcd, paths.DIRECTORY_MODE, "etcd's certificate files. Its container sees no others.", CLEARED),
         (f"{POD.etcd}/..data", None, "Link to the folder with the present files. One rename switches all.", CLEARED),

@@ -26,12 +26,12 @@ from nornir_etcd.texts.yaml_text import _MOST_NODES
 INTRODUCTION: Final = """
 # Limits
 
-A file or value that exceeds a limit is refused with one line that names it and the limit, before anything is changed. The
-exit code is 2. What belongs to one cluster, such as the manifest of a member or the snapshot for `restore`, is in the
-report of that cluster instead. A backup whose manifest is too large counts as damaged.
+A file or value that exceeds a limit is refused with one line that names it and the limit, before anything is changed.
+The exit code is 2. What belongs to one cluster, such as the manifest of a member or the snapshot for `restore`, is in
+the report of that cluster instead. A backup whose manifest is too large counts as damaged.
 
-[How to write values](values.md) shows which notations and encodings are read, and [Settings](settings.md) the range of each
-variable.
+[How to write values](values.md) shows which notations and encodings are read, and [Settings](settings.md) the range of
+each variable.
 """
 MEMORY: Final = """
 A report is read into memory: `report diff` of two files of 40 MB needs about 500 MiB. If the process cannot get that

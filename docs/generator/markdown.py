@@ -30,7 +30,8 @@ def escaped(text: str) -> str:
 
 def paragraph(text: str) -> str:
     """Return prose from the code, escaped and wrapped."""
-    return textwrap.fill(escaped(text), WIDTH, break_long_words=False, break_on_hyphens=False)
+    unbroken = re.sub(_CODE_SPAN, lambda span: span[0].replace(" ", "\0"), escaped(text))
+    return textwrap.fill(unbroken, WIDTH, break_long_words=False, break_on_hyphens=False).replace("\0", " ")
 
 
 def table(header: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
@@ -42,7 +43,7 @@ def table(header: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
 
 
 def _cell(text: str) -> str:
-    # In a code span, GitHub needs a backslash before a bar and MkDocs would show it. So the bar stands between two spans.
+    # In a code span, GitHub needs a backslash before a bar, and MkDocs would show it. So the bar divides the span.
     def without_bars(span: re.Match[str]) -> str:
         return " \\| ".join(code(part.strip()) for part in span[0].strip("`").split("|")) if "|" in span[0] else span[0]
 

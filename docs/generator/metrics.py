@@ -36,10 +36,10 @@ No two commands write the same series. Give each command only one file for a clu
 | any other | Those that it knows, with its name as a label, such as `runbook="backup create"`. |
 """  # noqa: E501 - rows of tables
 USAGE: Final = f"""
-`usage` writes these for the {RESOURCES} largest resources and the {NAMESPACES} largest namespaces. With `--from`, they have the label
-`source="backup"`, and those of members are missing. `estimated` is `true` if a running member was counted. If `maintain`
-or `nightly` has counted a full database, its file has them too, with the label `runbook`.
-"""  # noqa: E501 - the line is shorter on the page
+`usage` writes these for the {RESOURCES} largest resources and the {NAMESPACES} largest namespaces. With `--from`, they
+have the label `source="backup"`, and those of members are missing. `estimated` is `true` if a running member was
+counted. If `maintain` or `nightly` has counted a full database, its file has them too, with the label `runbook`.
+"""
 SECTIONS: Final = {
     "Run": ("nornir_etcd_run_", "nornir_etcd_exit_code"),
     "Findings": ("nornir_etcd_finding",),
@@ -60,7 +60,13 @@ _TIME: Final = datetime(2026, 1, 1, tzinfo=timezone.utc)
 def _cluster() -> dict[str, Any]:
     certificate = dict.fromkeys(("subject", "issuer", "serial", "place"), "a")
     figures = {name: 1 for name, field in MemberReport.model_fields.items() if field.default is None}
-    member = figures | {"name": "a", "address": "a", "ssh": "ok", "role": "leader", "alarms": ["NOSPACE"]}
+    member: dict[str, Any] = figures | {
+        "name": "a",
+        "address": "a",
+        "ssh": "ok",
+        "role": "leader",
+        "alarms": ["NOSPACE"],
+    }
     member |= {"disk_counters": None, "usage": None}
     member |= {"certificates": [certificate | {"not_before": _TIME, "not_after": _TIME}]}
     finding = {"code": "a", "severity": "warning", "subject": "a", "message": "a"}

@@ -46,8 +46,8 @@ COMMANDS: Final = """
 
 `certs renew` is `certs_renew`, and `--accept-downtime` is `accept_downtime=True`. Each function below returns a
 [report](report.md), which includes errors on hosts. It raises an `InventoryError` if the inventory or an argument is
-wrong. A run reads the whole clusters of the selected hosts, and changes only these hosts, unless its section says
-otherwise.
+wrong. A run reads the whole clusters of the selected hosts, and changes only these hosts. `certs_rotate_ca`, `restore`
+and `recover` always cover all members.
 
 With `load_workspace`, relative paths in the inventory and in `overrides` refer to the workspace. Those that you pass to
 `report.save` or `restore(file=...)` refer to the working directory, and so do those inside an ssh config.
@@ -58,8 +58,9 @@ With `load_workspace`, relative paths in the inventory and in `overrides` refer 
 RUNBOOKS: Final = """
 ## Your own runbooks
 
-[`@runbook`](#runbook) calls your function with a `Run`. It yields a `Member` for each host's turn, and returns the `Plan`
-of a command, which yields a `PlannedMember`. [Write your own runbook](../python/runbooks.md) describes their methods.
+[`@runbook`](#runbook) calls your function with a `Run`. It yields a `Member` for each host's turn, and returns the
+`Plan` of a command, which yields a `PlannedMember`. [Write your own runbook](../python/runbooks.md) describes their
+methods.
 """
 OF_RUNBOOKS: Final = ("Run", "Member", "Plan", "PlannedMember")
 CLASSES: Final = ("MemberLog", "StopAnswer", "RunInterrupted", "WholeInventory")
@@ -96,7 +97,7 @@ PLUGINS: Final = {
 }
 GROUPS: Final = {
     checks_list.GROUP: "A module with your checks, under any name.",
-    outputs.GROUP: "A function that returns a report as text. The name of the entry point is the suffix without its dot.",
+    outputs.GROUP: "A function that returns a report as text. The entry point's name is the suffix without its dot.",
 }
 
 

@@ -10,8 +10,8 @@ INTRODUCTION: Final = """
 # Refusals
 
 A command refuses what is not safe, and prints one line for each reason, with what to do. In a
-[report](report.md#refusalreport), `refusals` has these lines, and `refused` has their parts in the same order. A step that
-was refused just before its start has them in `refusal`.
+[report](report.md#refusalreport), `refusals` has these lines, and `refused` has their parts in the same order. A step
+that was refused just before its start has them in `refusal`.
 
 ```python
 if any(refusal.code == "lock.held" for refusal in report.clusters[0].refused):
@@ -51,7 +51,7 @@ CODES: Final = {
     "Confirmations": {
         "confirm.downtime": "etcd would be down for a while. Confirm with `--accept-downtime`.",
         "confirm.empty": "A cluster that has backups would start empty. Confirm with `--accept-empty`.",
-        "confirm.no_margin": "One more failure during the step would stop the cluster. Confirm with `--accept-no-margin`.",
+        "confirm.no_margin": "One more failure would stop the cluster. Confirm with `--accept-no-margin`.",
         "confirm.repair": "A member would lose its data and join again. Confirm with `--yes`.",
         "confirm.restore": "The cluster's data would be replaced. Confirm with `--confirm CLUSTER`.",
     },
@@ -139,13 +139,13 @@ CODES: Final = {
         "version.unsupported": "The minor release is not [supported](releases.md#supported-releases).",
         "upgrade.apart": "The members' minor releases are too far apart.",
         "upgrade.too_far": "The change spans more than one minor release.",
-        "upgrade.patch_first": "The members need a [later patch release](releases.md#before-the-next-minor-release) first.",
+        "upgrade.patch_first": "A [later patch release](releases.md#before-the-next-minor-release) must come first.",
         "upgrade.authentication": "Authentication is on, which a change between 3.4 and 3.5 does not allow.",
         "upgrade.v2_data": "A member has data of the v2 API, with which 3.6 does not start.",
         "upgrade.cluster_version": "The cluster's version is too low for the release.",
         "upgrade.downgrade_enabled": "A downgrade is enabled in etcd, or that could not be ruled out.",
         "upgrade.no_way_back": "The members cannot go back to the older release.",
-        "upgrade.shared_program": "Another etcd on the host uses the same program, and would not start with the release.",
+        "upgrade.shared_program": "Another etcd on the host shares the program, and would not start with the release.",
         "upgrade.stage": "The inventory is invalid for a release on the way.",
         "upgrade.not_rehearsed": "`--rehearse-only` cannot rehearse this downgrade before it is enabled.",
     },

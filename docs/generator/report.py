@@ -24,9 +24,9 @@ INTRODUCTION: Final = f"""
 Commands print a report, `--output` writes it to files, and their [functions](python.md) return it. In Python, a report
 and its parts are immutable pydantic models. An empty text or `None` (`null` in JSON) means that a value is unknown.
 
-JSON has the fields of the models, and at the top also {codes(DERIVED)}. What is marked as computed exists
-only in Python. `nornir-etcd report schema` prints the JSON Schema. Later releases add fields, so ignore those that you
-do not know.
+JSON has the fields of the models, and at the top also {codes(DERIVED)}.
+Other computed attributes exist only in Python. `nornir-etcd report schema` prints the JSON Schema. Later releases add
+fields, so ignore those that you do not know.
 
 ## Output formats
 
@@ -46,11 +46,14 @@ FORMATS: Final = {
 MEANINGS: Final = {
     "Report.clusters": "A report for each cluster",
     "Report.exit_code": "The [exit code](exit-codes.md) of the command: that of the worst cluster",
-    "Report.changed": "Whether a host was changed or a member removed. Backups and files on the controller do not count",
+    "Report.changed": "Whether a host was changed or a member removed. Backups and the controller's files do not count",
     "Report.causes": "The findings to act on, the most urgent first: no advice, nothing waived, no consequences",
     "Report.results": "Steps and findings as [Nornir's results](#nornirs-results)",
     "Report.table": "Return one of the [tables](#tables)",
+    "ClusterReport.omitted_ok": "Number of findings that are ok and not listed, in a [fleet](../how-to/fleets.md)",
     "Finding.code": "The [check](findings.md), such as `member.unstarted`. Codes are stable",
+    "StepReport.changed": "Whether it has changed a host, etcd or the controller's files; waiting, backups and "
+    "rehearsals do not. For your task: what it has reported. Null if that is unknown, or if it has not run",
     "StepReport.action": "[What it does](steps.md)",
     "RefusalReport.code": "Its [code](refusals.md), such as `quorum.lost`; that of a finding if a check has refused",
     "RefusalReport.expected": "What was expected",
@@ -61,7 +64,7 @@ MEANINGS: Final = {
     "UsageReport.compact_revision": "The oldest revision that is kept; 0 if etcd was never compacted",
     "UsageReport.db_size_in_use": "Bytes of the database without its free pages; only live",
     "UsageReport.total": "The share of all keys",
-    "UsageReport.resources": f"The {RESOURCES} largest resources. A list of shares ends with `{OTHER}` if there are more",
+    "UsageReport.resources": f"The {RESOURCES} largest resources. Lists of shares end with `{OTHER}` for the rest",
     "UsageReport.namespaces": f"The {NAMESPACES} largest namespaces, over all resources",
     "UsageReport.largest": f"The {KEYS} keys with the largest newest revision",
     "UsageReport.most_revised": f"The {KEYS} keys with the most revisions",
@@ -104,9 +107,9 @@ VALUES: Final[dict[type[Enum], dict[str, str]]] = {
 TABLE: Final = """
 ## Tables
 
-`report.table(name)` returns a `Table`: a list of dictionaries, whose keys are in `columns`. Lists are joined with commas.
-Terminals and notebooks display its `title` and the columns in `shown`. `findings` has the most urgent first, and the rows
-of `usage` add up to all keys.
+`report.table(name)` returns a `Table`: a list of dictionaries, whose keys are in `columns`. Lists are joined with
+commas. Terminals and notebooks display its `title` and the columns in `shown`. `findings` has the most urgent first,
+and the rows of `usage` add up to all keys.
 """
 RESULTS: Final = """
 ## Nornir's results
@@ -164,7 +167,8 @@ def _rows(model: type[BaseModel]) -> Iterator[tuple[str, str, str]]:
         if isinstance(member, property):
             yield code(name), "computed", _meaning(model, name, Docstring.of(member).paragraphs[0])
         elif inspect.isfunction(member):
-            call = f"{name}({', '.join(list(inspect.signature(member).parameters)[1:])})"
+            arguments = list(inspect.signature(member).parameters.values())[1:]
+            call = f"{name}({', '.join(str(each.replace(annotation=each.empty)) for each in arguments)})"
             yield code(call), "method", _meaning(model, name, Docstring.of(member).paragraphs[0])
 
 

@@ -56,7 +56,7 @@ of {HOURLY} keeps {HOURLY} nights. To keep a backup for good, copy its files out
 GROUPS: Final = {
     "Cluster and members": "deploy_name etcd_address etcd_member etcd_name etcd_initial_cluster*",
     "Release and image": "etcd_version registry* etcd_image container_runtime etcd_programs",
-    "Deployment": "etcd_deploy_mode etcd_data_dir kube_base_dir etcd_manifest_path etcd_unit_path etcd_user etcd_free_*",
+    "Deployment": "etcd_deploy_mode etcd_data_dir kube_base_dir etcd_*_path etcd_user etcd_free_*",
     "Flags of etcd": "etcd_quota_backend_bytes etcd_snapshot_count etcd_heartbeat_interval etcd_election_timeout "
     "etcd_tls_min_version etcd_extra_args",
     "Certificates": "generate_certs_dir ca_dir etcd_ca etcd_extra_sans etcd_key_type etcd_cert_days etcd_ca_days "
@@ -65,7 +65,7 @@ GROUPS: Final = {
     "Backups": "etcd_backup_[!k]* etcd_rehearsal_host",
     "Which backups are deleted": "etcd_backup_keep_*",
     "Maintenance": "etcd_fragmentation_* etcd_compaction_revisions etcd_divert_clients",
-    "Thresholds and waivers": "*_warning* *_critical_* etcd_metrics_window etcd_waivers",
+    "Thresholds and waivers": "etcd_cert_* etcd_ca_* *_warning* etcd_metrics_window etcd_waivers",
     "Access and timeouts": "etcd_via etcd_sudo_password_env *_timeout etcd_restart_pause_ms",
     "Clusters that other tools built": "etcd_preset *_tls etcd_pki_dir etcd_server_* etcd_peer_* etcd_trusted_ca "
     "etcd_general_ca etcd_client_certificates",
@@ -74,7 +74,7 @@ GROUPS: Final = {
 NOTES: Final = {
     "Which backups are deleted": RETENTION,
     "Thresholds and waivers": "[Findings](findings.md) shows which check uses each threshold.",
-    "Clusters that other tools built": "[`adopt`](commands.md#adopt) sets these variables from what it finds on the hosts.",
+    "Clusters that other tools built": "[`adopt`](commands.md#adopt) sets these from what it finds on the hosts.",
 }
 TYPES: Final[dict[object, str]] = {
     values.simple_name: "name",
@@ -161,7 +161,7 @@ ENVIRONMENT: Final = {
     "XDG_CONFIG_HOME": "Where `--install-completion` writes for fish.",
     "XDG_DATA_HOME": "Where `--install-completion` writes for bash and zsh.",
     "ZDOTDIR": "The folder of the `.zshrc` that `--install-completion` extends.",
-    "CI": "If it is `true`, commands behave as without a terminal, and do not ask before a change.",
+    "CI": "If it is `true`, runs ask no questions, as without a terminal. Confirm with options instead.",
     "COLUMNS": "The width of the printed report.",
     "GRPC_VERBOSITY": "The log level of gRPC. Default: `NONE`.",
     programs.VARIABLE: "For `lab up`: the same as `--kubernetes-from`.",
@@ -209,7 +209,7 @@ def _default(name: str) -> str:
     if " if " in str(default):
         default = getattr(default_settings(), name)
     if _type(name).startswith("bytes"):
-        return code(f"{default // 2**20}Mi")
+        return code(f"{default // 2**20}Mi" if default % 2**30 else f"{default // 2**30}Gi")
     return code("[]" if default == () else default)
 
 

@@ -29,7 +29,8 @@ class Docstring(NamedTuple):
     @classmethod
     def of(cls, thing: object) -> Docstring:
         """Return that of a function, class or property."""
-        text, *parts = re.split(r"^(Args|Attributes|Returns|Yields|Raises):\n", inspect.getdoc(thing) or "", flags=re.M)
+        heading = r"^(Args|Attributes|Returns|Yields|Raises):\n"
+        text, *parts = re.split(heading, inspect.getdoc(thing) or "", flags=re.MULTILINE)
         sections = {title: textwrap.dedent(body) for title, body in zip(parts[::2], parts[1::2], strict=True)}
         return cls([" ".join(part.split()) for part in text.split("\n\n") if part.strip()], sections)
 

@@ -41,8 +41,8 @@ COMMON: Final = {
     "cluster": "The host's cluster, from `clusters_in`. It has all members, also if your Nornir object is filtered.",
     "dry_run": "True: change nothing, and report what would change. None: as Nornir is configured.",
 }
-FILES: Final = "files on the host"
-LIST: Final = "the member list"
+FILES: Final = "writes files on the host"
+LIST: Final = "changes the member list"
 RESTART: Final = "restarts the member"
 CHANGES: Final = {
     "add_learner": LIST,
@@ -51,20 +51,20 @@ CHANGES: Final = {
     "await_version": "",
     "clear_member": "stops the member, and renames or deletes its data",
     "container_log": "",
-    "disarm_corrupt_alarm": "an alarm of etcd",
-    "enable_downgrade": "the versions of the cluster and of its storage",
+    "disarm_corrupt_alarm": "disarms an alarm",
+    "enable_downgrade": "lowers the versions of the cluster and of its storage",
     "etcd_alarms": "",
     "etcd_get": "",
     "etcd_health": "",
     "etcd_members": "",
     "etcd_status": "",
-    "issue_apiserver": "files on the controller",
-    "issue_certificate": "files on the controller",
-    "move_leader": "the leader",
+    "issue_apiserver": "writes files on the controller",
+    "issue_certificate": "writes files on the controller",
+    "move_leader": "changes the leader",
     "place_apiserver_files": FILES,
     "place_files": FILES,
     "promote_member": LIST,
-    "pull_image": "images or programs on the host",
+    "pull_image": "adds an image or programs to the host",
     "remove_member": LIST,
     "replace_etcd_servers": "restarts the API server",
     "roll_back_member": RESTART,
@@ -123,10 +123,12 @@ def page() -> str:
     covering(tasks.__all__, CHANGES)
     simple = [name for name in tasks.__all__ if "cluster" not in inspect.signature(getattr(tasks, name)).parameters]
     low_level = [name for name in tasks.__all__ if name not in simple]
-    rows = [(f"[`{name}`](#{name})", CHANGES[name] or "nothing", _dry_run(name)) for name in (*simple, *low_level)]
+    rows = [
+        (f"[`{name}`](#{name})", CHANGES[name] or "changes nothing", _dry_run(name)) for name in (*simple, *low_level)
+    ]
     return blocks(
         INTRODUCTION,
-        table(["task", "what it changes", "in a dry run, it"], rows),
+        table(["task", "effect", "in a dry run, it"], rows),
         "These arguments mean the same for all tasks that have them:",
         table(["argument", "meaning"], [(code(name), text) for name, text in COMMON.items()]),
         "## Tasks for any selection of hosts",

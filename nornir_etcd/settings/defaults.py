@@ -103,7 +103,8 @@ class Settings(BaseModel):
     etcd_unit_path: NodePath = "/etc/systemd/system/etcd.service"
     """Unit file on the host, if etcd runs as a service."""
     etcd_user: Name = "{{ 'etcd' if etcd_preset == 'cfssl' else 'root' }}"
-    """User that runs the service and owns its data and keys. It is created if it does not exist."""
+    """User that runs the service and owns its data and keys. It is created if it does not exist. In an adopted
+    cluster, the default is root."""
     etcd_programs: ControllerPath | None = None
     """For a service: a folder or release archive with the programs etcd, etcdctl and etcdutl. Default: they are taken
     from etcd_image."""

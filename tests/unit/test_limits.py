@@ -1,4 +1,4 @@
-"""What exceeds a limit of docs/limits.md is one line and the exit code 2, under caps on memory and processor time."""
+"""What exceeds a limit is one line and the exit code 2, under caps on memory and processor time."""
 
 from __future__ import annotations
 
@@ -9,19 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from nornir_etcd import textfile
-from nornir_etcd.ansible import ask, playbook
-from nornir_etcd.backups import containers, files, snapshot, stream
-from nornir_etcd.images import archive, blob
-from nornir_etcd.notation import quantities
-from nornir_etcd.report import document, saved
 from nornir_etcd.run import groups
 from nornir_etcd.run.nornir_config import load_workspace
-from nornir_etcd.settings import inline
-from nornir_etcd.ssh import known_hosts
-from nornir_etcd.texts import pod, yaml_limits
+from nornir_etcd.texts import yaml_limits
 from tests.unit.backups.test_snapshot import claiming, zeros, zstd
-from tests.unit.program import ROOT, Done, run
+from tests.unit.program import Done, run
 
 MIB = 2**20
 CAPPED = """
@@ -212,38 +204,3 @@ def test_what_is_just_within_the_limits_is_loaded(tmp_path: Path) -> None:
     host = load_workspace(tmp_path).inventory.hosts["node-1"]
     assert len(host.extended_groups()) == groups.MAX_CHAIN
     assert json.dumps(host["data"]).count("{") == yaml_limits.MAX_DEPTH - 2
-
-
-STATED = {
-    "configuration, inventory": (f"{textfile.MAX_BYTES // MIB} MiB", f"{files.SMALL // MIB} MiB"),
-    "`known_hosts`": (f"{known_hosts.MAX_BYTES // MIB} MiB",),
-    "a saved report": (f"{saved.MAX_BYTES // MIB} MiB",),
-    "a YAML file": (f"{yaml_limits.MAX_VALUES:,} values", f"{yaml_limits.MAX_CHARACTERS:,} characters"),
-    "the manifest of a static Pod": (f"{pod.SIZE_LIMIT // 1024} KiB",),
-    "YAML in a variable": (f"{inline.MAX_LENGTH:,} characters",),
-    "a number": (f"{quantities.MAX_LENGTH} characters",),
-    "lists and mappings in a YAML": (
-        f"{yaml_limits.MAX_DEPTH} levels",
-        f"{document.MAX_DEPTH} levels",
-        f"{ask.DEEPEST} levels",
-    ),
-    "lists and mappings in a variable": (f"{inline.MAX_DEPTH} levels",),
-    "groups, of which": (f"of {groups.MAX_CHAIN},",),
-    "groups from which": (f"{groups.MAX_PATHS:,}",),
-    "`import_playbook`": (f"{playbook.MAX_IMPORTS} levels",),
-    "a packed database": (f"{snapshot.MOST_BYTES // stream.GIB} GiB",),
-    "what is unpacked": (f"{stream.USABLE_PERCENT} %",),
-    "other files": (f"{snapshot.MOST_OTHER_BYTES // stream.GIB} GiB",),
-    "files in a folder": (f"{containers.MOST_FILES:,}",),
-    "all headers": (f"{containers.MOST_TAR_HEADERS // MIB} MiB",),
-    "layers": (f"{snapshot.MOST_LAYERS}",),
-    "an archive of images": (f"{blob.MEMBERS:,} files", f"{archive.LIMIT // MIB} MiB", f"{archive.DEPTH} levels"),
-}
-"""How a row of the page begins, and the limits of the code that it has to state."""
-
-
-def test_the_page_states_the_limits_of_the_code() -> None:
-    rows = (ROOT / "docs/limits.md").read_text(encoding="utf-8").splitlines()
-    for start, limits in STATED.items():
-        (row,) = (row for row in rows if row.startswith(f"| {start}"))
-        assert all(f" {limit}" in row.split("|")[2] for limit in limits), row

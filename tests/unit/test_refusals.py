@@ -18,7 +18,7 @@ from nornir_etcd.report.parts import combined
 from nornir_etcd.report.refusal import refusal_fields
 
 PACKAGE = Path(nornir_etcd.__file__).parent
-PAGE = Path(__file__).parents[2] / "docs" / "refusals.md"
+PAGE = Path(__file__).parents[2] / "docs" / "reference" / "refusals.md"
 TAKING_A_CODE = r"Refusal|Refusal\.of|Refusal\.all_of|Danger|_refuse|.*\.refusal"
 LOST = Refusal("quorum.lost", "node-1", "not stopped", "2 voters", "1", "see `nornir-etcd verify`")
 
@@ -39,8 +39,8 @@ def refused(*refusals: Refusal) -> ClusterReport:
 
 
 def test_the_page_lists_exactly_the_codes_of_the_source() -> None:
-    rows = "\n".join(line for line in PAGE.read_text().splitlines() if line.startswith("|"))
-    assert sorted(re.findall(r"`([a-z]+\.[a-z0-9_]+)`", rows)) == sorted(codes_in_source())
+    listed = re.findall(r"^\| `([^`]+)` \| \S", PAGE.read_text(encoding="utf-8"), re.MULTILINE)
+    assert sorted(listed) == sorted(codes_in_source()), "correct CODES in docs/generator/refusals.py"
 
 
 def test_each_danger_has_a_code_of_its_own() -> None:

@@ -384,21 +384,6 @@ def test_a_report_of_a_healthy_cluster_makes_none_fire_but_for_its_age(tmp_path:
 # the page
 
 
-def table() -> str:
-    """The alerts as the page has them."""
-    rows = ["| alert | severity | after | what is wrong |", "|---|---|---|---|"]
-    rows += [
-        f"| `{rule['alert']}` | {rule['labels']['severity']} | {rule.get('for', 'at once')} "
-        f"| {rule['annotations']['summary']} |"
-        for rule in rules()
-    ]
-    return "\n".join(rows)
-
-
-def test_the_page_has_the_alerts_as_the_rules_have_them() -> None:
-    assert table() in PAGE.read_text(encoding="utf-8"), f"put this into {PAGE.name}:\n{table()}"
-
-
 def test_the_page_names_files_that_there_are() -> None:
     text = PAGE.read_text(encoding="utf-8")
     for path in sorted(path for path in SCHEDULE.rglob("*") if path.is_file()):

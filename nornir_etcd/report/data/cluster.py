@@ -93,9 +93,7 @@ class ClusterData(Part):
     ] = None
     usage: Annotated[UsageReport | None, Field(description="What fills the database; null if not counted")] = None
     error: Annotated[str, Field(description="Why the run of this cluster ended early; empty if it did not")] = ""
-    omitted_ok: Annotated[
-        int, Field(description="Number of findings that are ok and left out, in the report of a large fleet")
-    ] = 0
+    omitted_ok: Annotated[int, Field(description="Findings that are ok, and only in the cluster's own report")] = 0
 
     @property
     def stopped(self) -> bool:

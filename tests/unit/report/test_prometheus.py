@@ -26,7 +26,6 @@ from nornir_etcd.report.model import (
 )
 from nornir_etcd.report.prometheus import to_prometheus
 from tests.effort import examples
-from tests.unit.program import ROOT
 from tests.unit.report import samples
 from tests.unit.tools import need
 
@@ -35,7 +34,6 @@ if TYPE_CHECKING:
 
 Samples = dict[tuple[str, frozenset[tuple[str, str]]], float]
 
-PAGE = ROOT / "docs" / "schedule.md"
 EVERY = pytest.mark.parametrize("sample", samples.SAMPLES.values(), ids=samples.SAMPLES)
 WAIVER = Waiver(reason="known", until=date(2027, 1, 1))
 NOT_AFTER = datetime(2027, 11, 22, 13, 0, 0, tzinfo=timezone.utc)
@@ -416,16 +414,3 @@ def _is_of(place: tuple[str, frozenset[tuple[str, str]]], made: ClusterReport, n
 @given(REPORTS)
 def test_promtool_accepts_every_report(report: Report) -> None:
     assert promtool(to_prometheus(report)) == (0, "")
-
-
-def table() -> str:
-    """The metrics as the page on schedules has them."""
-    rows = []
-    for family in text_string_to_metric_families(to_prometheus(samples.report("verify", full()))):
-        labels = ", ".join(f"`{label}`" for label in family.samples[0].labels if label != "cluster")
-        rows.append(f"| `{family.name}` | {labels} | {family.documentation} |")
-    return "\n".join(rows)
-
-
-def test_the_page_has_every_metric() -> None:
-    assert f"\n{table()}\n" in PAGE.read_text(encoding="utf-8"), f"put this into {PAGE.name}:\n{table()}"
