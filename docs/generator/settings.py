@@ -101,7 +101,7 @@ TYPES: Final[dict[object, str]] = {
 
 OTHER_VARIABLES: Final = {
     "site": "The site of a cluster, from its first host. With `--dask`, the cluster runs on a worker that has the "
-    "resource `site-NAME`. See [workers](../how-to/workers.md).",
+    "resource `site-NAME`. Of NetBox's record of a site, its `slug` counts. See [workers](../how-to/workers.md).",
     "inventory_hostname": "The name of the host, as in Ansible. It is set for you, for use in other values.",
     WORKSPACE: "The folder of the workspace. `load_workspace` sets it in the inventory's defaults.",
     **{name: f"The earlier name of `{today}`. It still works." for name, today in VARIABLES.items()},

@@ -50,7 +50,7 @@ def test_a_command_has_exactly_the_options_of_its_help(name: str) -> None:
     own, _, shared = sections("commands")[name].partition("[Shared options]")
     listed = re.findall(r"^\| (?:`-\w`, )?`(--[\w-]+)", own, re.MULTILINE) + re.findall(r"`(--[\w-]+)`", shared)
     assert sorted(listed) == sorted(shown - {"--install-completion", "--show-completion"})
-    described = page("commands").partition("## Shared options")[2].partition("## Options without")[0]
+    described = page("commands").partition("## Shared options")[2].partition("## Options without a command")[0]
     assert all(f"`{flag}" in described for flag in re.findall(r"`(--[\w-]+)`", shared))
 
 
