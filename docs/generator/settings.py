@@ -38,7 +38,7 @@ that is marked with † must have the same value on all members of a cluster.
 HOURLY: Final = Settings.model_fields["etcd_backup_keep_hourly"].default
 RETENTION: Final = f"""
 **These four variables delete backups, and they do so by default.** Each new backup deletes those of its cluster that no
-rule keeps: in `backup create` and `nightly`, and when `upgrade` or `maintain` saves one. `backup prune` deletes them
+rule keeps: in `backup create` and `nightly`, and when another command saves one. `backup prune` deletes them
 without saving one, and `backup prune --dry-run` lists them.
 
 - A backup stays if at least one of the four rules keeps it.

@@ -60,7 +60,7 @@ def up(  # noqa: PLR0913, PLR0917 - one parameter for each option
     name: NameOption = "lab",
     hosts: Annotated[int, typer.Option(help="Number of hosts.")] = 3,
     delay: Annotated[
-        str, typer.Option(help="Seconds until a kubelet reacts to a changed manifest. A real one takes 7-17.")
+        str, typer.Option(help="Seconds until a kubelet reacts to a changed manifest. A range such as 7-17 varies it.")
     ] = "0.2",
     preload: Annotated[bool, typer.Option("--preload", help="Pull all etcd images on all hosts.")] = False,
     docker: Annotated[

@@ -40,7 +40,7 @@ class Lab:
     Args:
         name: up to 30 of a-z, 0-9 and hyphen; several labs may be up at once.
         hosts: number of hosts: node-1, node-2 and so on.
-        delay: seconds until a kubelet acts on a changed manifest, or a range of them; a real kubelet takes 7-17.
+        delay: seconds until a kubelet acts on a changed manifest, or a range of them, such as 7-17.
         preload: pull every etcd image on every host.
         docker: number of hosts with Docker, counted from the last; the others have containerd.
         systemd: run systemd as PID 1 of the hosts, with their services as its units.

@@ -148,5 +148,6 @@ def test_the_start_page_alone_leads_to_a_running_cluster(
         monkeypatch.setenv("SSL_CERT_FILE", str(server.ca))
         monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
         pages.play(deploy, directory, {"hosts trust": "hosts trust --yes"})
-    assert systemd_lab.run("node-1", f"{ETCDCTL} member list").stdout.count("started") == 3
+    etcdctl = ETCDCTL.replace("/pki/", "/pki/etcd/")
+    assert systemd_lab.run("node-1", f"{etcdctl} member list").stdout.count("started") == 3
     assert systemd_lab.run("node-1", "systemctl is-active etcd").stdout == "active\n"

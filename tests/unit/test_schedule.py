@@ -30,7 +30,7 @@ CRONTAB = SCHEDULE / "cron" / "nornir-etcd-verify"
 CRONJOB = SCHEDULE / "kubernetes" / "cronjob.yaml"
 RULES = SCHEDULE / "rules" / "etcd.rules.yaml"
 RULE_TESTS = SCHEDULE / "rules" / "etcd.rules.test.yaml"
-PAGE = ROOT / "docs" / "schedule.md"
+PAGES = (ROOT / "docs" / "how-to" / "schedule.md", ROOT / "docs" / "how-to" / "monitor.md")
 
 INSTALLED = "/opt/nornir-etcd/bin/nornir-etcd"
 WORKSPACE = "/var/lib/nornir-etcd"
@@ -384,8 +384,8 @@ def test_a_report_of_a_healthy_cluster_makes_none_fire_but_for_its_age(tmp_path:
 # the page
 
 
-def test_the_page_names_files_that_there_are() -> None:
-    text = PAGE.read_text(encoding="utf-8")
+def test_the_pages_name_files_that_there_are() -> None:
+    text = "\n".join(page.read_text(encoding="utf-8") for page in PAGES)
     for path in sorted(path for path in SCHEDULE.rglob("*") if path.is_file()):
         assert str(path.relative_to(ROOT)) in text
     commands = (("verify",), ("init",), ("backup", "check"), ("restore",), ("nightly",))

@@ -50,5 +50,6 @@ def test_its_pod_has_the_same_permissions_as_that_of_the_verification() -> None:
 
 
 def test_the_page_names_the_files() -> None:
-    text = (SCHEDULE.parent / "docs" / "schedule.md").read_text(encoding="utf-8")
+    pages = (SCHEDULE.parent / "docs" / "how-to" / name for name in ("schedule.md", "monitor.md"))
+    text = "\n".join(page.read_text(encoding="utf-8") for page in pages)
     assert all(f"`{path.relative_to(SCHEDULE.parent)}`" in text for path in (BACKUP_CRONTAB, BACKUP_JOB))
