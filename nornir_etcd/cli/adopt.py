@@ -40,7 +40,7 @@ def adopt(
         list[str] | None, typer.Argument(metavar="[USER@]HOST...", help="A host of the cluster. One is enough.")
     ] = None,
     directory: Annotated[
-        Path, typer.Option(metavar="DIR", help="Workspace directory, new or empty. It names the cluster.")
+        Path, typer.Option(metavar="DIR", help="Workspace directory, new or empty. The cluster gets its name.")
     ] = DIRECTORY,
     from_ansible: Annotated[
         list[Path] | None,
@@ -62,12 +62,12 @@ def adopt(
         bool, typer.Option("--yes", help="Trust new SSH host keys, and add new members, without asking.")
     ] = False,
 ) -> None:
-    """Create a workspace for an etcd cluster that already runs.
+    """Create a workspace for a cluster that already runs.
 
-    Recognises clusters of kubeadm, kubespray, the Ansible role etcd, nornir-etcd, and units of systemd. Reads one host,
-    finds the others in etcd's member list, and changes nothing on them.
+    Recognises clusters built by kubeadm, kubespray, the Ansible role etcd or nornir-etcd, and etcd as a systemd
+    service. Reads one host, finds the others in etcd's member list, and changes nothing on them.
 
-    In an existing workspace, adds the members that others have added since, for example with 'kubeadm join'.
+    In an existing workspace, adds members that have joined since then, for example with 'kubeadm join'.
     """
     from nornir_etcd.adoption.adopt import adopt as run
     from nornir_etcd.adoption.adopt import connections, discard_stages

@@ -108,7 +108,7 @@ def prune(
     settings: SettingsOption = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only show what would be removed.")] = False,
 ) -> None:
-    """Remove backups that are older than etcd_backup_keep_* says, and what interrupted backups left."""
+    """Remove old backups. The settings etcd_backup_keep_* decide which. Also removes incomplete backups."""
     from nornir_etcd.backups.upkeep import prune_store
 
     stores = _inventory(config, settings).stores

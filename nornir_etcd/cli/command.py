@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 import typer
 
 from nornir_etcd.cli import prompts
+from nornir_etcd.cli.help import CommandWithHelp, GroupWithHelp
 from nornir_etcd.cli.interrupt import CONTINUES, UNCHANGED, on_interrupt
 from nornir_etcd.cli.lockfile import LockHeld, locked
 from nornir_etcd.cli.options import (
@@ -69,9 +70,9 @@ def commands(help_text: str, runbooks: Mapping[str, Callable[..., Report]]) -> t
         help_text: shown by --help.
         runbooks: by subcommand.
     """
-    app = typer.Typer(help=help_text, no_args_is_help=True, rich_markup_mode=None)
+    app = typer.Typer(cls=GroupWithHelp, help=help_text, no_args_is_help=True, rich_markup_mode=None)
     for name, runbook in runbooks.items():
-        app.command(name)(command(runbook))
+        app.command(name, cls=CommandWithHelp)(command(runbook))
     return app
 
 
@@ -147,7 +148,7 @@ def run_as_script(runbook: Callable[..., Report]) -> None:
     """Do the work of `nornir_etcd.cli.script`."""
     app = typer.Typer(add_completion=False, pretty_exceptions_enable=False, rich_markup_mode=None)
     with prompts.errors_reported():
-        app.command(context_settings=SETTINGS)(command(runbook))
+        app.command(cls=CommandWithHelp, context_settings=SETTINGS)(command(runbook))
     rarely_collect_garbage()
     run_app(app)
 

@@ -36,12 +36,12 @@ REFUSED = 3
 UNREACHED = 4
 """Exit code: a host was unreachable."""
 
-app = typer.Typer(help="Prepare hosts.", no_args_is_help=True, rich_markup_mode=None)
+app = typer.Typer(help="Trust the SSH keys of the hosts.", no_args_is_help=True, rich_markup_mode=None)
 
 
 @app.callback()
 def _hosts() -> None:
-    """Prepare hosts."""
+    """Trust the SSH keys of the hosts."""
 
 
 @app.command()
@@ -52,10 +52,10 @@ def trust(
     ] = None,
     yes: Annotated[bool, typer.Option("--yes", help="Add new keys without asking.")] = False,
 ) -> None:
-    """Fetch the SSH host keys, show their fingerprints and add new keys to known_hosts.
+    """Fetch the SSH host keys and add new ones to known_hosts.
 
-    Before you confirm, compare the fingerprints with the output of `ssh-keygen -lf` for /etc/ssh/ssh_host_*_key.pub on
-    each host.
+    Shows their fingerprints first. Before you confirm, compare them with the output of `ssh-keygen -lf` for
+    /etc/ssh/ssh_host_*_key.pub on each host.
     """
     with errors_reported():
         raise SystemExit(_trust(config, items_in(*hosts or ()), confirmed=yes))

@@ -45,7 +45,7 @@ def list_(
     settings: SettingsOption = None,
     form: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
-    """List the images that the inventory needs, and the hosts that need them."""
+    """List the images that the hosts need."""
     with prompts.errors_reported():
         expected = _needed(read_inventory(config, settings)[1])
     if form == "json":
@@ -73,7 +73,7 @@ def push(
     ] = "",
     plain_http: Annotated[bool, typer.Option("--plain-http", help="Connect to the registry without TLS.")] = False,
 ) -> None:
-    """Push the images that the inventory needs from archives to its registry."""
+    """Push the images that the hosts need from archives to the registry."""
     with prompts.errors_reported():
         problems = ["--ca: cannot be used with --plain-http"] if ca and plain_http else []
         if password_env and not (user and os.environ.get(password_env)):
@@ -99,7 +99,7 @@ def load(
         bool, typer.Option("-K", "--ask-sudo-password", help="Ask for the sudo password of the hosts.")
     ] = False,
 ) -> None:
-    """Load images from archives into the container runtime of the hosts, over SSH. Resumes interrupted transfers."""
+    """Load images from archives onto the hosts, over SSH. Needs no registry, and resumes interrupted transfers."""
     from nornir_etcd.run.mistakes import check_access
 
     with prompts.errors_reported():

@@ -6,17 +6,17 @@ import os
 import shlex
 import sys
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 import typer
-from typer.core import TyperGroup
 from typer.main import get_command, get_group
 
 from nornir_etcd import runbooks
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.command import SETTINGS, command, commands, group, rarely_collect_garbage, run_app
+from nornir_etcd.cli.help import COMMAND_GROUPS, MORE, CommandWithHelp, GroupWithHelp
 from nornir_etcd.cli.interrupt import held
 from nornir_etcd.context.spelling import spelled_as_options
 from nornir_etcd.exceptions import InventoryError
@@ -29,8 +29,12 @@ COMPLETED = "_NORNIR_ETCD_COMPLETES"
 """The shell's completion sets this variable. The arguments are then the words up to the cursor."""
 
 
-class _Commands(TyperGroup):
+class _Commands(GroupWithHelp):
     """Loads the commands with their own module when one is called, listed or completed, and `lab` only when called."""
+
+    def command_groups(self, names: Sequence[str]) -> Mapping[str, Sequence[str]]:
+        grouped = {name for group in COMMAND_GROUPS.values() for name in group}
+        return {**COMMAND_GROUPS, MORE: sorted(set(names) - grouped)}
 
     def list_commands(self, ctx: Any) -> list[str]:
         self._load()
@@ -59,6 +63,7 @@ app = typer.Typer(
     name="nornir-etcd",
     cls=_Commands,
     help="Deploy, verify and operate the etcd of a Kubernetes control plane.",
+    epilog="Run 'nornir-etcd COMMAND --help' for the details and options of a command.",
     no_args_is_help=True,
     add_completion=False,
     pretty_exceptions_enable=False,
@@ -75,7 +80,7 @@ def _program(
         bool, typer.Option("--install-completion", help="Install completion for this shell: bash, zsh or fish.")
     ] = False,
     show_completion: Annotated[
-        bool, typer.Option("--show-completion", help="Print the script that completes in this shell.")
+        bool, typer.Option("--show-completion", help="Print the completion script for this shell.")
     ] = False,
 ) -> None:
     if version:
@@ -102,7 +107,7 @@ def _subcommands(group_name: str) -> dict[str, Callable[..., Report]]:
 
 for name, runbook in catalogue.commands().items():
     if name.partition("_")[0] not in {"backup", "certs", "members"}:
-        app.command(name.replace("_", "-"))(command(runbook))
+        app.command(name.replace("_", "-"), cls=CommandWithHelp)(command(runbook))
 app.add_typer(group(runbooks.certs, _subcommands("certs")), name="certs")
 app.add_typer(commands("Show and change the members of the clusters.", _subcommands("members")), name="members")
 
@@ -126,20 +131,19 @@ def init(
         bool,
         typer.Option(
             "--to-verify",
-            help="Copy what verify needs from the current workspace, without the keys of CA and members.",
+            help="Copy only what verify needs from the current workspace. Leaves out the CA's and the members' keys.",
         ),
     ] = False,
     config: Annotated[
         Path, typer.Option(metavar="FILE", help="Nornir configuration file to copy. Requires --to-verify.")
     ] = Path("config.yaml"),
-    yes: Annotated[
-        bool, typer.Option("--yes", help="Add what is new to an existing workspace without asking.")
-    ] = False,
+    yes: Annotated[bool, typer.Option("--yes", help="Update an existing workspace without asking.")] = False,
 ) -> None:
-    """Create a workspace with configuration, inventory, runbooks and templates.
+    """Create a workspace for a new cluster.
 
-    In an existing workspace, offer files that are new or have a new version. Files that you have changed stay as they
-    are.
+    A workspace is a folder with the configuration, the inventory, runbooks and templates. Run the other commands in it.
+
+    In an existing workspace, offers the files that are new or updated in this version. Keeps files that you changed.
     """
     from nornir_etcd.workspace import is_workspace, lay_out
 
@@ -218,7 +222,7 @@ def _of_ansible(inventories: list[Path], playbook: Path | None, group: str) -> t
 def checks(
     form: Annotated[Literal["table", "markdown", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
-    """List all checks with their severity, settings and defaults."""
+    """List the checks of verify, with severities and settings."""
     from nornir_etcd.report.catalogue import FORMS
     from nornir_etcd.run.checks_list import catalogue
 

@@ -64,11 +64,11 @@ class CommonOptions(NamedTuple):
     ask_sudo_password: Annotated[bool, Option("Ask for the sudo password.", name="-K")] = False
     ask_ca_passphrase: Annotated[bool, Option("Ask for the passphrase of the CA private key.")] = False
     exit_style: Annotated[ExitStyle, Option("Exit codes. nagios: 0 ok, 1 warning, 2 critical, 3 unknown.")] = "default"
-    quiet: Annotated[bool, Option("Print nothing if there is nothing to report.")] = False
+    quiet: Annotated[bool, Option("Print nothing unless there is a problem or a change.")] = False
     only_changes: Annotated[
         Path | None,
         Option(
-            "Print only changes, and problems that are not as in the last report, which this file keeps.",
+            "Print only what has changed since the last run. FILE keeps the last report.",
             "FILE",
         ),
     ] = None

@@ -7,6 +7,7 @@ from typing import Any, get_args
 
 import typer
 
+from nornir_etcd.cli.help import option_group
 from nornir_etcd.cli.options import CommonOptions
 from nornir_etcd.earlier_names import OPTIONS as EARLIER
 from nornir_etcd.exceptions import InventoryError
@@ -114,6 +115,7 @@ def _typer_option(parameter: Parameter, *, hidden: bool = False) -> Parameter:
         help=text,
         min=0 if option.value == "N" else None,
         hidden=hidden,
+        rich_help_panel=option_group(parameter.name),
     )
     return parameter.replace(kind=Parameter.KEYWORD_ONLY, default=typer_option, annotation=kind)
 

@@ -42,7 +42,7 @@ def diff(
     after: Annotated[Path, typer.Argument(readable=False, help="Later report.")],
     form: Annotated[Literal["text", "json"], typer.Option("--format", help="Output format.")] = "text",
 ) -> None:
-    """Compare two reports and show what got better or worse. The exit code is 1 if anything got worse."""
+    """Show what got better or worse between two reports. The exit code is 1 if anything got worse."""
     from nornir_etcd.report.diff import differences, differences_to_json, got_worse, to_text
 
     with _errors_reported(before, after):

@@ -6,6 +6,7 @@ from typing import Annotated
 
 import typer
 
+from nornir_etcd.cli.help import WITHOUT_INVENTORY, CommandWithHelp
 from nornir_etcd.cli.options import CommonOptions, ConfigOption, SettingsOption, check_command_options, split_pairs
 from nornir_etcd.cli.prompts import errors_reported, say
 from nornir_etcd.context.spelling import spelled_as_options
@@ -15,24 +16,24 @@ app = typer.Typer(add_completion=False, rich_markup_mode=None)
 
 
 def _file(text: str) -> object:
-    return typer.Option(metavar="FILE", help=f"{text} Requires --endpoints.")
+    return typer.Option(metavar="FILE", help=f"{text} Requires --endpoints.", rich_help_panel=WITHOUT_INVENTORY)
 
 
-@app.command("safe-to-stop")
+@app.command("safe-to-stop", cls=CommandWithHelp)
 def safe_to_stop(
-    host: Annotated[str, typer.Argument(metavar="HOST", help="Inventory name or address of a host, or its member.")],
+    host: Annotated[str, typer.Argument(metavar="HOST", help="A host's name or address, or the name of its member.")],
     *,
     hold: Annotated[
         str | None,
-        typer.Option(metavar="TIME", help="If the answer is yes, keep the right for this time, such as 30m."),
+        typer.Option(metavar="TIME", help="If it is safe, reserve the stop for this long, such as 30m."),
     ] = None,
-    release: Annotated[bool, typer.Option("--release", help="Give the hold for this host back.")] = False,
+    release: Annotated[bool, typer.Option("--release", help="End the hold for this host.")] = False,
     owner: Annotated[
-        str | None, typer.Option(metavar="NAME", help="Who has the hold. Default: user@hostname of this machine.")
+        str | None, typer.Option(metavar="NAME", help="Owner of the hold. Default: user@hostname of this machine.")
     ] = None,
     config: ConfigOption = Path("config.yaml"),
     settings: SettingsOption = None,
-    no_ssh: Annotated[bool, typer.Option("--no-ssh", help="Ask only the members, and read no host.")] = False,
+    no_ssh: Annotated[bool, typer.Option("--no-ssh", help="Check etcd only, without connecting to the hosts.")] = False,
     accept_unknown: Annotated[
         bool,
         typer.Option("--accept-unknown", help="Accept that an API server, another etcd or a link cannot be checked."),
@@ -40,7 +41,9 @@ def safe_to_stop(
     endpoints: Annotated[
         list[str] | None,
         typer.Option(
-            metavar="ADDRESS,...", help="Ask all members at these addresses, without inventory or SSH. Repeatable."
+            metavar="ADDRESS,...",
+            help="Ask all members at these addresses, without inventory or SSH. Repeatable.",
+            rich_help_panel=WITHOUT_INVENTORY,
         ),
     ] = None,
     cacert: Annotated[Path | None, _file("CA certificate of etcd.")] = None,
@@ -50,12 +53,13 @@ def safe_to_stop(
         bool, typer.Option("-K", "--ask-sudo-password", help="Ask for the sudo password.")
     ] = False,
 ) -> None:
-    """Check whether quorum and API stay if a host stops.
+    """Check whether a host can stop without an outage.
 
-    This covers every etcd on its machine, and whether its member starts again at boot.
+    Checks that every etcd cluster on the host keeps its quorum, that the Kubernetes API stays available, and that the
+    member starts again at boot.
 
-    Prints one line. Exit code 0: yes. 1: no. 2: wrong usage. 4: not known. With --hold, nobody else gets a yes for
-    another host, and deploy, upgrade and members stop no member, until the hold expires or is released.
+    Prints one line. Exit code 0: safe. 1: not safe. 2: wrong usage. 4: unknown. Until a hold (--hold) expires or is
+    released, no other host is reported as safe, and deploy, upgrade and members do not stop a member.
     """
     from nornir_etcd.run import safe_to_stop as question
     from nornir_etcd.workspace import working_in

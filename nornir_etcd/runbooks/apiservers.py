@@ -42,10 +42,10 @@ def apiservers(
     results: Results = None,
     events: EventListener = None,
 ) -> "Command":
-    """Give the API servers all members as endpoints.
+    """Point the Kubernetes API servers at all etcd members.
 
     They then keep answering while a member restarts. Each API server on the members' hosts gets its own host's member
-    first, then the others. They restart one at a time, the next only when the last is ready. One that does not start
+    first, then the others. They restart one at a time, each after the previous one is ready. One that does not start
     gets its previous manifest back. To continue an interrupted run, run the same command again.
     """
     from nornir_etcd.checks.deployment import apiserver

@@ -85,7 +85,7 @@ AcceptNoMargin = Annotated[bool, Option("Allow steps during which one more failu
 Confirm = Annotated[
     str | Callable[[str], str] | None,
     Option(
-        "Confirm with the cluster's name instead of typing it.",
+        "Confirm with the cluster's name, so that there is no prompt.",
         "CLUSTER",
         kind=str | None,
         python="The cluster's name as confirmation, or a function that gets a question and returns the name.",
@@ -109,9 +109,9 @@ Results = Annotated[
         "returned then keeps only what is wrong and what was done.",
     ),
 ]
-Canary = Annotated[int, Option("Change this many clusters first, and the others only if these are well.", "N")]
-Batch = Annotated[int, Option("Change this many clusters together, and the next ones when all have ended.", "N")]
-MaxFailures = Annotated[int, Option("Go on until more than this many clusters have failed or are not well.", "N")]
+Canary = Annotated[int, Option("Change this many clusters first, and the others only if these have no problems.", "N")]
+Batch = Annotated[int, Option("Change this many clusters at a time, and wait for all before the next batch.", "N")]
+MaxFailures = Annotated[int, Option("Stop when more than this many clusters have failed or have problems.", "N")]
 Ssh = Annotated[
     bool,
     Option(

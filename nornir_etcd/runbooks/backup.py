@@ -29,18 +29,18 @@ def backup(
     dry_run: DryRun = None,
     ssh: Ssh = True,
     accept_new_line: Annotated[
-        bool, Option("Accept that the cluster does not continue its earlier backups. They then expire as usual.")
+        bool, Option("Accept that the cluster's data does not continue its earlier backups. They then expire as usual.")
     ] = False,
     executor: OnExecutor = None,
     results: Results = None,
     events: EventListener = None,
 ) -> "Command":
-    """Save a backup of each cluster in its store (etcd_backup_store). Changes nothing on the hosts.
+    """Save a backup of each cluster. Changes nothing on the hosts.
 
-    A follower sends its database, which goes to the store as it arrives. Works with every cluster that has a quorum,
-    also if another tool manages it. An encrypted backup (etcd_backup_recipients) also has what a new machine needs: CAs
-    with their keys, manifests and the API servers' encryption configuration. Afterwards, old backups are removed
-    (etcd_backup_keep_...).
+    Streams a follower's database to the store (etcd_backup_store). Works with every cluster that has a quorum, even if
+    another tool manages it. An encrypted backup (etcd_backup_recipients) also has what a new machine needs: CAs with
+    their keys, manifests and the API servers' encryption configuration. Afterwards, old backups are removed
+    (etcd_backup_keep_*).
     """
     from nornir_etcd.plan.data.backup import BackupOptions, plan_backup
     from nornir_etcd.plan.planner import Planner

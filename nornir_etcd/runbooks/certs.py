@@ -35,7 +35,12 @@ def certs(
     results: Results = None,
     events: EventListener = None,
 ) -> "Command":
-    """Issue missing and expiring certificates and install them on the hosts. No member is restarted."""
+    """Issue, show and renew certificates, or replace the CA.
+
+    Without a subcommand, issues the certificates that are missing or whose names have changed, and installs them on the
+    hosts. It also replaces those that are due, but for expired or expiring certificates use `certs renew`. No member is
+    restarted.
+    """
     from nornir_etcd.checks.certificates import authorities, served
     from nornir_etcd.phases.other_tools import backups_of_others
     from nornir_etcd.plan import guards

@@ -1,4 +1,4 @@
-"""`certs renew`: renew certificates early."""
+"""`certs renew`: renew certificates that have expired or expire soon."""
 
 from typing import TYPE_CHECKING, Annotated, cast
 
@@ -32,12 +32,12 @@ def certs_renew(
     within: Annotated[
         int | str | None,
         Option(
-            "Renew what expires within this time, such as 30 or 4w. Defaults to etcd_renew_days.",
+            "Renew what expires within this time, such as 30 (days) or 4w. Defaults to etcd_renew_days.",
             "DAYS",
             kind=str | None,
         ),
     ] = None,
-    force: Annotated[bool, Option("Renew certificates that are not due.")] = False,
+    force: Annotated[bool, Option("Also renew certificates that are not due.")] = False,
     canary: Canary = 0,
     batch: Batch = 0,
     max_failures: MaxFailures = 0,
@@ -45,10 +45,11 @@ def certs_renew(
     results: Results = None,
     events: EventListener = None,
 ) -> "Command":
-    """Renew certificates early and check that each port serves the new one. No member is restarted.
+    """Renew certificates that have expired or expire soon.
 
-    etcd reads its certificate at every TLS handshake (https://etcd.io/docs/v3.5/op-guide/security/), so a member serves
-    the new one at once. If the cluster is running, certificates are replaced one member at a time.
+    Checks that each port serves the new certificate. No member is restarted: etcd reads its certificate at every TLS
+    handshake (https://etcd.io/docs/v3.5/op-guide/security/). If the cluster is running, certificates are replaced one
+    member at a time.
     """
     from nornir_etcd.checks.certificates import authorities, served
     from nornir_etcd.phases.other_tools import backups_of_others

@@ -21,7 +21,7 @@ def certs_status(
     results: Results = None,
     events: EventListener = None,
 ) -> "Command":
-    """Show all certificates of the members and of this machine, and any problems. Changes nothing."""
+    """Show all certificates and their problems. Covers the members and this machine. Changes nothing."""
     from nornir_etcd.checks.certificates import authorities, served, transport
     from nornir_etcd.run.command import Command
 

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from nornir_etcd.run.command import Command
 
 AcceptPause = Annotated[bool, Option("Allow defragmenting in a cluster of one or two members.")]
-AcceptRestart = Annotated[bool, Option("Restart members of older releases to free space, not only if they are full.")]
+AcceptRestart = Annotated[bool, Option("Allow restarting older etcd releases to defragment them, even if not full.")]
 
 
 @command
@@ -41,14 +41,16 @@ def maintain(
     results: Results = None,
     events: EventListener = None,
 ) -> "Command":
-    """Defragment, compact, repair a full database and spread leaders, if that is due.
+    """Defragment, compact, and repair a full database.
 
-    Members with much free space in their database are defragmented one at a time, the leader last, and only while all
-    are healthy. Each pauses meanwhile. Under the alarm NOSPACE, it saves a backup, drops all former revisions,
-    defragments every member and disarms the alarm. No present key is lost. To continue an interrupted run, run the same
-    command again.
+    Does only what is due. Members with much free space in their database are defragmented one at a time, the leader
+    last, and only while all are healthy. A member does not answer while it is defragmented. If the alarm NOSPACE is
+    raised, saves a backup, drops all old revisions, defragments every member and disarms the alarm. No current key is
+    lost. If clusters share hosts, spreads their leaders over them. To continue an interrupted run, run the same command
+    again.
 
-    Releases before 3.4.38, 3.5.23 and 3.6.5 are stopped for it. Without the alarm, that needs `accept_restart`.
+    Members older than 3.4.38, 3.5.23 or 3.6.5 must be stopped to be defragmented. Without the alarm, that requires
+    --accept-restart.
     """
     from nornir_etcd.checks.data import database
     from nornir_etcd.checks.members import consensus, data, reachability

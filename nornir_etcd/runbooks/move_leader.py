@@ -25,9 +25,9 @@ def move_leader(
     dry_run: DryRun = None,
     events: EventListener = None,
 ) -> "Command":
-    """Make a member the leader of its cluster, without an election.
+    """Make another member the leader, without an election.
 
-    Without a host, the leaders of clusters that share hosts are spread over them.
+    Without --to, spreads the leaders of clusters that share hosts over these hosts.
     """
     from nornir_etcd.phases.leaders import spread_leaders
     from nornir_etcd.plan import guards

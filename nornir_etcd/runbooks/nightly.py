@@ -34,10 +34,11 @@ def nightly(
     results: Results = None,
     events: EventListener = None,
 ) -> "Command":
-    """Back up, prove the backup, maintain, renew certificates and verify, with one report.
+    """Run all routine work in one job, for a timer.
 
-    A cluster that is not well, or whose backup has failed, is not changed, except to repair a full database and to
-    renew certificates that are about to expire. All clusters get their turn, whatever happens in the others.
+    Saves a backup, proves it with a test restore, maintains the database, renews certificates and verifies the cluster,
+    with one report. A cluster that has problems, or whose backup has failed, is not changed, except to repair a full
+    database and to renew certificates that are about to expire. A failure in one cluster does not stop the others.
     """
     from nornir_etcd.checks import SUBJECTS
     from nornir_etcd.phases.nightly import Night, parts_without, run_night

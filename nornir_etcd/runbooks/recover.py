@@ -23,18 +23,18 @@ def recover(
     dry_run: DryRun = None,
     lost: Annotated[
         "str | Host | Iterable[str | Host]",
-        Option("These hosts are gone for good, or their disks must not be used.", "NAME,...", kind=str),
+        Option("Hosts that are permanently lost, or whose disks must not be used.", "NAME,...", kind=str),
     ] = (),
     write_again: Annotated[bool, Option("Repeat writes that may not have been committed.")] = False,
     confirm: Confirm = None,
     events: EventListener = None,
 ) -> "Command":
-    """Rebuild a cluster that has lost its quorum for good from the newest disk that is left.
+    """Rebuild a cluster that has permanently lost its quorum.
 
-    Loses as little as possible: reads the raft log on every disk that is left, stops all members, brings the newest
-    data up to its log on a copy, and starts it as a new cluster. The other hosts join it. The former data is kept. If
-    the new cluster does not start, the former state is put back. To continue an interrupted recovery, run the same
-    command again.
+    Uses the newest disk that is left, to lose as little as possible. Reads the raft log on every disk, stops all
+    members, applies the log to a copy of the newest data, and starts that copy as a new cluster. The other hosts join
+    it. The old data is kept. If the new cluster does not start, the previous state is put back. To continue an
+    interrupted recovery, run the same command again.
 
     If enough members still have their data, start them instead: then nothing is lost.
     """

@@ -22,7 +22,10 @@ def restore(
     dry_run: DryRun = None,
     backup: Annotated[
         str | None,
-        Option("Restore this backup: its ID, or newest. Defaults to the newest one of an unbroken line.", "ID"),
+        Option(
+            "ID of the backup, or newest. Default: the newest, if it continues the earlier backups.",
+            "ID",
+        ),
     ] = None,
     file: Annotated[
         str | Path | None,
@@ -38,9 +41,9 @@ def restore(
 ) -> "Command":
     """Replace all data of a cluster with a backup. All later writes are lost.
 
-    Verifies the backup and restores it beside the present data on every host. Then stops the API servers and all
+    Verifies the backup and restores it beside the current data on every host. Then stops the API servers and all
     members, exchanges the data, starts the members and compares them with the backup before the API servers start
-    again. The present data is kept. If the restore fails, it is put back. Also works on new hosts. To continue an
+    again. The current data is kept. If the restore fails, it is put back. Also works on new hosts. To continue an
     interrupted restore, run the same command again. A restore always covers all members of a cluster, even with
     --hosts.
     """

@@ -50,10 +50,10 @@ def usage(
     results: Results = None,
     events: EventListener = None,
 ) -> "Report":
-    """Show what fills the database: resources, namespaces, keys, revisions, leases and watchers. Changes nothing.
+    """Show what fills the database. Changes nothing.
 
-    Reads all keys from a follower in small pages, or from a backup without contacting any host. Shows names of keys,
-    and never their values.
+    Counts resources, namespaces, keys, revisions, leases and watchers. Reads all keys from a follower in small pages,
+    or from a backup without contacting any host. Shows the names of keys, never their values.
     """
     from nornir_etcd.exceptions import InventoryError
     from nornir_etcd.phases.saved_usage import counting_backup, file_usage

@@ -130,7 +130,7 @@ def offered(folder: Path, *words: str) -> tuple[int, list[str]]:
 
 
 def test_every_command_is_offered(tmp_path: Path) -> None:
-    listed = run(PROGRAM, "--help", cwd=tmp_path).out.partition("Commands:")[2]
+    listed = run(PROGRAM, "--help", cwd=tmp_path).out.partition("Start:")[2]
     code, values = offered(tmp_path, "")
     assert code == 0
     assert sorted(values) == sorted(line.split()[0] for line in listed.splitlines() if re.match("  [a-z]", line))

@@ -1,0 +1,86 @@
+"""The layout of --help: commands and options in groups. It is plain text, because rich makes it slower by half."""
+
+from collections.abc import Mapping, Sequence
+from inspect import cleandoc
+from typing import Any
+
+from typer.core import TyperCommand, TyperGroup
+
+COMMAND_GROUPS = {
+    "Start": ("init", "adopt", "hosts", "deploy"),
+    "Look": ("verify", "usage", "safe-to-stop", "report", "checks"),
+    "Routine": ("backup", "certs", "upgrade", "members", "maintain", "nightly"),
+    "Disaster": ("restore", "recover"),
+}
+"""The commands of `nornir-etcd` by heading, in the order of its help. All others follow under `MORE`."""
+MORE = "More"
+
+WITHOUT_INVENTORY = "Options without an inventory"
+OPTION_GROUPS = {
+    "Options for output": ("output", "events", "exit_style", "quiet", "only_changes", "verbose"),
+    WITHOUT_INVENTORY: ("endpoints", "cacert", "cert", "key"),
+    "Options for many clusters": ("canary", "batch", "max_failures", "processes", "dask"),
+}
+"""The arguments of runbooks whose options follow the usual ones, by heading."""
+
+_Rows = list[tuple[str, str]]
+
+
+def option_group(argument: str) -> str | None:
+    """Return the heading of an argument's option; None for the usual ones."""
+    return next((heading for heading, arguments in OPTION_GROUPS.items() if argument in arguments), None)
+
+
+class CommandWithHelp(TyperCommand):
+    """A command whose help shows its options in groups."""
+
+    def format_options(self, ctx: Any, formatter: Any) -> None:
+        """Write the arguments and options."""
+        _write(formatter, _option_rows(self, ctx))
+
+
+class GroupWithHelp(TyperGroup):
+    """A command with subcommands. Its help shows them first, and never shortens their summaries."""
+
+    def command_groups(self, names: Sequence[str]) -> Mapping[str, Sequence[str]]:
+        """Return the names of the subcommands by heading."""
+        return {"Commands": names}
+
+    def get_command(self, ctx: Any, cmd_name: str) -> Any:
+        """Return a subcommand with its summary. Typer would shorten it in help and completion."""
+        command = super().get_command(ctx, cmd_name)
+        if command is not None:
+            command.short_help = _first_sentence(command.help or "")
+        return command
+
+    def format_options(self, ctx: Any, formatter: Any) -> None:
+        """Write the subcommands, then the options."""
+        names = self.list_commands(ctx)
+        width = max(map(len, names))  # the summaries of all groups begin in one column
+        rows = {name: (name.ljust(width), self.get_command(ctx, name).short_help) for name in names}
+        groups = self.command_groups(names)
+        _write(formatter, {heading: [rows[name] for name in group] for heading, group in groups.items()})
+        _write(formatter, _option_rows(self, ctx))
+
+
+def _first_sentence(text: str) -> str:
+    paragraph = " ".join(cleandoc(text).partition("\n\n")[0].split())
+    sentence, end, _ = paragraph.partition(". ")
+    return f"{sentence}{end}".strip()
+
+
+def _option_rows(command: Any, context: Any) -> dict[str, _Rows]:
+    """Return the help of each argument and option that is not hidden, by heading."""
+    rows: dict[str, _Rows] = {heading: [] for heading in ("Arguments", "Options", *OPTION_GROUPS)}
+    for parameter in command.get_params(context):
+        if row := parameter.get_help_record(context):
+            usual = "Arguments" if parameter.param_type_name == "argument" else "Options"
+            rows[getattr(parameter, "rich_help_panel", None) or usual].append(row)
+    return rows
+
+
+def _write(formatter: Any, sections: Mapping[str, _Rows]) -> None:
+    for heading, rows in sections.items():
+        if rows:
+            with formatter.section(heading):
+                formatter.write_dl(rows)
