@@ -81,6 +81,10 @@ class ClusterData(Part):
     usage: Annotated[UsageReport | None, Field(description="What fills the database; null if not counted")] = None
     error: Annotated[str, Field(description="Why the run of this cluster ended early; empty if it did not")] = ""
     omitted_ok: Annotated[int, Field(description="Findings that are ok, and only in the cluster's own report")] = 0
+    restored_backup: Annotated[str, Field(description="ID of the backup that restore uses; otherwise empty")] = ""
+    renewal_due_at: Annotated[
+        datetime | None, Field(description="When the next certificate is due; only set by certs and certs renew")
+    ] = None
 
     @property
     def stopped(self) -> bool:

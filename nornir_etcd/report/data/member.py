@@ -78,3 +78,6 @@ class MemberReport(Part):
     image: Annotated[str, Field(description="Tag, or digest if the tag is unknown")] = ""
     disk_counters: DiskCounters | None = None
     usage: Annotated[MemberUsage | None, Field(description="Watchers and memory; null if metrics were not read")] = None
+    deployed: Annotated[
+        bool | None, Field(description="False if it is certain that the member does not exist yet; null if unknown")
+    ] = None

@@ -13,6 +13,8 @@ TASK = "task"
 """The action of a step that ran a user's task. Its reason is the task's name or command."""
 REBOOT = "reboot"
 """The action of a step that rebooted a host."""
+PROVE_BACKUP = "prove-backup"
+"""The action of a step that restored a backup into a temporary etcd."""
 TITLE_LENGTH = 60
 
 
