@@ -87,13 +87,12 @@ def days_tone(count: int) -> Tone:
 
 def _column(member: MemberReport) -> dict[str, Cell]:
     """Return the known attributes of a member, by label."""
-    health = Cell("healthy", "ok") if member.healthy else Cell("unhealthy", "critical")
     no_ssh: Tone = "unknown" if unreached(member) else "dim"
     state = member.container_state.removeprefix("CONTAINER_").lower()
     span = member.disk_window_seconds
     window = f"over {figures.duration(span)}" if span else "since its start"
     return {
-        "health": Cell("unknown", "unknown") if member.healthy is None else health,
+        "health": health_cell(member),
         "role": Cell("" if member.role == "unknown" else member.role),
         "alarms": Cell(", ".join(member.alarms), "critical"),
         "changed by this run": Cell("changed" if member.changed else "", "info"),
@@ -120,6 +119,15 @@ def _column(member: MemberReport) -> dict[str, Cell]:
         "memory": _number(member.usage.memory if member.usage else None, figures.size),
         "clock against the controller's": _number(member.clock_offset_seconds, _signed_duration),
     }
+
+
+def health_cell(member: MemberReport) -> Cell:
+    """Return whether a member is healthy. One that does not exist yet is not unhealthy."""
+    if member.deployed is False:
+        return Cell("not deployed", "dim")
+    if member.healthy is None:
+        return Cell("unknown", "unknown")
+    return Cell("healthy", "ok") if member.healthy else Cell("unhealthy", "critical")
 
 
 def certificate_cell(member: MemberReport) -> Cell:

@@ -24,7 +24,8 @@ from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport
 from nornir_etcd.report.fleet import FLEET, detailed, worst_first
-from nornir_etcd.report.problems import Problem, diff_hosts, headline, member_names, problems
+from nornir_etcd.report.problems import Problem, headline, member_names, problems, work_besides_problem
+from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.summary import run_name, summary, wrong
 from nornir_etcd.report.task_output import outputs, plain_lines, shortened
 from nornir_etcd.report.usage.model import UsageReport
@@ -44,7 +45,7 @@ STYLES = {
     **dict.fromkeys(("critical", "refused", "failed", "silent", "unhealthy", "no SSH"), "bold red"),
     **dict.fromkeys(("planned", "advice"), "cyan"),
     "unknown": "magenta",
-    **dict.fromkeys(("skipped", "waived", "not asked", "-"), "dim"),
+    **dict.fromkeys(("skipped", "waived", "not asked", "not deployed", "-"), "dim"),
 }
 """Styles for words that fill a whole cell: severities, and the results of clusters, steps and connections."""
 DIFF_STYLE = {"+": "green", "-": "red", "@": "cyan"}
@@ -102,7 +103,7 @@ def report_view(report: ReportData, *, verbose: bool = False) -> RenderableType:
     Args:
         report: the report.
         verbose: also show findings that are ok, all reasons, diffs, connections between members, and certificates. A
-            dry run always shows reasons and diffs.
+            dry run always shows reasons, and diffs in short.
     """
     shown = report.clusters if verbose else detailed(report)
     part = report.model_validate(_harmless(report.model_copy(update={"clusters": shown}).model_dump()))
@@ -150,6 +151,7 @@ def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Rend
         blocks.append(_details(remaining.pop(0), now, verbose=verbose))
     blocks.append([Text(f"✗ {reason}", style="red") for reason in wrong(cluster) if reason != cause])
     blocks += [_problem(problem, now, verbose=verbose) for problem in remaining if problem.counts]
+    blocks.append([Text(work)] if (work := work_besides_problem(cluster)) else [])
     blocks.append([TableView(*member_table(cluster.members), SPARE)] if cluster.members else [])
     if cluster.usage:
         blocks += _usage(
@@ -157,7 +159,8 @@ def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Rend
         )
     if cluster.plan:
         full = verbose or report.dry_run
-        blocks += [[_plan(cluster, full=full)], *_failures(cluster.plan, cause), *(_diffs(cluster) if full else ())]
+        blocks += [[_plan(cluster, full=full)], *_failures(cluster.plan, cause)]
+        blocks += _diffs(cluster, verbose=verbose) if full else ()
         blocks += _outputs(cluster, verbose=verbose)
     blocks.append([Text(f"· {note}", style="dim") for note in cluster.notes])
     minor = [problem for problem in remaining if not problem.counts and problem.severity is not Severity.OK]
@@ -318,11 +321,15 @@ def _failures(plan: Sequence[StepReport], cause: str) -> Iterator[list[Renderabl
             yield [heading, _indented(Text("\n".join(step.log), overflow="fold"))]
 
 
-def _diffs(cluster: ClusterData) -> Iterator[list[RenderableType]]:
-    """Yield each diff, once if it is the same on several hosts."""
-    for (action, diff), hosts in diff_hosts(cluster).items():
-        lines = [Text(line, style=DIFF_STYLE.get(line[:1], ""), overflow="fold") for line in diff.splitlines()]
-        yield [Text(f"{hosts}: {action}", style="bold"), _indented(Group(*lines))]
+def _diffs(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
+    """Yield each diff, once if it is alike on several hosts. A new file is only named, unless `verbose`."""
+    for diff in step_diffs(cluster, each_host=verbose):
+        if diff.new_file and not verbose:
+            heading = (f"{diff.hosts}: {diff.title}", "bold")
+            yield [Text.assemble(heading, f" creates {diff.new_file}", ("; -v shows it", "dim"))]
+            continue
+        lines = [Text(line, style=DIFF_STYLE.get(line[:1], ""), overflow="fold") for line in diff.text.splitlines()]
+        yield [Text(diff.heading, style="bold"), _indented(Group(*lines))]
 
 
 def mesh_table(cluster: ClusterData) -> tuple[list[str], list[list[str]]]:

@@ -19,6 +19,7 @@ from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import StepReport
 from nornir_etcd.report.fleet import worst_first
+from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.usage import text as usage_text
 from nornir_etcd.report.usage import treemap
 from nornir_etcd.texts.harmless import harmless
@@ -91,6 +92,7 @@ def page_environment() -> Environment:
     templates.globals |= {
         "worst_first": worst_first,
         "with_details": with_details,
+        "step_diffs": step_diffs,
         "task_output": task_output,
         "treemap": treemap,
         "usage_text": usage_text,

@@ -13,7 +13,8 @@ from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport
 from nornir_etcd.report.exit_codes import EXIT_CODES
 from nornir_etcd.report.figures import duration, since
-from nornir_etcd.report.problems import Problem, diff_hosts, headline, problems
+from nornir_etcd.report.problems import Problem, headline, problems, work_besides_problem
+from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.summary import run_name, summary_line, wrong
 from nornir_etcd.report.task_output import outputs
 from nornir_etcd.report.usage.model import UsageReport
@@ -57,7 +58,7 @@ def _cluster(cluster: ClusterData, now: datetime) -> Iterator[str]:
     word, cause = headline(cluster)
     yield f"## {escape(cluster.name)} {word.upper()}: {escape(cause)}"
     lines = [f"- **{escape(reason)}**" for reason in wrong(cluster) if reason != cause]
-    lines += [f"- {escape(note)}" for note in cluster.notes]
+    lines += [f"- {escape(note)}" for note in (work_besides_problem(cluster), *cluster.notes) if note]
     if lines:
         yield "\n".join(lines)
     if shown := problems(cluster):
@@ -71,9 +72,9 @@ def _cluster(cluster: ClusterData, now: datetime) -> Iterator[str]:
         yield "### Plan"
         yield text_table(["plan", "step", "host", "why"], map(_step, cluster.plan))
         yield from _failures(cluster.plan, cause)
-        for (action, diff), hosts in diff_hosts(cluster).items():
-            yield f"{escape(hosts)}: {escape(action)}"
-            yield _fenced(diff, "diff")
+        for diff in step_diffs(cluster):
+            yield escape(diff.heading)
+            yield _fenced(diff.text, "diff")
         yield from _outputs(cluster)
     if cluster.mesh:
         yield "### Peer ports"

@@ -93,8 +93,20 @@ def _row(member: MemberState, state: ClusterState, *, changed: bool, now: dateti
         image=_image(member),
         disk_counters=disk_counters(metrics.scrape),
         usage=member_usage(member.name, metrics.scrape) if metrics.scrape else None,
+        deployed=_is_deployed(member, state),
         **fields,
     )
+
+
+def _is_deployed(member: MemberState, state: ClusterState) -> bool | None:
+    """Whether a member exists; None if that is unknown. One that has lost its host's files is still a member."""
+    if member.status or member.entry or member.has_data:
+        return True
+    data = _if_known(member.host.data)
+    is_empty = member.lacks_definition and data is not None and data.state in {"absent", "empty", "guard"}
+    is_silent = member.host.container is None and member.endpoint.client_port is not True
+    is_new = state.life == "live" or all(other.lacks_definition and not other.has_data for other in state.members)
+    return False if is_empty and is_silent and is_new else None
 
 
 def _if_known(value: Maybe[T]) -> T | None:

@@ -2,12 +2,13 @@
 
 from collections.abc import Sequence
 
+from nornir_etcd.report.data.step import PROVE_BACKUP
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome, StepReport, StepStatus
 
 PROOF = StepReport(
     id="controller/prove-backup",
     host="",
-    action="prove-backup",
+    action=PROVE_BACKUP,
     reason="restores the newest backup into a temporary etcd",
     disruptive=False,
     precondition="the backup can be read",
@@ -33,6 +34,7 @@ def combined(parts: Sequence[ClusterReport], state: ClusterReport, notes: Sequen
         "error": "; ".join(dict.fromkeys(report.error for report in reports if report.error)),
         "usage": next((report.usage for report in parts if report.usage), None),
         "backup": state.backup or next((report.backup for report in parts if report.backup), None),
+        "restored_backup": next((report.restored_backup for report in reversed(parts) if report.restored_backup), ""),
     }
     return state.model_copy(update=update)
 

@@ -8,13 +8,13 @@ from collections.abc import Iterable, Sequence
 from datetime import datetime
 from typing import NamedTuple
 
-from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.data.cluster import ClusterData, Outcome
 from nornir_etcd.report.data.finding import Cause, Finding, Severity, Waiver
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import StepStatus
+from nornir_etcd.report.deeds import deeds
 from nornir_etcd.report.figures import epoch, plural, size
-from nornir_etcd.report.summary import healthy, is_stated, only_rehearsed, urgency, wrong
+from nornir_etcd.report.summary import health, is_stated, urgency, wrong
 from nornir_etcd.report.usage.text import usage_sentence
 
 MARGIN = "cluster.quorum"
@@ -128,7 +128,7 @@ def single_problem(finding: Finding) -> Problem:
 
 
 def headline(cluster: ClusterData) -> tuple[str, str]:
-    """Return the state of a cluster as one word, and the cause in one line.
+    """Return the state of a cluster as one word, and in one line its worst problem, or else what was done.
 
     The word is `ok`, the severity of the worst problem, or the result of a run that changed something or failed.
     """
@@ -177,15 +177,33 @@ def _without_problems(clusters: Sequence[ClusterData]) -> str:
         count = sum(usage.total.key_count for usage in usages)
         total = sum(usage.total.size for usage in usages)
         return usage_sentence(usages[0]) if len(usages) == 1 else f"{count:,} keys take {size(total)}"
-    steps = [step for cluster in clusters for step in cluster.plan]
-    planned = sum(step.status is StepStatus.PLANNED for step in steps)
-    done = f"{plural(planned, 'step')} planned, " if planned else ""
-    if steps and all((step.action, step.status) == (Action.SAVE_BACKUP, StepStatus.DONE) for step in steps):
-        done = f"{plural(len(steps), 'backup')} saved, no host changed, "
-    if rehearsed := only_rehearsed(steps):
-        done = f"the release starts on the data of {plural(rehearsed, 'member')}, none restarted, "
-    members = sum(len(cluster.members) for cluster in clusters)
-    return f"{done}{sum(map(healthy, clusters))} of {plural(members, 'member')} healthy"
+    members = [member for cluster in clusters for member in cluster.members]
+    work = deeds(clusters) or _other_work(clusters)
+    if work and members and all(member.deployed is False for member in members):
+        return work
+    return "; ".join(filter(None, (work, health(members))))
+
+
+def _other_work(clusters: Sequence[ClusterData]) -> str:
+    """Return the number of steps that have no words of their own, or that there were none. Empty after `verify`."""
+    statuses = [step.status for cluster in clusters for step in cluster.plan]
+    if planned := statuses.count(StepStatus.PLANNED):
+        return f"would run {plural(planned, 'step')}"
+    if done := statuses.count(StepStatus.DONE):
+        return f"ran {plural(done, 'step')}"
+    if any(cluster.outcome is not Outcome.UNCHANGED for cluster in clusters):
+        return ""
+    dates = [cluster.renewal_due_at for cluster in clusters if cluster.renewal_due_at]
+    if len(dates) == len(clusters):
+        return f"nothing is due before {min(dates, key=epoch):%Y-%m-%d}"
+    return "no changes"
+
+
+def work_besides_problem(cluster: ClusterData) -> str:
+    """Return what the run has done or would do, as a sentence, if the headline shows a problem instead."""
+    has_problem = cluster.stopped or any(problem.counts for problem in problems(cluster))
+    work = deeds([cluster]) if has_problem else ""
+    return work and f"This run {work}."
 
 
 def ordered_problems(clusters: Iterable[ClusterData]) -> list[tuple[ClusterData, Problem]]:
@@ -204,15 +222,6 @@ def causes(report: ReportData) -> list[Finding]:
 def member_names(names: Sequence[str], cluster: ClusterData) -> str:
     """Return the names of members as text."""
     return "all members" if len(names) > 1 and len(names) == len(cluster.members) else ", ".join(names)
-
-
-def diff_hosts(cluster: ClusterData) -> dict[tuple[str, str], str]:
-    """Return the hosts for each action and diff in the plan."""
-    hosts: defaultdict[tuple[str, str], list[str]] = defaultdict(list)
-    for step in cluster.plan:
-        if step.diff:
-            hosts[step.title, step.diff].append(step.host or "controller")
-    return {diff: member_names(list(dict.fromkeys(names)), cluster) for diff, names in hosts.items()}
 
 
 def _key(finding: Finding | Cause) -> tuple[str, str]:
@@ -240,6 +249,15 @@ def _problem(findings: Sequence[Finding], follows: Sequence[Finding], cluster: C
     )
 
 
+def _similar(subjects: Sequence[str], count: int, cluster: ClusterData) -> str:
+    """Return who else has the finding of the first subject, with other figures."""
+    if len(subjects) == 1:
+        return f"and {plural(count - 1, 'similar finding')}"
+    others = subjects[1:]
+    is_everyone = len(others) > 1 and len(subjects) == len(cluster.members)
+    return f"similar on {'all other members' if is_everyone else ', '.join(others)}"
+
+
 def _sentence(findings: Sequence[Finding], cluster: ClusterData) -> str:
     """Return the message of these findings, with the members that it is about."""
     message = _message(findings[0])
@@ -248,7 +266,7 @@ def _sentence(findings: Sequence[Finding], cluster: ClusterData) -> str:
     if subjects == [cluster.name]:  # a full database raises the same alarm on several members
         return ", ".join(sorted(finding.raised_on for finding in findings if finding.raised_on)) + message
     if len(set(map(_message, findings))) > 1:
-        return f"{members}, for example {findings[0].subject}: {message}"
+        return f"{subjects[0]}: {message} ({_similar(subjects, len(findings), cluster)})"
     if not findings[0].plural_verb:
         return f"{members}: {message}"
     verb, _, predicate = message.partition(" ")

@@ -77,9 +77,10 @@ def _cluster_results(cluster: ClusterData) -> Iterable[Result]:
 
 
 def _member_state(member: MemberReport) -> str:
+    health = "not deployed" if member.deployed is False else _HEALTH[member.healthy]
     role = "" if member.role == "unknown" else member.role
     version = member.version and f"etcd {member.version}"
-    return ", ".join(filter(None, (_HEALTH[member.healthy], role, version, member.ssh if unreached(member) else "")))
+    return ", ".join(filter(None, (health, role, version, member.ssh if unreached(member) else "")))
 
 
 def _step_result(step: StepReport) -> Result:

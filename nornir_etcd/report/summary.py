@@ -30,6 +30,26 @@ def healthy(part: ReportData | ClusterData) -> int:
     return sum(member.healthy is True for member in part.members)
 
 
+def has_health(members: Sequence[MemberReport]) -> bool:
+    """Whether any of these members exists, and is known to be healthy or not."""
+    return any(member.healthy is not None and member.deployed is not False for member in members)
+
+
+def health(members: Sequence[MemberReport]) -> str:
+    """Return how many members are healthy. Those that do not exist yet, or are not known, are not called unhealthy."""
+    existing = [member.healthy for member in members if member.deployed is not False]
+    missing = len(members) - len(existing)
+    if missing and not existing:
+        return f"{plural(missing, 'member')} not deployed"
+    total = plural(len(existing), "member")
+    text = f"{existing.count(True)} of {total} healthy"
+    if None in existing and True not in existing:
+        unknown = existing.count(None)
+        unhealthy = len(existing) - unknown
+        text = f"{unhealthy} of {total} unhealthy, {unknown} unknown" if unhealthy else f"health of {total} unknown"
+    return f"{text}, {missing} not deployed" if missing else text
+
+
 def wrong(cluster: ClusterData) -> list[str]:
     """Return the reasons why the run failed, each once. Those that are already in findings are omitted."""
     findings = [finding for finding in cluster.findings if finding.severity is not Severity.OK]
@@ -87,10 +107,11 @@ def summary(report: ReportData) -> list[tuple[str, Severity | None]]:
         changed = ""
     skipped = sum(cluster.outcome is Outcome.SKIPPED for cluster in report.clusters)
     changed += f", {plural(skipped, 'cluster')} not started" if skipped else ""
-    members = sum(len(cluster.members) for cluster in report.clusters if cluster.outcome is not Outcome.SKIPPED)
+    started = (cluster for cluster in report.clusters if cluster.outcome is not Outcome.SKIPPED)
+    members = [member for cluster in started for member in cluster.members]
     is_offline = not members and all(cluster.usage for cluster in report.clusters) and report.runbook == "usage"
     return [
-        (run_name(report) + ("" if is_offline else f": {healthy(report)} of {members} members healthy{changed}"), None),
+        (run_name(report) + ("" if is_offline else f": {health(members)}{changed}"), None),
         *_task_counts(report),
         *finding_counts(report),
         (f"{(report.finished_at - report.started_at).total_seconds():.1f} s", None),

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 
 from nornir_etcd.checks import KINDS, SUBJECTS, plugins, waivers
 from nornir_etcd.checks.causes import RANKS, explained
@@ -13,14 +13,16 @@ from nornir_etcd.checks.members import consensus
 from nornir_etcd.checks.onset import with_onset
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
+from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.deployment.releases import running_releases
+from nornir_etcd.plan.desired import Renewal
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.members import connection_notes, controller_certificates, member_reports
 from nornir_etcd.report.mesh import mesh
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Severity, StepStatus
 from nornir_etcd.report.problems import SPLIT
 from nornir_etcd.report.refusal import refusal_fields
-from nornir_etcd.report.summary import only_rehearsed
+from nornir_etcd.report.summary import only_rehearsed, unreached
 from nornir_etcd.run.backup_ages import backup_line, backup_report, reading
 from nornir_etcd.run.command import Command
 from nornir_etcd.run.situation import Progress, Situation
@@ -55,9 +57,26 @@ def cluster_report(command: Command, progress: Progress) -> ClusterReport:
         findings=[finding for finding in selected if shows(finding)],
         hidden=[finding for finding in selected if not shows(finding)],
         backup=progress.applied.backup or backup_report(situation.backups),
+        restored_backup=_restored_backup(situation),
         mesh=mesh(cluster, observation) if cluster.declared else [],  # the peer ports of endpoints are unknown
     )
+    report = report.model_copy(update={"renewal_due_at": _renewal_due_at(report, situation, now)})
     return with_harm(report, progress.harm)
+
+
+def _restored_backup(situation: Situation) -> str:
+    restoration = situation.desired.find(Restoration)
+    return restoration.manifest.backup.id if restoration and restoration.manifest else ""
+
+
+def _renewal_due_at(report: ClusterReport, situation: Situation, now: datetime) -> datetime | None:
+    """Return when a renewal next has work; None for other commands, or if a certificate is due and was kept."""
+    renewal = situation.desired.find(Renewal)
+    ends = [certificate.not_after for _, certificate in report.owned if not certificate.is_ca]
+    if renewal is None or not ends or any(map(unreached, report.members)):
+        return None
+    days = max(renewal.days(member.settings) for member in situation.cluster.members)
+    return min(ends) - timedelta(days=days) if days < (min(ends) - now).days else None
 
 
 def with_harm(report: ClusterReport, harm: str) -> ClusterReport:

@@ -45,6 +45,7 @@ def certs(
     from nornir_etcd.phases.other_tools import backups_of_others
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.data.backup import backed_up
+    from nornir_etcd.plan.desired import Renewal
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.plan.renewal import plan_renewal
     from nornir_etcd.run.command import Command, Locks
@@ -52,6 +53,7 @@ def certs(
 
     return Command(
         "certs",
+        inputs=(Renewal(),),
         deep="never",
         reads=(backups_of_others,),
         plans=Planner(
