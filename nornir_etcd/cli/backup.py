@@ -41,7 +41,10 @@ def list_(
     settings: SettingsOption = None,
     form: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
-    """List the backups of all clusters. Includes clusters in the same store that are not in the inventory."""
+    """List the backups of all clusters. Includes clusters in the same store that are not in the inventory.
+
+    PROVEN shows when a backup last passed a test restore (`backup check --rehearse`).
+    """
     from nornir_etcd.backups.upkeep import list_backups
 
     rows, breaks, errors = list_backups(_inventory(config, settings).stores)
@@ -123,9 +126,8 @@ def prune(
 
 def _print_breaks(cluster: str, breaks: Sequence[Break]) -> None:
     for gap in breaks:
-        prompts.say(
-            f"{cluster}: the backups after {gap.after} are of a new line that nobody has accepted: {gap.reason}"
-        )
+        fault = f"the backups after {gap.after} do not continue the earlier ones, and nobody has accepted that"
+        prompts.say(f"{cluster}: {fault}: {gap.reason}")
 
 
 class _Outcome:

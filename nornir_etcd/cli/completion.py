@@ -115,7 +115,7 @@ def install() -> str:
     except OSError as error:
         remedy = f"; add this line to it: {line}" if startup_file and path.exists() else ""
         unwritable = f"{error.filename or startup_file or path}: {error.strerror}"
-        raise InventoryError(f"completion: expected files that can be written, found {unwritable}{remedy}") from error
+        raise InventoryError(f"completion: cannot write {unwritable}{remedy}") from error
     return f"{startup_file or path}: {name} completes nornir-etcd from its next start\n"
 
 

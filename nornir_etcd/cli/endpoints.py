@@ -86,7 +86,7 @@ def _endpoint_problems(endpoints: Sequence[str], texts: dict[tuple[str, int], st
             yield f"endpoint: expected each once, found {shortened(text)} after {shortened(texts[place])}"
         texts.setdefault(place, text)
     if not endpoints:
-        yield "endpoint: expected at least one, found none"
+        yield "endpoint: pass at least one address"
 
 
 def _file_problems(files: Mapping[str, str], endpoints: Sequence[str]) -> Iterator[str]:
@@ -98,10 +98,10 @@ def _file_problems(files: Mapping[str, str], endpoints: Sequence[str]) -> Iterat
         yield f"endpoint: expected https:// together with certificates, found {shortened(endpoints[0])}; {remedy}"
         return
     if "cacert" not in files:
-        yield "cert and key: expected cacert too, found none"
+        yield "cert and key: they require cacert"
         return
     if ("cert" in files) != ("key" in files):
-        yield "cert and key: expected both or neither, found one"
+        yield "cert and key: pass both, or neither"
         return
     checks = [partial(load_pem_file, "", path, _READ_BY[name]) for name, path in files.items()]
     faults: dict[str, None] = {}
@@ -120,6 +120,6 @@ def _file_problems(files: Mapping[str, str], endpoints: Sequence[str]) -> Iterat
         expired = f"expired on {info.not_after:%Y-%m-%d %H:%M} UTC; renew it"
         early = f"is not valid before {info.not_before:%Y-%m-%d %H:%M} UTC; check this machine's clock"
         problem = expired if now >= info.not_after else early
-        yield f"file {files['cert']}: expected a client certificate that is valid, found one that {problem}"
+        yield f"file {files['cert']}: the client certificate {problem}"
     if info and not info.allows("clientAuth"):
         yield f"file {files['cert']}: expected the usage clientAuth, found {', '.join(info.usages)}"

@@ -101,7 +101,7 @@ def _trust(config: Path, names: Sequence[str], *, confirmed: bool) -> int:
             say(f"{path}: {len(keys)} keys added")
     if missing := [name for name, path in named.items() if not path]:
         say(
-            f"{', '.join(missing)}: sessions do not read {KNOWN_HOSTS} yet: put `alt_host_keys: true` and "
+            f"{', '.join(missing)}: SSH connections do not use {KNOWN_HOSTS} yet: put `alt_host_keys: true` and "
             f"`alt_key_file: {KNOWN_HOSTS}` into connection_options.netmiko.extras of the inventory"
         )
     return code

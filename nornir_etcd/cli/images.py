@@ -77,7 +77,7 @@ def push(
     with prompts.errors_reported():
         problems = ["--ca: cannot be used with --plain-http"] if ca and plain_http else []
         if password_env and not (user and os.environ.get(password_env)):
-            problems.append(f"--password-env: expected --user, and the password in {password_env}, found none")
+            problems.append(f"--password-env: requires --user, and a password in the variable {password_env}")
         if problems:
             raise InventoryError(*problems)
         from nornir_etcd.images.registry import Registry

@@ -37,7 +37,7 @@ def news_since(path: Path, report: Report) -> Iterator[list[str]]:
 
     before = read(path)
     if before and (error := _failure(before)):
-        yield [report.headline, f"the run works again; before: {error}", *work(report)]
+        yield [report.headline, f"the run works again; the last one failed with: {error}", *work(report)]
     else:
         yield news(before, report)
     save_report(report, path, as_json=True)

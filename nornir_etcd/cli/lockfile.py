@@ -29,7 +29,7 @@ def locked(path: Path) -> Iterator[None]:
     try:
         descriptor = textfile.opened(path, os.O_RDWR | os.O_CREAT | os.O_NONBLOCK, 0o600)
     except OSError as error:
-        raise InventoryError(f"--lock: expected a file that can be written, found {path}: {error.strerror}") from error
+        raise InventoryError(f"--lock: cannot write {path}: {error.strerror}") from error
     with os.fdopen(descriptor):
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -159,10 +159,28 @@ def init(
             lay_out(directory, files_of_ansible)
     for line in not_converted:
         prompts.say(f"not carried over: {line}")
-    hosts, groups = ("check", "check") if files_of_ansible else ("add your hosts to", "set")
-    prompts.say(f"1. cd {shlex.quote(str(directory))}; {hosts} inventory/hosts.yaml")
-    prompts.say(f"2. {groups} the SSH user and key, the etcd version and the registry in inventory/groups.yaml")
-    prompts.say("3. nornir-etcd hosts trust; nornir-etcd deploy --dry-run (shows the plan); nornir-etcd deploy")
+    for line in _next_steps(directory, is_imported=bool(files_of_ansible)):
+        prompts.say(line)
+
+
+def _next_steps(directory: Path, *, is_imported: bool) -> list[str]:
+    """Return the steps from a new workspace to a running cluster."""
+    hosts = "Check the imported hosts in" if is_imported else "Enter your hosts in"
+    return [
+        f"Created the workspace {directory}. To get a running cluster:",
+        "",
+        f"1. cd {shlex.quote(str(directory))}",
+        f"2. {hosts} inventory/hosts.yaml. Each needs a kubelet and",
+        "   containerd or Docker. For hosts without these, set etcd_deploy_mode: systemd.",
+        f"3. {'Check' if is_imported else 'Set'} the SSH user and key, etcd_version and the registry in",
+        "   inventory/groups.yaml. The default registry is a private one. To use the",
+        "   public registry of Kubernetes instead, set:",
+        "     registry: registry.k8s.io",
+        '     registry_project: ""',
+        "4. nornir-etcd hosts trust       # confirm the SSH keys of the hosts",
+        "5. nornir-etcd deploy --dry-run  # check the hosts and show the plan",
+        "6. nornir-etcd deploy            # create the cluster",
+    ]
 
 
 def _offer(directory: Path, *, confirmed: bool) -> None:
@@ -197,7 +215,7 @@ def _lay_out_to_verify(directory: Path, config: Path) -> None:
         verifier.write_verifier_workspace(directory, files)
     prompts.say(f"{directory}: copied {len(files)} files; the client key is the only private key")
     if logins := [host.name for host in nr.inventory.hosts.values() if host.password]:
-        prompts.say(f"copied the inventory with its SSH passwords; better use a key ({', '.join(logins)})")
+        prompts.say(f"copied the inventory with its SSH passwords; use SSH keys instead ({', '.join(logins)})")
     for path in outside:
         prompts.say(f"not copied, because it is outside this workspace: {path}")
 

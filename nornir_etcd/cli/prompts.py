@@ -95,7 +95,7 @@ def ask(option: str, secret: str, *, instead: str, twice: bool = False) -> str:
         InventoryError: there is no terminal, the answer is empty, or the second answer differs.
     """
     if not is_there():
-        raise InventoryError(f"{option}: expected a terminal, found none; {instead}")
+        raise InventoryError(f"{option}: there is no terminal to ask on; {instead}")
     try:
         with answerable():
             answer = getpass.getpass(f"{secret[0].upper()}{secret[1:]}: ")
@@ -103,9 +103,9 @@ def ask(option: str, secret: str, *, instead: str, twice: bool = False) -> str:
     except EOFError:
         answer = again = ""
     if not answer:
-        raise InventoryError(f"{option}: expected the {secret}, found none")
+        raise InventoryError(f"{option}: the {secret} was not entered")
     if answer != again:
-        raise InventoryError(f"{option}: expected the {secret} twice, found two different ones")
+        raise InventoryError(f"{option}: the two entries of the {secret} differ")
     return answer
 
 

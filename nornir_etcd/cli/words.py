@@ -81,12 +81,12 @@ def _lost_values(options: Mapping[Any, Sequence[str]], repeatable: set[str]) -> 
         if option.name not in repeatable and len(set(values)) > 1:
             yield f"{name}: expected one value, found {', '.join(map(repr, values))}; using the last"
         elif option.metavar in _SELECTIONS and not items_in(*values):
-            yield f"{name}: expected a value, found an empty one; running as without this option"
+            yield f"{name}: the value is empty, so the option is ignored"
         elif name == "--set":
             settings = [value.partition("=") for value in dict.fromkeys(values)]
             keys = [key.strip() for key, _, _ in settings]
             repeated = [key for key in dict.fromkeys(keys) if keys.count(key) > 1]
-            yield from (f"{name} {key}: expected one value, found several; using the last" for key in repeated)
+            yield from (f"{name} {key}: set more than once; using the last value" for key in repeated)
 
 
 def _remote_folders(typed: Mapping[Any, Sequence[str]]) -> Iterator[str]:

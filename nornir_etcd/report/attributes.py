@@ -117,7 +117,7 @@ def _column(member: MemberReport) -> dict[str, Cell]:
         "leader changes seen": _number(member.leader_changes),
         "watchers": _number(member.usage.watchers if member.usage else None),
         "memory": _number(member.usage.memory if member.usage else None, figures.size),
-        "clock against the controller's": _number(member.clock_offset_seconds, _signed_duration),
+        "clock offset from the controller": _number(member.clock_offset_seconds, _signed_duration),
     }
 
 

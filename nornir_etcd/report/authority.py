@@ -52,7 +52,7 @@ def authority_report(
 def authority_line(authority: AuthorityReport) -> str:
     """Return the CAs and the phase as one line."""
     owner = "the cluster's" if authority.kind == "cluster" else "etcd's own"
-    trusted = f", trusted are {' and '.join(map(repr, authority.trusted))}" if len(authority.trusted) > 1 else ""
+    trusted = f"; members trust {' and '.join(map(repr, authority.trusted))}" if len(authority.trusted) > 1 else ""
     return f"CA: '{authority.signer}' ({owner}) signs{trusted}; {PHASES[authority.phase]}"
 
 

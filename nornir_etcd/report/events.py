@@ -134,7 +134,7 @@ class EventFile:
         try:
             self._append(b"")
         except OSError as error:
-            problem = f"expected a file that can be written, found {path}: {error.strerror}"
+            problem = f"cannot write {path}: {error.strerror}"
             raise InventoryError(f"{argument('events')}: {problem}") from error
 
     def __call__(self, event: Event) -> None:

@@ -64,7 +64,7 @@ def plural(count: int, noun: str, nouns: str = "") -> str:
 
 def days(count: int) -> str:
     """Return a text with a certificate's remaining days. Negative numbers are in the past."""
-    return plural(count, "day") if count >= 0 else f"ended {plural(-count, 'day')} ago"
+    return plural(count, "day") if count >= 0 else f"expired {plural(-count, 'day')} ago"
 
 
 def until(end: datetime, days_left: int) -> str:

@@ -102,7 +102,8 @@ def summary(report: ReportData) -> list[tuple[str, Severity | None]]:
     changed = f", {plural(saved, 'backup')} saved" if saved and not count else f", {count or 'nothing'} changed"
     if report.dry_run:
         planned = sum(step.action != TASK or step.status is StepStatus.PLANNED for step in report.plan)
-        changed = f", {plural(planned, 'step')} planned" if planned else ", nothing to change"
+        nothing = ", nothing planned" if any(cluster.stopped for cluster in report.clusters) else ", nothing to change"
+        changed = f", {plural(planned, 'step')} planned" if planned else nothing
     elif all(cluster.outcome is Outcome.CHECKED for cluster in report.clusters):
         changed = ""
     skipped = sum(cluster.outcome is Outcome.SKIPPED for cluster in report.clusters)

@@ -67,7 +67,7 @@ def reading(
             return answers.get(timeout=STORE_WAIT_SECONDS)
         except Empty:
             return Unknown(
-                f"{settings.etcd_backup_store}: expected an answer within {STORE_WAIT_SECONDS:g} s, found none"
+                f"{settings.etcd_backup_store}: the backup store did not answer within {STORE_WAIT_SECONDS:g} s"
             )
 
     # A thread of a pool would keep the program from ending, if the store hangs.
@@ -90,12 +90,12 @@ def backup_report(newest: Maybe[Newest] | None) -> BackupReport | None:
 
 
 def backup_line(report: BackupReport, now: datetime) -> str:
-    """Return the ages in one line, such as: newest backup 20.0 min old, proven 6.0 h ago, 41.0 s."""
+    """Return the age of the newest backup, and the age and duration of the last test restore, in one line."""
 
     def age(moment: datetime) -> str:
         return duration(max(0.0, (now - moment).total_seconds()))
 
-    line = f"newest backup {age(report.newest_at)} old"
+    line = f"newest backup: saved {age(report.newest_at)} ago"
     if report.proven_at is None or report.restore_seconds is None:
-        return f"{line}, none proven"
-    return f"{line}, proven {age(report.proven_at)} ago, {duration(report.restore_seconds)}"
+        return f"{line}; no test restore yet"
+    return f"{line}; last test restore: {age(report.proven_at)} ago, took {duration(report.restore_seconds)}"

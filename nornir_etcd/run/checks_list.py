@@ -32,7 +32,7 @@ def added_kinds() -> tuple[Kind, ...]:
             reason = f"{type(error).__name__}: {one_line(error)}"
             problems.append(f"the checks in {entry.value} cannot be loaded: {reason}; repair or uninstall them")
     codes = RESERVED_CODES.split()
-    text = "expected a code of its own, found one that nornir-etcd uses"
+    text = "nornir-etcd already uses this code; choose another"
     problems += [f"check {kind.code}: {text}" for kind in plugins.check.kinds if kind.code in codes]
     if problems:
         raise InventoryError(*problems)

@@ -37,7 +37,7 @@ def connected(address: str) -> Iterator[Executor]:
         from distributed import Client, Security  # noqa: PLC0415 - an extra
     except ImportError as error:
         raise InventoryError(
-            "--dask: expected the package distributed, found none; install it with `pip install distributed`"
+            "--dask: the package distributed is missing; install it with `pip install distributed`"
         ) from error
     try:
         security = Security(require_encryption=address.startswith("tls://"))
@@ -45,7 +45,7 @@ def connected(address: str) -> Iterator[Executor]:
     except (OSError, TypeError, ValueError, RuntimeError) as error:
         remedy = f"check the address; {_TLS}" if address.startswith("tls://") else "check the address"
         found = one_line(cause if isinstance(cause := error.__cause__, OSError) else error)
-        raise InventoryError(f"--dask: expected a scheduler at {address}, found {found}; {remedy}") from error
+        raise InventoryError(f"--dask: cannot connect to a scheduler at {address}: {found}; {remedy}") from error
     with client:
         yield client.get_executor()
 
@@ -129,4 +129,4 @@ class Sites(Executor):
             for result, (_, resource) in self._pending.copy().items():
                 if now - offered_at.setdefault(resource, now) > WORKER_SECONDS:
                     start = f"start one with --resources {resource}=16" if resource else "start one"
-                    self._end(result, f"expected a worker, found none for {WORKER_SECONDS:g} s; {start}, and {AGAIN}")
+                    self._end(result, f"no worker was available for {WORKER_SECONDS:g} s; {start}, and {AGAIN}")

@@ -124,7 +124,9 @@ def side_by_side(  # noqa: PLR0913 - what runs, where, and in which order
             yield unfinished(cluster, f"{cluster.name}: not started: the run was interrupted")
         else:
             remedy = f"repair that and {AGAIN}, or raise {argument('max_failures')}"
-            yield unfinished(cluster, f"not started, since {tally.bad[-1]} is not well; {remedy}", Outcome.SKIPPED)
+            yield unfinished(
+                cluster, f"not started, because {tally.bad[-1]} has failed or has problems; {remedy}", Outcome.SKIPPED
+            )
 
 
 def _without_shared_machines(

@@ -70,7 +70,7 @@ def whole_inventory(nr: Nornir) -> Inventory:
         loaded = getattr(nr.inventory, "unfiltered", None) or load_inventory(nr.config)
     except Exception as error:  # an inventory plugin may raise anything
         raise InventoryError(
-            "expected to load the inventory again, because a Nornir filter may have removed hosts, found "
+            "a Nornir filter may have removed hosts, and the whole inventory cannot be loaded again: "
             f"{one_line(error)}; make its source readable, or use nornir_etcd.WholeInventory as nr.inventory if you "
             "created it in memory"
         ) from error

@@ -98,7 +98,7 @@ def check_files(options: Mapping[str, Any], folder: Path, warn: Callable[[str], 
     problems: list[str] = []
     for option, path in paths.items():
         if not path.exists() and option != "host_file":  # Nornir then has no groups or defaults
-            missing = f"{path}: expected the file of {option}, found none"
+            missing = f"{path}: this file ({option}) does not exist"
             if option in options and (similar := textfile.nearest(path)):
                 problems.append(f"{missing}{similar}")
             elif option in options:  # Nornir's own examples name files that need not exist

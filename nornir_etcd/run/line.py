@@ -49,7 +49,7 @@ def record_start(planned: Plan, situation: Situation) -> tuple[str, ...]:
         if history.manifests:
             save_start(store, state.name, start_of(situation.desired, state, history))
     except BackupError as error:
-        return (f"{state.name}: this start is not recorded, so the next backup may report a new line: {error}",)
+        return (f"{state.name}: this start is not recorded, so the next backup may report a data reset: {error}",)
     return ()
 
 

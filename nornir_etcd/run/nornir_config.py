@@ -63,12 +63,10 @@ def init_nornir(path: Path, warn: Callable[[str], None] = warnings.warn) -> Norn
     if not path.is_file():
         option = current_options().get("config")
         remedy = f"; pass its path with {option}" if option else "; pass the folder that `nornir-etcd init` created"
-        raise InventoryError(
-            f"{path}: expected Nornir's configuration, found no file{textfile.nearest(path) or remedy}"
-        )
+        raise InventoryError(f"{path}: the configuration file does not exist{textfile.nearest(path) or remedy}")
     content = textfile.read_yaml(path)
     if not isinstance(content, dict):
-        raise InventoryError(f"{path}: expected a mapping with Nornir's configuration, found something else or nothing")
+        raise InventoryError(f"{path}: the configuration file is empty, or is not a YAML mapping")
     sections = _sections(path, content)
     folder = workspace_of(path)
     try:

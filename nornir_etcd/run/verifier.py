@@ -41,7 +41,7 @@ def files_of(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], list[Path]]:
     contents = {path: _content(path) for source in sources for path in _files(source)}
     # Binary data may be a key in DER or PKCS#12 format. Verify needs no binary files.
     if with_keys := [path for path, content in contents.items() if keys.contains_key(content) or b"\0" in content]:
-        text = "expected neither a private key nor binary data, found one; keep it in a separate file"
+        text = "contains a private key or binary data; keep that in a separate file"
         raise InventoryError(*(f"{path}: {text}" for path in with_keys))
     for cluster in clusters_in(nr.inventory)[0]:
         contents |= store_of(cluster).for_client()
@@ -65,15 +65,13 @@ def write_verifier_workspace(directory: Path, files: Mapping[Path, bytes]) -> No
     folders = {path.parent for path in files if path.name == "client-key.pem"}
     keys = {path for folder in folders for name in ("*-key.pem", *CA_KEYS) for path in (directory / folder).rglob(name)}
     if other_keys := sorted(keys - {directory / path for path in files}):
-        raise InventoryError(
-            *(f"{path}: expected no private key except the client's, found another" for path in other_keys)
-        )
+        raise InventoryError(*(f"{path}: contains a private key that is not the client's" for path in other_keys))
     try:
         for path, content in files.items():
             textfile.make_folder((directory / path).parent)
             textfile.write(directory / path, content, 0o600)
     except OSError as error:
-        raise InventoryError(f"{directory}: expected a folder that can be written, found: {error.strerror}") from error
+        raise InventoryError(f"{directory}: cannot write to this folder: {error.strerror}") from error
 
 
 def _inside(path: Path) -> Path | None:

@@ -113,7 +113,7 @@ class OtherProcesses:
             return unfinished(cluster, f"{cluster.name}: {error}")
         except Exception as error:  # noqa: BLE001 - each executor has its own
             found = f"{type(error).__name__}: {one_line(error)}".removesuffix(": ")
-            return unfinished(cluster, f"{cluster.name}: expected a report from a worker, found {found}; {AGAIN}")
+            return unfinished(cluster, f"{cluster.name}: the worker returned no report: {found}; {AGAIN}")
         for event in events:
             if self._run.options.events:
                 self._run.options.events(event)
@@ -157,9 +157,9 @@ def _problem(executor: Executor, inventory: Inventory, config: Path, run: RunCon
     context = getattr(executor, "_mp_context", None)  # of a ProcessPoolExecutor
     if context and context.get_start_method() == "fork":
         remedy = "pass mp_context=multiprocessing.get_context('spawn')"
-        return f"expected processes that are spawned, found forked ones, in which gRPC may hang; {remedy}"
+        return f"its processes are forked, and gRPC may hang in them; {remedy}"
     if isinstance(inventory, EndpointInventory) or not config.is_file():
-        return "expected a workspace that workers can load, found none; get Nornir from load_workspace"
+        return "workers cannot load this inventory; get Nornir from load_workspace"
     return f"cannot be used with {argument('pause')}, since workers cannot ask" if run.options.pause else ""
 
 
@@ -199,12 +199,14 @@ def _loaded(job: Job) -> tuple[Nornir, Cluster, dict[str, str]]:
         nr = _workspace(path, job.token)
     inventory = nr.inventory
     if missing := [name for name in job.hosts if name not in inventory.hosts]:
-        raise InventoryError(f"{path}: expected the host {missing[0]}, as on the controller, found none; {remedy}")
+        raise InventoryError(f"{path}: the worker's inventory lacks the host {missing[0]}; {remedy}")
     own = Inventory(Hosts({name: inventory.hosts[name] for name in job.hosts}), inventory.groups, inventory.defaults)
     cluster = clusters_in(own, job.run.options.overrides)[0][0]
     texts = templates(workspace_folder(inventory.defaults.data))
     if other := [name for name, digest in _digests(cluster, own, texts).items() if job.digests[name] != digest]:
-        raise InventoryError(f"{path}: expected the controller's {' and '.join(other)}, found others; {remedy}")
+        raise InventoryError(
+            f"{path}: the worker does not have the same {' and '.join(other)} as the controller; {remedy}"
+        )
     members = {own.hosts[member.name]: member for member in job.command.hosts_in(cluster)}
     check_access(members, nr.config, ssh=job.run.options.ssh)
     return nr, cluster, texts

@@ -93,7 +93,7 @@ def run_whole(session: Session, function: Callable[..., Report], arguments: Mapp
     if command.changes_hosts and not command.implies.get("dry_run"):
         session.before_change(command.name)
     if command.plans is None and command.sequence is None and run.dry_run and session.is_stale:
-        note = f"{command.name} was left out: it would see the cluster without the changes of this dry run"
+        note = f"{command.name} was skipped: in a dry run it would see the cluster without the planned changes"
         report = session.part(Outcome.CHECKED, notes=[note])
     else:
         report = run_command(command, session.nr, session.inventory, cluster, run)

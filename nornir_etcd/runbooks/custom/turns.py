@@ -133,7 +133,7 @@ class MemberTurn:
                 return not_back(earlier, [(tenant.state, tenant.hosts) for tenant in machine.tenants])
 
         missing = remaining_problem(problem, seconds, _POLL_SECONDS)
-        error = missing and f"{self.host}: expected it to serve within {seconds} s, found that {missing}"
+        error = missing and f"{self.host}: not back in service after {seconds} s: {missing}"
         error = f"{error}; `nornir-etcd verify` shows why" if error else self._lock_again()
         status = StepStatus.FAILED if error else StepStatus.DONE
         self.situation.announce("step-finished", host=self.host, step=step.id, status=status.value)

@@ -140,7 +140,7 @@ def test_an_endpoint_given_twice_is_one_line_however_it_is_spelt(files: dict[str
 
 
 def test_a_missing_endpoint_is_reported(files: dict[str, Path]) -> None:
-    assert problems([], **files) == ("endpoint: expected at least one, found none",)
+    assert problems([], **files) == ("endpoint: pass at least one address",)
 
 
 @pytest.mark.parametrize("name", ["cacert", "cert", "key"])
@@ -186,7 +186,7 @@ def test_the_key_of_another_certificate_is_one_line(files: dict[str, Path]) -> N
 @pytest.mark.parametrize("missing", ["key", "cert"])
 def test_certificate_and_key_go_together(files: dict[str, Path], missing: str) -> None:
     given: dict[str, Path | None] = {**files, missing: None}
-    assert problems(["10.0.0.1"], **given) == ("cert and key: expected both or neither, found one",)
+    assert problems(["10.0.0.1"], **given) == ("cert and key: pass both, or neither",)
 
 
 @pytest.mark.parametrize(
@@ -199,7 +199,7 @@ def test_a_client_certificate_outside_its_validity_is_one_line_with_the_date(
     files["cert"].write_bytes(leaf.certificate_pem)
     files["key"].write_bytes(leaf.key_pem)
     (line,) = problems(["10.0.0.1"], **files)
-    assert line.startswith(f"file {files['cert']}: expected a client certificate that is valid, found one that ")
+    assert line.startswith(f"file {files['cert']}: the client certificate ")
     assert told in line
 
 

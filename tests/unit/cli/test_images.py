@@ -62,7 +62,7 @@ def test_every_image_is_listed_once_with_the_hosts_that_need_it(workspace: Path)
     [
         (["list", "--set", "etcd_version"], "--set: expected KEY=VALUE, found 'etcd_version'"),
         (["push", "--from", "none"], "none: expected a folder of archives, found No such file or directory"),
-        (["push", "--from", "archives", "--password-env", "X"], "--password-env: expected --user"),
+        (["push", "--from", "archives", "--password-env", "X"], "--password-env: requires --user"),
         (
             ["push", "--from", "archives", "--ca", "x", "--plain-http"],
             "--ca: cannot be used with --plain-http",
@@ -86,9 +86,9 @@ def test_a_password_comes_from_the_environment_or_a_terminal(workspace: Path) ->
     pack(workspace / "archives/a.tar", saved_files(make()))
     words = ("push", "--from", "archives", "--user", "pusher")
     (line,) = refusal(images(workspace, *words, "--password-env", "SECRET"))
-    assert line.endswith("expected --user, and the password in SECRET, found none")
+    assert line.endswith("requires --user, and a password in the variable SECRET")
     (line,) = refusal(images(workspace, *words))
-    assert line.startswith("error: --user: expected a terminal, found none; name an environment variable")
+    assert line.startswith("error: --user: there is no terminal to ask on; name an environment variable")
     done = images(workspace, *words, "--password-env", "SECRET", SECRET="NOT-SHOWN")  # noqa: S106 - the point
     assert (done.code, "NOT-SHOWN" in done.err) == (3, False)
 

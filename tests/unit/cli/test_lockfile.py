@@ -63,7 +63,7 @@ def test_a_file_that_cannot_be_opened_is_a_fault_of_usage(tmp_path: Path, name: 
     with pytest.raises(InventoryError) as caught, locked(tmp_path / name):
         raise AssertionError
     (line,) = caught.value.problems
-    assert line.startswith(f"--lock: expected a file that can be written, found {tmp_path / name}: ")
+    assert line.startswith(f"--lock: cannot write {tmp_path / name}: ")
 
 
 def test_a_pipe_is_not_waited_for(tmp_path: Path) -> None:

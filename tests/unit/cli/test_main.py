@@ -126,7 +126,11 @@ BAD_FILES = {
     "broken hosts": ("hosts.yaml", b"node-1: [\n", "hosts.yaml: line 2: expected YAML, "),
     "binary hosts": ("hosts.yaml", bytes(range(256)), "hosts.yaml: line 2: expected utf-8 text, found the byte 0x80"),
     "unknown group": ("hosts.yaml", b"a: {groups: [no]}\n", "host a: groups: expected a group of the inventory (etcd)"),
-    "empty configuration": ("config.yaml", b"", "config.yaml: expected a mapping with "),
+    "empty configuration": (
+        "config.yaml",
+        b"",
+        "config.yaml: the configuration file is empty, or is not a YAML mapping ",
+    ),
     "unknown plugin": ("config.yaml", b"inventory: {plugin: No}\n", "config.yaml: Nornir cannot use it: "),
     "unwritable log": (
         "config.yaml",
@@ -145,7 +149,7 @@ def test_a_bad_file_is_reported_with_the_faults_location(workspace: Path, name: 
 
 
 BAD_OPTIONS = {
-    "missing configuration": (("--config", "no.yaml"), "no.yaml: expected Nornir's configuration, found no file"),
+    "missing configuration": (("--config", "no.yaml"), "no.yaml: the configuration file does not exist"),
     "folder as configuration": (("--config", "."), ".: expected the file with Nornir's configuration, found a folder"),
     "unknown host": (("--hosts", "node-9"), "--hosts: node-9 is not in the group etcd; it contains node-1, "),
     "host of another group": (("--hosts", "node-1,bastion"), "--hosts: bastion is not in the group etcd; "),
@@ -344,7 +348,7 @@ def test_a_report_that_cannot_be_written_is_shown_all_the_same(workspace: Path, 
     full = full_device(workspace)
     done = run(PROGRAM, "verify", "--output", str(full), cwd=workspace)
     assert (done.code, done.err) == (2, f"error: --output: {full}: No space left on device\n")
-    assert "0 of 1 members healthy" in done.out
+    assert "0 of 1 member healthy" in done.out
 
 
 def test_a_device_is_written_to_and_not_replaced(workspace: Path, closed_port: int) -> None:

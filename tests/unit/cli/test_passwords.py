@@ -106,13 +106,13 @@ def test_no_answer_is_an_error(terminal: Terminal) -> None:
     terminal.read_until(b"Password for sudo")
     os.write(terminal.controller, b"\n")
     assert terminal.ended() == 2
-    assert b"--ask-sudo-password: expected the password for sudo on the hosts, found none" in terminal.shown
+    assert b"--ask-sudo-password: the password for sudo on the hosts was not entered" in terminal.shown
 
 
 def test_without_a_terminal_nothing_is_asked(workspace: Path) -> None:
     done = run(PROGRAM, "verify", "-K", cwd=workspace)
     assert done.code == 2
-    assert done.err.startswith("error: --ask-sudo-password: expected a terminal, found none; ")
+    assert done.err.startswith("error: --ask-sudo-password: there is no terminal to ask on; ")
 
 
 @pytest.mark.costly
@@ -125,7 +125,7 @@ def test_ci_is_never_asked(workspace: Path) -> None:
     os.close(controller)
     os.close(end)
     assert process.returncode == 2
-    assert b"expected a terminal, found none" in err
+    assert b"there is no terminal to ask on" in err
 
 
 def test_both_secrets_are_asked_for_the_passphrase_twice_and_shown_nowhere(workspace: Path) -> None:
@@ -148,7 +148,7 @@ def test_no_passphrase_and_no_terminal_are_errors_that_name_the_other_sources(wo
     done = run(PROGRAM, "certs", "--ask-ca-passphrase", cwd=workspace)
     assert done.code == 2
     assert done.err == (
-        "error: --ask-ca-passphrase: expected a terminal, found none; name a file in etcd_ca_passphrase_file, or an "
+        "error: --ask-ca-passphrase: there is no terminal to ask on; name a file in etcd_ca_passphrase_file, or an "
         "environment variable in etcd_ca_passphrase_env\n"
     )
 
@@ -161,7 +161,7 @@ def test_a_passphrase_that_is_another_the_second_time_is_an_error(workspace: Pat
             terminal.read_until(prompt)
             os.write(terminal.controller, answer.encode())
         assert terminal.ended() == 2
-        assert b"expected the passphrase of the CA's key twice, found two different ones" in terminal.shown
+        assert b"the two entries of the passphrase of the CA's key differ" in terminal.shown
         assert PASSWORD.encode() not in terminal.shown
     finally:
         terminal.close()

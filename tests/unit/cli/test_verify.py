@@ -100,7 +100,7 @@ def test_without_ssh_no_finding_is_about_it_and_a_note_names_what_is_left_out(wo
         (("--output", "a.json", "--output", "no/b.md"), "--output: expected a file in a folder that can be written, "),
         (("--endpoints", "10.0.0.1"), "--endpoints: requires --cacert"),
         (("--key", "k.pem"), "--key: requires --endpoints"),
-        (("--lock", "no/run.lock"), "--lock: expected a file that can be written, "),
+        (("--lock", "no/run.lock"), "--lock: cannot write "),
     ],
 )
 def test_a_bad_option_is_reported_in_one_line_before_anything_is_looked_at(
@@ -142,7 +142,7 @@ def test_an_output_that_fails_is_reported_and_the_others_are_written(workspace: 
     words = ("--output", str(full), "--output", "report.json")
     done = verify(workspace, *words)
     assert (done.code, done.err) == (2, f"error: --output: {full}: No space left on device\n")
-    assert "0 of 1 members healthy" in done.out
+    assert "0 of 1 member healthy" in done.out
     assert found(workspace)
     (workspace / "report.json").unlink()
     nagios = verify(workspace, *words, "--exit-style", "nagios")
@@ -295,7 +295,7 @@ def test_an_error_that_prevents_the_run_is_printed_once_and_so_is_its_end(worksp
     (workspace / "hosts.yaml").write_text("node-1\n", encoding="utf-8")
     assert verify(workspace, *words).err == "error: hosts.yaml: expected a mapping, found text\n"
     (workspace / "hosts.yaml").write_text(HOST, encoding="utf-8")
-    assert "\nthe run works again; before: hosts.yaml: " in verify(workspace, *words).out
+    assert "\nthe run works again; the last one failed with: hosts.yaml: " in verify(workspace, *words).out
     assert verify(workspace, *words) == Done(0, "", "")
 
 

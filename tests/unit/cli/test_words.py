@@ -58,10 +58,10 @@ def test_every_list_can_be_repeated_and_every_other_option_warns() -> None:
     ("words", "start"),
     [
         (["adopt", "-p22", "--port", "23"], "--port: expected one value"),
-        (["deploy", "--set", "a=1", "--set", "a=2", "--set", "b=1"], "--set a: expected one value"),
-        (["deploy", "--hosts", ""], "--hosts: expected a value"),
-        (["images", "load", "--hosts=,"], "--hosts: expected a value"),
-        (["restore", "--backup="], "--backup: expected a value"),
+        (["deploy", "--set", "a=1", "--set", "a=2", "--set", "b=1"], "--set a: set more than once"),
+        (["deploy", "--hosts", ""], "--hosts: the value is empty"),
+        (["images", "load", "--hosts=,"], "--hosts: the value is empty"),
+        (["restore", "--backup="], "--backup: the value is empty"),
         (["init", "nas:/etcd"], "'nas:/etcd' is a folder on this machine"),
     ],
 )

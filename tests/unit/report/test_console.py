@@ -259,7 +259,7 @@ def test_findings_that_differ_in_their_figures_alone_are_one_with_an_example() -
     members = samples.second_deploy().clusters[0].members
     cluster = ClusterReport(name="example", outcome=Outcome.CHECKED, members=members, findings=slow)
     report = samples.report("verify", cluster)
-    assert "example WARNING: all members, for example master-1: a read took 700.2 ms" in drawn(report)
+    assert "example WARNING: master-1: a read took 700.2 ms (similar on all other members)" in drawn(report)
     assert "master-3: a read took 702.2 ms" in drawn(report, verbose=True)
 
 
@@ -274,7 +274,7 @@ def test_why_a_host_was_not_reached_is_reported_if_nothing_else_shows_it() -> No
 
 def test_a_second_deploy_reports_that_nothing_changed() -> None:
     text = drawn(samples.second_deploy())
-    assert text.startswith("example UNCHANGED: 3 of 3 members healthy")
+    assert text.startswith("example UNCHANGED: no changes; 3 of 3 members healthy")
     assert "3 of 3 members healthy, nothing changed" in text
     assert "exit code" not in text
 

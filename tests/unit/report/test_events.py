@@ -70,7 +70,7 @@ def test_the_file_is_made_readable_for_all_and_writable_for_its_owner(tmp_path: 
 @pytest.mark.parametrize("name", ["missing/events", ".", "events/below"])
 def test_a_file_that_cannot_be_written_is_refused_before_the_run(tmp_path: Path, name: str) -> None:
     (tmp_path / "events").touch()
-    with pytest.raises(InventoryError, match=r"^events: expected a file that can be written, found .+: \w+"):
+    with pytest.raises(InventoryError, match=r"^events: cannot write .+: \w+"):
         EventFile(tmp_path / name)
 
 

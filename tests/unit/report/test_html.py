@@ -234,8 +234,8 @@ def test_the_worst_findings_come_first_and_the_waived_ones_before_those_that_are
 @pytest.mark.parametrize(
     ("made", "verdict"),
     [
-        (samples.second_deploy, "✓ UNCHANGED example: 3 of 3 members healthy exit code 0"),
-        (samples.dry_run, "· PLANNED example: 3 steps planned, 3 of 3 members healthy exit code 0"),
+        (samples.second_deploy, "✓ UNCHANGED example: no changes; 3 of 3 members healthy exit code 0"),
+        (samples.dry_run, "· PLANNED example: would restart 3 members; 3 of 3 members healthy exit code 0"),
         (samples.failed_step, "✗ FAILED example: master-3: the container crashes again and again"),
         (samples.findings_of_each_severity, "✗ CRITICAL example: master-3 raised the alarm NOSPACE exit code 1"),
     ],
@@ -362,7 +362,7 @@ def test_time_spans_as_people_read_them(seconds: float, words: str) -> None:
 
 @pytest.mark.parametrize(
     ("count", "words"),
-    [(364, "364 days"), (1, "1 day"), (0, "0 days"), (-1, "ended 1 day ago"), (-9, "ended 9 days ago")],
+    [(364, "364 days"), (1, "1 day"), (0, "0 days"), (-1, "expired 1 day ago"), (-9, "expired 9 days ago")],
 )
 def test_days_as_people_read_them(count: int, words: str) -> None:
     assert figures.days(count) == words

@@ -40,6 +40,14 @@ def test_a_healthy_member_is_reported_in_full() -> None:
     assert (found.clock_offset_seconds, found.image, found.alarms) == (0, IMAGE, [])
 
 
+def test_a_member_is_only_not_deployed_if_its_host_is_known_to_be_empty() -> None:
+    assert (row(World()).deployed, row(deployed()).deployed) == (False, True)
+    unread = World()
+    unread.seen = unread.observe()
+    unread.seen.hosts["master-1"] = HostObservation("master-1", error=DEAD)
+    assert row(unread).deployed is None
+
+
 def test_every_certificate_is_listed_with_its_location() -> None:
     world = deployed()
     found = row(world).certificates

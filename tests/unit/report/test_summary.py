@@ -95,7 +95,7 @@ def test_a_member_that_was_removed_counts_as_a_change() -> None:
     steps = [samples.step(name, "remove-member", "not in the inventory") for name in ("master-4", "master-1")]
     members = [samples.member("master-1", "10.88.0.11", changed=True)]
     cluster = ClusterReport(name="x", outcome=Outcome.CHANGED, members=members, plan=steps)
-    assert "1 of 1 members healthy, 2 changed" in summary_line(samples.report("members apply", cluster))
+    assert "1 of 1 member healthy, 2 changed" in summary_line(samples.report("members apply", cluster))
 
 
 def test_json_ends_with_the_line() -> None:

@@ -95,11 +95,11 @@ def test_causes_come_first_and_without_what_follows_from_them() -> None:
         ),
         (
             [cluster(name, Outcome.PLANNED, plan=[step("place-files", StepStatus.PLANNED)]) for name in "ab"],
-            "PLANNED a, b: 2 steps planned, 2 of 2 members healthy",
+            "PLANNED a, b: would update certificate files on 2 hosts; 2 of 2 members healthy",
         ),
         (
             [cluster("blue", Outcome.CHANGED, plan=[step("save-backup")])],
-            "CHANGED blue: 1 backup saved, no host changed, 1 of 1 member healthy",
+            "CHANGED blue: saved a backup; 1 of 1 member healthy",
         ),
     ],
 )

@@ -44,7 +44,7 @@ def test_the_newest_backup_and_the_newest_proven_one_are_found(cluster: Cluster)
     assert found == Newest(NOW - timedelta(hours=10), proof)
     report = backup_report(found)
     assert report is not None
-    assert backup_line(report, NOW) == "newest backup 10.0 h old, proven 6.0 h ago, 41.0 s"
+    assert backup_line(report, NOW) == "newest backup: saved 10.0 h ago; last test restore: 6.0 h ago, took 41.0 s"
 
 
 def test_a_store_that_hangs_ends_no_run_and_a_folder_of_another_user_is_not_ours(
@@ -60,7 +60,7 @@ def test_a_store_that_hangs_ends_no_run_and_a_folder_of_another_user_is_not_ours
     monkeypatch.setattr(backup_ages, "backup_store", hang)
     found = reading(cluster)()
     assert isinstance(found, Unknown)
-    assert found.reason.endswith("/store: expected an answer within 0.01 s, found none")
+    assert found.reason.endswith("/store: the backup store did not answer within 0.01 s")
 
     def refused(cause: Exception) -> Any:
         def store_of(_: object) -> None:

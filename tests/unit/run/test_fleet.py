@@ -101,7 +101,7 @@ def test_a_change_stops_at_the_first_bad_cluster_and_the_same_call_continues(
     report = deploy(nr)
     assert clusters.begun == ["c0", "c1", "c2"]
     assert [one.outcome for one in report.clusters[3:]] == [Outcome.SKIPPED] * (COUNT - 3)
-    assert report.clusters[3].error.startswith("not started, since c2 is not well; ")
+    assert report.clusters[3].error.startswith("not started, because c2 has failed or has problems; ")
     assert (report.exit_code, report.headline.split()[:2]) == (3, [state.upper(), "c2:"])
     clusters.states = dict.fromkeys(("c0", "c1"), "unchanged")
     assert deploy(nr).exit_code == 0
@@ -236,9 +236,14 @@ def test_clusters_on_the_same_machine_are_changed_one_after_the_other(nr: Nornir
 @pytest.mark.parametrize(
     ("file", "old", "new", "found"),
     [
-        ("groups.yaml", "data: {}", "data: {etcd_snapshot_count: 5}", "expected the controller's variables, found"),
-        ("hosts.yaml", "port: 1\n", "port: 2\n", "expected the controller's hosts, found"),
-        ("hosts.yaml", "h0:", "other:", "expected the host h0, as on the controller, found none"),
+        (
+            "groups.yaml",
+            "data: {}",
+            "data: {etcd_snapshot_count: 5}",
+            "does not have the same variables as the controller",
+        ),
+        ("hosts.yaml", "port: 1\n", "port: 2\n", "does not have the same hosts as the controller"),
+        ("hosts.yaml", "h0:", "other:", "the worker's inventory lacks the host h0"),
         ("config.yaml", "inventory", "[", "config.yaml: line "),
     ],
 )
@@ -264,13 +269,16 @@ def test_so_does_one_with_another_version_template_or_check(
     (tmp_path / "templates/etcd.yaml.j2").write_text("mine")
     monkeypatch.setattr(plugins.check, "kinds", [])
     plugins.check.cluster("acme.own", "endpoint", "warning")(lambda check: check.ok("fine"))
-    with pytest.raises(Exception, match="expected the controller's templates and checks, found others"):
+    with pytest.raises(Exception, match="does not have the same templates and checks as the controller"):
         workers.work(job)
     assert clusters.begun == ["c0"]
 
 
 def test_what_cannot_work_in_other_processes_is_refused_before_any_starts(nr: Nornir) -> None:
-    with ProcessPoolExecutor(1, get_context("fork")) as pool, pytest.raises(InventoryError, match="found forked ones"):
+    with (
+        ProcessPoolExecutor(1, get_context("fork")) as pool,
+        pytest.raises(InventoryError, match="its processes are forked"),
+    ):
         verify(nr, executor=pool)
     with pytest.raises(InventoryError, match="workers cannot ask"):
         upgrade(nr, executor=Pickling(), pause=bool)
@@ -280,7 +288,7 @@ def test_an_executor_that_is_broken_fails_its_clusters_in_one_line(nr: Nornir) -
     with ProcessPoolExecutor(1, get_context("spawn")) as pool:
         pass
     errors = [cluster.error for cluster in verify(nr, hosts=["h0", "h1"], executor=pool).clusters]
-    assert errors[1].startswith("c1: expected a report from a worker, found RuntimeError: cannot schedule new futures")
+    assert errors[1].startswith("c1: the worker returned no report: RuntimeError: cannot schedule new futures")
 
 
 @pytest.mark.parametrize(

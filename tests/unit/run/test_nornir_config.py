@@ -127,8 +127,16 @@ BAD_FILES = {
     "list of defaults": ("defaults.yaml", b"data: [a]\n", "defaults.yaml: data: expected a mapping, found a list"),
     "broken configuration": ("config.yaml", b"a: [\n", "config.yaml: line 2: expected YAML, "),
     "binary configuration": ("config.yaml", bytes(range(256)), "config.yaml: line 2: expected utf-8 text, "),
-    "empty configuration": ("config.yaml", b"", "config.yaml: expected a mapping with "),
-    "list as configuration": ("config.yaml", b"- a\n", "config.yaml: expected a mapping with "),
+    "empty configuration": (
+        "config.yaml",
+        b"",
+        "config.yaml: the configuration file is empty, or is not a YAML mapping ",
+    ),
+    "list as configuration": (
+        "config.yaml",
+        b"- a\n",
+        "config.yaml: the configuration file is empty, or is not a YAML mapping ",
+    ),
     "missing hosts": (
         "config.yaml",
         b"inventory: {options: {host_file: inventory/hosts.yaml}}\n",
@@ -217,17 +225,15 @@ def test_good_files_are_nornirs(workspace: Path) -> None:
 
 def test_a_missing_file_is_named_with_the_similar_one(workspace: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (workspace / "defaults.yaml").rename(workspace / "defaults.yml")
-    assert faults() == ("defaults.yaml: expected the file of defaults_file, found none; nearest is defaults.yml",)
+    assert faults() == ("defaults.yaml: this file (defaults_file) does not exist; nearest is defaults.yml",)
     (workspace / "defaults.yml").unlink()
     remedy = "create it, or remove defaults_file from the configuration"
     with pytest.warns(UserWarning, match=remedy):
         load_workspace()
     init_nornir(Path("config.yaml"), prompts.warn)
-    assert (
-        capsys.readouterr().err == f"warning: defaults.yaml: expected the file of defaults_file, found none; {remedy}\n"
-    )
+    assert capsys.readouterr().err == f"warning: defaults.yaml: this file (defaults_file) does not exist; {remedy}\n"
     (workspace / "config.yaml").rename(workspace / "config.yml")
-    assert faults() == ("config.yaml: expected Nornir's configuration, found no file; nearest is config.yml",)
+    assert faults() == ("config.yaml: the configuration file does not exist; nearest is config.yml",)
 
 
 def test_files_that_the_configuration_does_not_set_may_be_missing(workspace: Path) -> None:
@@ -254,7 +260,7 @@ def test_a_filtered_nornir_whose_inventory_cannot_be_loaded_again_is_refused(wor
     (workspace / "hosts.yaml").write_text("node-1: {}\nnode-2: {}\n", encoding="utf-8")
     filtered = InitNornir(config_file="config.yaml").filter(name="node-2")
     (workspace / "hosts.yaml").unlink()
-    with pytest.raises(InventoryError, match=r"to load the inventory again.*hosts\.yaml.*WholeInventory"):
+    with pytest.raises(InventoryError, match=r"cannot be loaded again.*hosts\.yaml.*WholeInventory"):
         whole_inventory(filtered)
 
 
@@ -336,7 +342,5 @@ def test_absolute_paths_and_a_bucket_stay_as_they_are(workspace: Path) -> None:
 
 
 def test_a_folder_that_is_no_workspace_is_named(tmp_path: Path) -> None:
-    with pytest.raises(
-        InventoryError, match=f"^{tmp_path}/config.yaml: expected Nornir's configuration, found no file"
-    ):
+    with pytest.raises(InventoryError, match=f"^{tmp_path}/config.yaml: the configuration file does not exist"):
         load_workspace(tmp_path)
