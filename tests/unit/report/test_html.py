@@ -308,6 +308,8 @@ def test_every_field_of_a_member_is_on_the_page() -> None:
     full = pages.full_member("master-1", "10.0.0.1", alarms=["NOSPACE"], changed=True)
     blank = MemberReport(name="master-1", address="", ssh="no answer")
     beside = {"name", "certificates", "db_quota", "hash_revision", "disk_window_seconds", "disk_counters"}
+    beside.add("deployed")
+    assert attributes([blank.model_copy(update={"deployed": False})]) != attributes([blank])
     for field in MemberReport.model_fields.keys() - beside:
         assert getattr(full, field) != getattr(blank, field)
         without = full.model_copy(update={field: getattr(blank, field)})

@@ -30,7 +30,9 @@ def test_diffs_that_differ_in_own_names_and_addresses_are_one() -> None:
     assert diff.heading == "all members: start-member (shown for m1; the others differ only in names and addresses)"
     assert [diff.hosts for diff in step_diffs(cluster, each_host=True)] == list(HOSTS)
     report = samples.report("deploy", cluster)
-    assert (to_markdown(report).count("+--name="), to_html(report).count("+--name=")) == (1, 1)
+    page = to_html(report)
+    assert to_markdown(report).count("+--name=") == 1
+    assert (page.count('<details class="change" open>'), page.count('<details class="change">')) == (1, 2)
 
 
 def test_lists_of_all_members_that_begin_with_the_own_one_are_one() -> None:
