@@ -5,7 +5,7 @@ from typing import Literal, NamedTuple
 
 from nornir_etcd.report import figures
 from nornir_etcd.report.data.member import MemberReport
-from nornir_etcd.report.summary import unreached
+from nornir_etcd.report.summary import as_known, unreached
 
 Tone = Literal["", "ok", "warning", "critical", "unknown", "info", "dim"]
 
@@ -55,7 +55,7 @@ class Attribute(NamedTuple):
 def attributes(members: Sequence[MemberReport]) -> list[Attribute]:
     """Return the rows for these members. Rows without any known value are omitted."""
     rows = []
-    columns = [_column(member) for member in members]
+    columns = [_column(member) for member in as_known(members)]
     for label in columns[0] if columns else ():
         cells = tuple(column[label] for column in columns)
         texts = {cell.text for cell in cells if cell.text}
@@ -69,7 +69,7 @@ def attributes(members: Sequence[MemberReport]) -> list[Attribute]:
 def member_table(members: Sequence[MemberReport]) -> tuple[list[str], list[list[str]]]:
     """Return the headings and rows of the table with a row for each member."""
     rows = []
-    for member in members:
+    for member in as_known(members):
         cells = _column(member)
         remark = "changed" if member.changed else ""
         if member.ssh != "ok":

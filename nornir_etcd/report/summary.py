@@ -30,14 +30,21 @@ def healthy(part: ReportData | ClusterData) -> int:
     return sum(member.healthy is True for member in part.members)
 
 
+def as_known(members: Sequence[MemberReport]) -> Sequence[MemberReport]:
+    """Return the members, with unknown health if neither a host nor a member has answered: the fault may be here."""
+    if any(not unreached(member) or member.member_id or member.healthy for member in members):
+        return members
+    return [member.model_copy(update={"healthy": None}) for member in members]
+
+
 def has_health(members: Sequence[MemberReport]) -> bool:
     """Whether any of these members exists, and is known to be healthy or not."""
-    return any(member.healthy is not None and member.deployed is not False for member in members)
+    return any(member.healthy is not None and member.deployed is not False for member in as_known(members))
 
 
 def health(members: Sequence[MemberReport]) -> str:
     """Return how many members are healthy. Those that do not exist yet, or are not known, are not called unhealthy."""
-    existing = [member.healthy for member in members if member.deployed is not False]
+    existing = [member.healthy for member in as_known(members) if member.deployed is not False]
     missing = len(members) - len(existing)
     if missing and not existing:
         return f"{plural(missing, 'member')} not deployed"

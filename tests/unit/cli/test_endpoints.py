@@ -190,7 +190,7 @@ def test_certificate_and_key_go_together(files: dict[str, Path], missing: str) -
 
 
 @pytest.mark.parametrize(
-    ("shift", "told"), [(timedelta(days=-366), "found one that expired on "), (timedelta(days=2), "check this machine")]
+    ("shift", "told"), [(timedelta(days=-366), "certificate expired on "), (timedelta(days=2), "check this machine")]
 )
 def test_a_client_certificate_outside_its_validity_is_one_line_with_the_date(
     files: dict[str, Path], shift: timedelta, told: str

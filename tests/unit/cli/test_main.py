@@ -129,7 +129,7 @@ BAD_FILES = {
     "empty configuration": (
         "config.yaml",
         b"",
-        "config.yaml: the configuration file is empty, or is not a YAML mapping ",
+        "config.yaml: the configuration file is empty, or is not a YAML mapping",
     ),
     "unknown plugin": ("config.yaml", b"inventory: {plugin: No}\n", "config.yaml: Nornir cannot use it: "),
     "unwritable log": (
@@ -348,7 +348,7 @@ def test_a_report_that_cannot_be_written_is_shown_all_the_same(workspace: Path, 
     full = full_device(workspace)
     done = run(PROGRAM, "verify", "--output", str(full), cwd=workspace)
     assert (done.code, done.err) == (2, f"error: --output: {full}: No space left on device\n")
-    assert "0 of 1 member healthy" in done.out
+    assert "health of 1 member unknown" in done.out
 
 
 def test_a_device_is_written_to_and_not_replaced(workspace: Path, closed_port: int) -> None:

@@ -142,7 +142,7 @@ def test_an_output_that_fails_is_reported_and_the_others_are_written(workspace: 
     words = ("--output", str(full), "--output", "report.json")
     done = verify(workspace, *words)
     assert (done.code, done.err) == (2, f"error: --output: {full}: No space left on device\n")
-    assert "0 of 1 member healthy" in done.out
+    assert "health of 1 member unknown" in done.out
     assert found(workspace)
     (workspace / "report.json").unlink()
     nagios = verify(workspace, *words, "--exit-style", "nagios")

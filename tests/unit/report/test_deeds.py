@@ -140,3 +140,9 @@ def test_only_members_that_exist_and_are_known_are_called_unhealthy(states: str,
     healthy = {"h": True, "u": False, "n": False, "?": None}
     members = [MemberReport(name="m", address="", ssh="ok", healthy=healthy[s], deployed=s != "n") for s in states]
     assert health(members) == text
+
+
+def test_health_is_unknown_if_no_host_and_no_member_answers() -> None:
+    silent = MemberReport(name="m", address="", ssh="no route to host", healthy=False)
+    assert health([silent] * 3) == "health of 3 members unknown"
+    assert health([silent, silent, samples.member("master-1", "10.88.0.11")]) == "1 of 3 members healthy"

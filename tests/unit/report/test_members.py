@@ -143,7 +143,7 @@ def test_of_what_was_not_read_the_row_is_blank() -> None:
     world[1].error = DEAD
     world[1].up = False
     found = row(world)
-    assert found == MemberReport(name="master-1", address="192.0.2.11", ssh=DEAD.reason, healthy=False)
+    assert found == MemberReport(name="master-1", address="192.0.2.11", ssh=DEAD.reason, healthy=False, deployed=True)
     bare = deployed()
     bare.seen = bare.observe()
     bare.seen.hosts["master-1"] = HostObservation("master-1")

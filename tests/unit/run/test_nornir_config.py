@@ -130,12 +130,12 @@ BAD_FILES = {
     "empty configuration": (
         "config.yaml",
         b"",
-        "config.yaml: the configuration file is empty, or is not a YAML mapping ",
+        "config.yaml: the configuration file is empty, or is not a YAML mapping",
     ),
     "list as configuration": (
         "config.yaml",
         b"- a\n",
-        "config.yaml: the configuration file is empty, or is not a YAML mapping ",
+        "config.yaml: the configuration file is empty, or is not a YAML mapping",
     ),
     "missing hosts": (
         "config.yaml",
