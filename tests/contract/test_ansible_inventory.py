@@ -86,7 +86,7 @@ def test_a_whole_workspace_is_created_and_what_is_not_carried_over_is_reported_f
     done = init(tmp_path, *CASES["kubespray"])
     lines = done.out.splitlines()
     assert (done.code, done.err) == (0, "")
-    assert [line.partition(" ")[0] for line in lines] == ["not", "not", "not", "1.", "2.", "3."]
+    assert [line.partition(" ")[0] for line in lines[:6]] == ["not", "not", "not", "Created", "", "1."]
     assert all(line.startswith("not carried over: ") for line in lines[:3])
     assert (tmp_path / "work" / "config.yaml").read_bytes() == (ROOT / "config.yaml").read_bytes()
     assert (tmp_path / "work" / "runbooks" / "deploy.py").is_file()

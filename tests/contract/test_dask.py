@@ -54,7 +54,7 @@ with Client("{dask.address}") as client:
 print(*(cluster.error or cluster.outcome for cluster in report.clusters), sep="\\n")
 """
     done = run(sys.executable, "-c", script, cwd=write_fleet(tmp_path, SITES), env=dask.env)
-    missing = "c5: expected a worker, found none for 1 s; "
+    missing = "c5: no worker was available for 1 s; "
     missing += "start one with --resources site-north=16, and run the same command again"
     assert (done.out.splitlines(), done.err) == (["checked", missing], "")
 
@@ -64,7 +64,7 @@ def test_a_client_without_its_certificate_gets_one_line(dask: Dask, tmp_path: Pa
     for env in ({}, client_environment(stranger[0], *stranger)):
         done = run(PROGRAM, "verify", "--dask", dask.address, cwd=write_fleet(tmp_path, SITES), env=env)
         assert (done.code, done.out, len(done.err.splitlines())) == (2, "", 1), done.err
-        assert done.err.startswith(f"error: --dask: expected a scheduler at {dask.address}, found ")
+        assert done.err.startswith(f"error: --dask: cannot connect to a scheduler at {dask.address}: ")
 
 
 @pytest.mark.parametrize(("own", "worker"), [("tcp://192.0.2.1:1", "tls://a:1"), ("tls://a:1", "tcp://192.0.2.1:1")])

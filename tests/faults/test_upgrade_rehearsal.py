@@ -61,7 +61,7 @@ def test_a_log_that_etcd_cannot_read_stops_the_upgrade_before_any_member_with_et
     deployed(workspace, former)
     before = (workspace.containers(), workspace.fingerprint("node-1").split("/var/")[0])
     alone = upgrade(workspace, later, "--rehearse-only")
-    assert "example OK: the release starts on the data of 3 members, none restarted" in alone.out
+    assert "example OK: rehearsed the upgrade on the data of 3 members without a restart" in alone.out
     assert {step["action"] for step in alone.cluster["plan"]} <= {"pull-image", "rehearse-upgrade"}
     damage_log(workspace, "node-3")
     run = upgrade(workspace, later, code=3)

@@ -54,7 +54,9 @@ def test_it_does_what_is_due_in_order_and_changes_an_unwell_cluster_only_to_heal
     assert verdict.ok, verdict
     assert run.code == 0, run.out
     assert in_order(run) == [*SAVED, "defragment", "issue-client", "issue-certificate", "place-files"]
-    assert run.out.startswith("CHANGED example: 3 of 3 members healthy\ndone in example:\n")
+    saved = f"saved backup {run.cluster['backup']['id']}, test-restored it"
+    done = f"{saved}, renewed 4 certificates, defragmented 3 members"
+    assert run.out.startswith(f"CHANGED example: {done}; 3 of 3 members healthy\ndone in example:\n")
     assert run.out.count("paused for") == 3
     assert min(days_left(run)) > 700
     assert run.findings("member.db.fragmentation", "warning") == [], "it is verified at the end"

@@ -70,7 +70,8 @@ def test_the_notebook_plans_a_change_and_makes_it_only_if_sure(workspace: Worksp
     assert "3 of 3 members healthy" in shown["verify"]
     diff = re.findall(r'<ins>\+ +- "--snapshot-count=20000"</ins>', html.unescape(shown["change"]))
     assert len(diff) == 1, "once for all members"
-    assert "4 steps planned" in shown["change"], "three members, and another one leads before the leader stops"
+    assert "would restart 3 members" in shown["change"]
+    assert "move-leader" in shown["change"], "another member leads before the leader stops"
     assert "2 of 3 voters stay" in shown["change"]
     assert "manifest.drift" not in shown["again"], "the change was only planned"
     assert workspace.containers() == before

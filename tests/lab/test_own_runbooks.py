@@ -152,7 +152,7 @@ def test_a_member_that_does_not_come_back_ends_the_run_and_keeps_the_others_from
     try:
         failed = patch(workspace, "--set", "etcd_start_timeout=5", install=breaking, code=3)
         assert rebooted(failed) == ["node-1"]
-        assert "node-1: expected it to serve within 5 s" in failed.cluster["plan"][-1]["error"]
+        assert "node-1: not back in service after 5 s" in failed.cluster["plan"][-1]["error"]
         refused = patch(workspace, code=3)
         assert refused.cluster["outcome"] == "refused"
         assert "node-1" in refused.cluster["refusals"][0]

@@ -48,10 +48,10 @@ def files_of(directory: Path) -> dict[str, bytes]:
     return {str(path.relative_to(directory)): path.read_bytes() for path in found}
 
 
-def test_init_lays_out_the_whole_workspace_and_shows_in_three_lines_what_is_next(tmp_path: Path) -> None:
+def test_init_lays_out_the_whole_workspace_and_shows_what_is_next(tmp_path: Path) -> None:
     done = run(PROGRAM, "init", "my workspace", cwd=tmp_path)
     assert (done.code, done.err) == (0, "")
-    assert [line[:3] for line in done.out.splitlines()] == ["1. ", "2. ", "3. "]
+    assert [line[:3] for line in done.out.splitlines() if line[:1].isdigit()] == [f"{n}. " for n in range(1, 7)]
     assert "cd 'my workspace'" in done.out
     laid_out = files_of(tmp_path / "my workspace")
     assert set(LAID_OUT) <= laid_out.keys()
@@ -215,7 +215,7 @@ def test_secrets_beside_an_inventory_of_ansibles_are_not_moved(used: Path, tmp_p
     (folder / "group_vars" / "all.yaml").write_text("ca_key: |\n  -----BEGIN PRIVATE KEY-----\n", encoding="utf-8")
     done = run(PROGRAM, "init", "../hers", "--to-verify", cwd=used)
     assert (done.code, done.err.count("error: ")) == (2, 1)
-    assert "inv/group_vars/all.yaml: expected neither a private key nor binary data" in done.err
+    assert "inv/group_vars/all.yaml: contains a private key or binary data" in done.err
     assert not (tmp_path / "hers").exists()
 
 
@@ -249,7 +249,7 @@ def test_a_key_in_any_form_is_not_handed_on(used: Path, tmp_path: Path, form: st
     (used / "templates" / "notes").write_bytes(content)
     done = run(PROGRAM, "init", "../his", "--to-verify", cwd=used)
     assert (done.code, done.err.count("\n")) == (2, 1)
-    assert "templates/notes: expected neither a private key nor binary data" in done.err
+    assert "templates/notes: contains a private key or binary data" in done.err
     assert not (tmp_path / "his").exists()
 
 
@@ -279,7 +279,7 @@ def test_a_workspace_that_deploys_is_not_written_over_with_one_that_verifies(use
     before = files_of(used)
     done = run(PROGRAM, "init", ".", "--to-verify", cwd=used)
     assert done.code == 2
-    assert "certs/example/ca-key.pem: expected no private key except the client's" in done.err
+    assert "certs/example/ca-key.pem: contains a private key that is not the client's" in done.err
     assert {**files_of(used), "nornir.log": b""} == {**before, "nornir.log": b""}
     lay_out(tmp_path / "new")
     done = run(PROGRAM, "init", "../his", "--to-verify", cwd=tmp_path / "new")

@@ -99,7 +99,7 @@ def test_a_new_line_is_shown_and_leaves_the_last_of_the_former(new: tuple[Backup
     store = store_with(tmp_path / "backups", earlier(0, 40), earlier(1, 50), *new)
     for _ in range(2):
         for command in ("list", "check"):
-            assert f"east: the backups after {SECOND} are of a new line" in backup(tmp_path, command).out
+            assert f"east: the backups after {SECOND} do not continue the earlier ones" in backup(tmp_path, command).out
         listed = json.loads(backup(tmp_path, "list", "--format", "json").out)
         assert (listed[0]["does_not_continue"], listed[-1]["does_not_continue"]) == ([], [SECOND])
         assert backup(tmp_path, "prune", *LAST).code == 0

@@ -95,7 +95,7 @@ def test_a_code_that_is_in_use_is_refused(workspace: Path) -> None:
     own = PACKAGE.replace("acme.name", "cert.expiring")
     (workspace / "site/acme.py").write_text(own, encoding="utf-8")
     done = run(PROGRAM, "verify", cwd=workspace, env={"PYTHONPATH": str(workspace / "site")})
-    text = "expected a code of its own, found one that nornir-etcd uses"
+    text = "nornir-etcd already uses this code; choose another"
     assert (done.code, done.err) == (2, f"error: check cert.expiring: {text}\n")
 
 
