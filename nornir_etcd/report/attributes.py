@@ -5,7 +5,7 @@ from typing import Literal, NamedTuple
 
 from nornir_etcd.report import figures
 from nornir_etcd.report.data.member import MemberReport
-from nornir_etcd.report.summary import unreached
+from nornir_etcd.report.summary import as_known, unreached
 
 Tone = Literal["", "ok", "warning", "critical", "unknown", "info", "dim"]
 
@@ -55,7 +55,7 @@ class Attribute(NamedTuple):
 def attributes(members: Sequence[MemberReport]) -> list[Attribute]:
     """Return the rows for these members. Rows without any known value are omitted."""
     rows = []
-    columns = [_column(member) for member in members]
+    columns = [_column(member) for member in as_known(members)]
     for label in columns[0] if columns else ():
         cells = tuple(column[label] for column in columns)
         texts = {cell.text for cell in cells if cell.text}
@@ -69,7 +69,7 @@ def attributes(members: Sequence[MemberReport]) -> list[Attribute]:
 def member_table(members: Sequence[MemberReport]) -> tuple[list[str], list[list[str]]]:
     """Return the headings and rows of the table with a row for each member."""
     rows = []
-    for member in members:
+    for member in as_known(members):
         cells = _column(member)
         remark = "changed" if member.changed else ""
         if member.ssh != "ok":
@@ -87,13 +87,12 @@ def days_tone(count: int) -> Tone:
 
 def _column(member: MemberReport) -> dict[str, Cell]:
     """Return the known attributes of a member, by label."""
-    health = Cell("healthy", "ok") if member.healthy else Cell("unhealthy", "critical")
     no_ssh: Tone = "unknown" if unreached(member) else "dim"
     state = member.container_state.removeprefix("CONTAINER_").lower()
     span = member.disk_window_seconds
     window = f"over {figures.duration(span)}" if span else "since its start"
     return {
-        "health": Cell("unknown", "unknown") if member.healthy is None else health,
+        "health": health_cell(member),
         "role": Cell("" if member.role == "unknown" else member.role),
         "alarms": Cell(", ".join(member.alarms), "critical"),
         "changed by this run": Cell("changed" if member.changed else "", "info"),
@@ -118,8 +117,17 @@ def _column(member: MemberReport) -> dict[str, Cell]:
         "leader changes seen": _number(member.leader_changes),
         "watchers": _number(member.usage.watchers if member.usage else None),
         "memory": _number(member.usage.memory if member.usage else None, figures.size),
-        "clock against the controller's": _number(member.clock_offset_seconds, _signed_duration),
+        "clock offset from the controller": _number(member.clock_offset_seconds, _signed_duration),
     }
+
+
+def health_cell(member: MemberReport) -> Cell:
+    """Return whether a member is healthy. One that does not exist yet is not unhealthy."""
+    if member.deployed is False:
+        return Cell("not deployed", "dim")
+    if member.healthy is None:
+        return Cell("unknown", "unknown")
+    return Cell("healthy", "ok") if member.healthy else Cell("unhealthy", "critical")
 
 
 def certificate_cell(member: MemberReport) -> Cell:

@@ -35,11 +35,17 @@ def certs(
     results: Results = None,
     events: EventListener = None,
 ) -> "Command":
-    """Issue missing and expiring certificates and install them on the hosts. No member is restarted."""
+    """Issue, show and renew certificates, or replace the CA.
+
+    Without a subcommand, issues the certificates that are missing or whose names have changed, and installs them on the
+    hosts. It also replaces those that are due, but for expired or expiring certificates use `certs renew`. No member is
+    restarted.
+    """
     from nornir_etcd.checks.certificates import authorities, served
     from nornir_etcd.phases.other_tools import backups_of_others
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.data.backup import backed_up
+    from nornir_etcd.plan.desired import Renewal
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.plan.renewal import plan_renewal
     from nornir_etcd.run.command import Command, Locks
@@ -47,6 +53,7 @@ def certs(
 
     return Command(
         "certs",
+        inputs=(Renewal(),),
         deep="never",
         reads=(backups_of_others,),
         plans=Planner(

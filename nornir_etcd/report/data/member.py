@@ -86,3 +86,6 @@ class MemberReport(Part):
         DiskCounters | None, Field(description="Its metrics, from which a later run measures the disk")
     ] = None
     usage: Annotated[MemberUsage | None, Field(description="Watchers and memory; null if metrics were not read")] = None
+    deployed: Annotated[
+        bool | None, Field(description="False if it is certain that the member does not exist yet; null if unknown")
+    ] = None

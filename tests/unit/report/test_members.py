@@ -40,6 +40,14 @@ def test_a_healthy_member_is_reported_in_full() -> None:
     assert (found.clock_offset_seconds, found.image, found.alarms) == (0, IMAGE, [])
 
 
+def test_a_member_is_only_not_deployed_if_its_host_is_known_to_be_empty() -> None:
+    assert (row(World()).deployed, row(deployed()).deployed) == (False, True)
+    unread = World()
+    unread.seen = unread.observe()
+    unread.seen.hosts["master-1"] = HostObservation("master-1", error=DEAD)
+    assert row(unread).deployed is None
+
+
 def test_every_certificate_is_listed_with_its_location() -> None:
     world = deployed()
     found = row(world).certificates
@@ -135,7 +143,7 @@ def test_of_what_was_not_read_the_row_is_blank() -> None:
     world[1].error = DEAD
     world[1].up = False
     found = row(world)
-    assert found == MemberReport(name="master-1", address="192.0.2.11", ssh=DEAD.reason, healthy=False)
+    assert found == MemberReport(name="master-1", address="192.0.2.11", ssh=DEAD.reason, healthy=False, deployed=True)
     bare = deployed()
     bare.seen = bare.observe()
     bare.seen.hosts["master-1"] = HostObservation("master-1")
