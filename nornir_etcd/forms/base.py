@@ -37,6 +37,8 @@ class Form:
     """The file name of its template, in a workspace and in the package."""
     template_values: ClassVar[Mapping[str, str]] = {}
     """The variables that only its template gets."""
+    noun: ClassVar[str] = "configuration"
+    """What a message calls its text."""
     file_mode: ClassVar[int] = 0o600
     can_start: ClassVar[bool] = True
     """Whether this program can stop a member and start it again."""

@@ -24,6 +24,7 @@ class StaticPod(Form):
     mode = "manifest"
     other_mode = "systemd"
     template = "etcd.yaml.j2"
+    noun = "manifest"
     is_watched = True
 
     title = "a static Pod"
@@ -106,10 +107,10 @@ class StaticPod(Form):
         guard = {"path": f"{self.settings.etcd_data_dir}/member", "type": "Directory"}
         self.flags(text)
         if not any(volume.get("hostPath") == guard for volume in mappings_in(pod(text)["spec"], "volumes")):
-            missing = f"expected a hostPath volume of type Directory on {guard['path']}, found none"
+            missing = f"it has no hostPath volume of type Directory on {guard['path']}"
             return f"{missing}; without it a member without data would start under its old ID"
         if self.trusted_ca(text) != fingerprint:
-            missing = f"expected the annotation {TRUSTED_CA}: " + "{{ trusted_ca | quote }}, found none"
+            missing = f"it lacks the annotation {TRUSTED_CA}: " + "{{ trusted_ca | quote }}"
             return f"{missing}; without it a member would keep using CAs that were replaced"
         return ""
 
@@ -120,7 +121,7 @@ class StaticPod(Form):
         names = {flag_name(str(variable.get("name"))) for variable in mappings_in(container(pod(text), "etcd"), "env")}
         if differing := [name for name in flags if name in names and flags[name] != present.get(name)]:
             raise ValueError(
-                f"expected --{differing[0]} in the command, found the variable {variable_name(differing[0])}"
+                f"--{differing[0]} is set by the variable {variable_name(differing[0])}, which cannot be edited"
             )
         flags = {name: value for name, value in flags.items() if name not in names}
         return pod_edit.edited_manifest(text, flags=flags, annotations={}, image=image, name="etcd")

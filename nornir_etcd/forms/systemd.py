@@ -29,6 +29,7 @@ class Service(Form):
     other_mode = "manifest"
     template = "etcd.service.j2"
     template_values = {"program": PROGRAM}  # noqa: RUF012 - as in Form
+    noun = "service configuration"  # the unit, its drop-ins and its environment files
     file_mode = 0o644
     has_programs = True
 
@@ -132,7 +133,7 @@ class Service(Form):
             f"{IMAGE}={{{{ settings.etcd_image }}}}": self.image(text) == self.settings.etcd_image,
         }
         missing = next((line for line, holds in expected.items() if not holds), "")
-        return missing and f"expected the line {missing}, found none; copy it from the template of this release"
+        return missing and f"the line {missing} is missing; copy it from the template of this release"
 
     @staticmethod
     def edited(text: str, flags: Mapping[str, str | None], image: str) -> str:

@@ -155,17 +155,17 @@ def test_a_pod_with_a_configuration_file_is_only_refused_if_a_setting_differs() 
     ("data", "told"),
     [
         ({}, ""),
-        ({"etcd_data_dir": "/data"}, "etcd_data_dir: expected /var/lib/etcd"),
-        ({"etcd_pki_dir": "/pki"}, f"etcd_server_certificate: expected {PKI}/server.crt"),
-        ({"etcd_peer_key": "/x.key"}, f"etcd_peer_key: expected {PKI}/peer.key"),
-        ({"etcd_address": "192.0.2.9"}, "etcd_address: expected 192.0.2.1"),
-        ({"etcd_name": "etcd1"}, "etcd_name: expected cp1"),
+        ({"etcd_data_dir": "/data"}, "etcd_data_dir is /data, but etcd keeps its data in /var/lib/etcd"),
+        ({"etcd_pki_dir": "/pki"}, f"etcd_server_certificate is /pki/server.crt, but FILE has {PKI}/server.crt"),
+        ({"etcd_peer_key": "/x.key"}, f"etcd_peer_key is /x.key, but FILE has {PKI}/peer.key"),
+        ({"etcd_address": "192.0.2.9"}, "etcd_address is 192.0.2.9, but the member's peer URL has 192.0.2.1"),
+        ({"etcd_name": "etcd1"}, "etcd_name is etcd1, but FILE has cp1"),
     ],
 )
 def test_an_inventory_that_does_not_match_is_refused_with_the_variable(data: dict[str, Any], told: str) -> None:
     found = member(KUBEADM, **data)
     fault = origin.mismatch(found) or origin.data_elsewhere(found)
-    assert (fault.reason if fault else "").startswith(told)
+    assert (fault.reason if fault else "").replace(found.starting_file, "FILE").startswith(told)
     assert bool(fault) == bool(told)
 
 
@@ -176,7 +176,7 @@ def test_flags_that_etcd_refuses_with_tls_1_3_alone_are_removed_with_the_reason(
     (reason,) = reasons([found])
     assert reason.startswith("cp1: --cipher-suites is removed: etcd does not start with --cipher-suites together with")
     text = KUBEADM.replace("--snapshot-count=10000", "--tls-min-version=TLS1.3")
-    with pytest.raises(InventoryError, match="found --tls-max-version together with --tls-min-version"):
+    with pytest.raises(InventoryError, match="not start with --tls-max-version together with --tls-min-version"):
         kept(member(text, etcd_extra_args={"tls-max-version": "TLS1.2"}))
 
 
@@ -190,7 +190,7 @@ def test_kubeadms_configuration_gets_the_tag_and_keeps_all_else() -> None:
     assert changes(once, with_image_tag(once, f"{REGISTRY}:3.6.18-0"))[::2][:1] == ['-     imageTag: "3.6.17-0"']
     assert with_image_tag(once, f"{REGISTRY}:3.6.17-0") == once
     for other in ("etcd: {external: {}}\n", "kind: X\n", "- a\n", "etcd: {local: null}\n"):
-        with pytest.raises(ValueError, match="expected"):
+        with pytest.raises(ValueError, match=r"has no etcd\.local|not a YAML mapping"):
             with_image_tag(other, f"{REGISTRY}:3.6.17-0")
 
 
@@ -225,7 +225,7 @@ def test_a_member_whose_host_has_another_address_gets_it_everywhere() -> None:
     """Also in the annotation by which kubeadm finds its members."""
     text = (ROOT / "tests/data/kubeadm/etcd.yaml").read_text()
     found = member(text, etcd_address="10.90.0.99")
-    assert "etcd_address: expected 10.90.0.11" in as_line(origin.mismatch(found)), "the inventory may be wrong"
+    assert "peer URL has 10.90.0.11" in as_line(origin.mismatch(found)), "the inventory may be wrong"
     for held, result in (
         ({"10.90.0.99"}, text.replace("10.90.0.11", "10.90.0.99")),
         ({"10.90.0.99", "10.90.0.11"}, text),

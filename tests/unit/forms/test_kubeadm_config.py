@@ -23,6 +23,9 @@ ONLY_PYYAML_QUOTES = ["=", "<<", "2026-13-01", "0x_"]
 """Strings that PyYAML cannot load without quotes."""
 SCALARS = st.sampled_from([*ONLY_GO_QUOTES, *ONLY_PYYAML_QUOTES, "a", "'it''s'", '"ü # \\u00e4"', '""'])
 BLOCKS = st.sampled_from(["|\n{0}a\n{0}# b", ">-\n{0}a\n{0}b", "|+\n{0}a\n", "a\n{0}b", ""])
+REFUSED = (
+    r"(cannot (edit|add) |not valid YAML: |not a YAML |it has |\S+ in ClusterConfiguration|ClusterConfiguration).*"
+)
 COMMENTS = st.sampled_from(["", "  # stays"])
 BETWEEN = st.sampled_from(["", "\n", "# stays\n"])
 
@@ -151,7 +154,7 @@ def test_a_damaged_configuration_is_edited_or_refused_in_one_line(text: str, at:
             result = edit()
         except ValueError as error:
             result = str(error)
-        assert f'"{written}"' in result or re.fullmatch("expected .*", result)
+        assert f'"{written}"' in result or re.fullmatch(REFUSED, result)
 
 
 def test_an_empty_annotation_of_a_manifest_gets_its_value() -> None:

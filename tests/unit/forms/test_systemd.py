@@ -51,7 +51,7 @@ def test_values_with_special_characters_stay_whole() -> None:
 )
 def test_a_template_without_a_safeguard_is_refused(line: str) -> None:
     assert line in TEMPLATE
-    with pytest.raises(InventoryError, match=rf"master-1: template {UNIT_TEMPLATE}: expected the line"):
+    with pytest.raises(InventoryError, match=rf"master-1: template {UNIT_TEMPLATE}: the line .* is missing"):
         rendered(TEMPLATE.replace(line, ""))
 
 
