@@ -34,7 +34,7 @@ class OfflineService(Offline):
         """A package may have the tools in another one, as Debian's etcd-client."""
         tool = tools_of(release)[0]
         remedy = f"install it there or copy it to {PROGRAMS}/{release}/, or set etcd_programs to that release's archive"
-        return Fault(expected=f"{tool} of {release} on the host", found="none", remedy=remedy)
+        return Fault(f"the host has no {tool} of {release}", remedy)
 
     def can_get_tool(self, member: MemberState) -> bool:
         """Whether the inventory names programs."""
@@ -61,9 +61,9 @@ class OfflineService(Offline):
 def _unit_fault(unit: str, reading: StartReading) -> Fault | None:
     """Return that systemd would not stop and start this process, or not it alone."""
     if (load_state := reading.first("LoadState")) != "loaded":
-        return Fault(expected=f"that systemd has loaded {unit}", found=load_state or "no answer", remedy=_see(unit))
+        return Fault(f"systemd has not loaded {unit} ({load_state or 'no answer'})", _see(unit))
     if reading.first("outside") or reading.first("ActiveState") != "active":
-        fault = f"expected that {unit} runs its etcd (pid {reading.first('pid')}), found that something else does"
+        fault = f"its etcd (pid {reading.first('pid')}) is not run by {unit}"
         return Fault(fault, f"let {unit} run it, or correct etcd_unit_path")
     if reading.first("Transient") == "yes":
         return Fault(f"{unit} is transient, so systemd forgets it when it stops", "give it a unit file")
@@ -77,7 +77,9 @@ def _unit_fault(unit: str, reading: StartReading) -> Fault | None:
 
 def _file_fault(unit: str, reading: StartReading) -> Fault | None:
     """Return that the service would start with something else than it runs now."""
-    restart = f"if that is meant, run `systemctl daemon-reload && systemctl restart {unit}`, on one host at a time"
+    restart = (
+        f"if you want that change, run `systemctl daemon-reload && systemctl restart {unit}`, on one host at a time"
+    )
     if program := reading.first("replaced"):
         return Fault(f"{program} is no longer the program that runs", restart)
     if image := reading.first("pulls"):

@@ -34,9 +34,7 @@ class OfflinePod(Offline):
         """Return that the kubelet would not start it, or not as it runs now."""
         path = member.paths.definition
         if member.definition is None:
-            return Fault(
-                expected=f"its manifest at {path}", found="none", remedy="put it there, or correct etcd_manifest_path"
-            )
+            return Fault(f"its manifest is not at {path}", "put it there, or correct etcd_manifest_path")
         try:
             fault = _kubelet_fault(member) or _image_fault(member, member.definition)
             return fault or (_flag_fault(member, member.definition, reading) if reading else None)
@@ -48,8 +46,8 @@ class OfflinePod(Offline):
         tools = " or ".join(tools_of(release))
         image = image_of(member.definition or "")
         client = member.form.runtime.run("", "", (), "").split()[0]
-        remedy = f"see that `{client} run` works on the host; if the image has no such program, upgrade etcd"
-        return Fault(expected=f"{tools} of {release} in {image}", found="none that runs", remedy=remedy)
+        remedy = f"make sure that `{client} run` works on the host; if the image has no such program, upgrade etcd"
+        return Fault(f"no {tools} of {release} could be run from {image}", remedy)
 
     def can_get_tool(self, member: MemberState) -> bool:  # noqa: ARG002
         """Only its image has them."""
@@ -104,7 +102,7 @@ def _image_fault(member: MemberState, manifest: str) -> Fault | None:
     running = member.host.container
     image = image_of(manifest)
     if isinstance(images, Unknown) or running is None:
-        return Fault("its containers and images are not known", "see that the runtime answers on the host")
+        return Fault("its containers and images are not known", "make sure that the runtime answers on the host")
     name, _, digest = image.partition("@")
     is_latest = not digest and (name.endswith(":latest") or ":" not in name.rpartition("/")[2])
     if container(pod(manifest), "etcd").get("imagePullPolicy", "Always" if is_latest else "") == "Always":
@@ -130,7 +128,7 @@ def _flag_fault(member: MemberState, manifest: str, reading: StartReading) -> Fa
         return None
     if member.hidden_by:
         fault = f"{member.paths.definition} was changed after etcd started, and {member.hidden_by}"
-        return Fault(fault, "if that is meant, restart its Pod, on one host at a time")
+        return Fault(fault, "if you want that change, restart its Pod, on one host at a time")
     words = reading.all("word")
     flags = command_flags(manifest)
     running = dict(word[2:].partition("=")[::2] for word in words if word.startswith("--"))

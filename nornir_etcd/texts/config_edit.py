@@ -59,7 +59,7 @@ def _require_flags(content: str, expected: Mapping[str, str], flag: str) -> None
     except ValueError:
         is_right = False
     if not is_right:
-        raise ValueError(f"expected {flag} as an entry of its own, found it shared by an alias or in an unusual form")
+        raise ValueError(f"cannot edit {flag}: an alias shares it, or it is written in an unusual way")
 
 
 def _written(flag: str, value: str) -> str:
@@ -71,14 +71,14 @@ def _written(flag: str, value: str) -> str:
 def _with_flag(content: str, flag: str, value: str) -> str:
     if not is_read_by_all(flag):
         readers = "older releases ignore" if has_key(flag) else "etcd ignores"
-        raise ValueError(f"expected flags that etcd reads from this file, found {flag}, which {readers} there")
+        raise ValueError(f"cannot set {flag}, which {readers} in this file")
     document = composed(content, _Positions)
     *section, key = place(flag)
     written = _written(flag, value)
     parent = _entry(document, section[0]) if section else None
     mapping = parent[1] if parent else document
     if mapping.tag == _ALIAS:
-        raise ValueError(f"expected {section[0]} with entries of its own, found an alias in {_line(mapping)}")
+        raise ValueError(f"cannot edit {section[0]}: it is an alias in {_line(mapping)}")
     if section and (parent is None or not isinstance(mapping, yaml.MappingNode)):
         entries = f'{{"{key}": {written}}}'
         edit = _replacement(content, parent, entries) if parent else _addition(content, document, section[0], entries)
@@ -157,7 +157,7 @@ def _removal(content: str, mapping: yaml.Node, entry: _Entry) -> Edit:
 def _behind_colon(content: str, key: yaml.Node) -> int:
     colon = re.compile(r"\s*:").match(content, key.end_mark.index)
     if colon is None:
-        raise ValueError(f"expected a colon behind the key in {_line(key)}, found none")
+        raise ValueError(f"the key in {_line(key)} has no colon after it")
     return colon.end()
 
 

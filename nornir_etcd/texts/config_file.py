@@ -40,9 +40,9 @@ def composed(content: str, loader: type[yaml.SafeLoader] = yaml.SafeLoader) -> y
         # Go accepts tabs between words and in JSON, and PyYAML does not.
         document = next(yaml.compose_all(content.replace("\t", " "), Loader=loader), None)
     except yaml_text.BROKEN as error:
-        raise ValueError(f"expected etcd's configuration as YAML or JSON, found {_problem(error)}") from None
+        raise ValueError(f"etcd's configuration is not valid YAML or JSON: {_problem(error)}") from None
     if not isinstance(document, yaml.MappingNode):
-        raise ValueError("expected etcd's configuration as YAML or JSON, found no settings")  # noqa: TRY004 - the text is wrong
+        raise ValueError("etcd's configuration has no settings in YAML or JSON")  # noqa: TRY004 - the text is wrong
     return document
 
 

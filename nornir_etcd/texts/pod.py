@@ -56,16 +56,16 @@ def pod(manifest: str) -> dict[str, Any]:
         or re.search(_HUGE_NUMBER, manifest)
     ):
         limits = f"{SIZE_LIMIT} bytes, {_MAX_BRACKETS} brackets or 1000 digits in a number"
-        raise ValueError(f"expected the manifest of a Pod, found more than {limits}")
+        raise ValueError(f"too large for the manifest of a Pod: more than {limits}")
     try:
         odd = yaml_text.odd_shape(manifest)
         document = None if odd else yaml.load(manifest, Loader=yaml_text.LOADER)  # noqa: S506 - a safe loader either way
     except yaml_text.BROKEN as error:
-        raise ValueError(f"expected YAML, found {one_line(error)}") from error
+        raise ValueError(f"not valid YAML: {one_line(error)}") from error
     if odd:
         raise ValueError(odd)
     if not isinstance(document, dict) or document.get("kind") != "Pod" or not isinstance(document.get("spec"), dict):
-        raise ValueError("expected the manifest of a Pod, found something else")
+        raise ValueError("not the manifest of a Pod")
     return document
 
 
@@ -111,7 +111,7 @@ def container(manifest: dict[str, Any], name: str) -> dict[str, Any]:
     for each in mappings_in(manifest["spec"], "containers"):
         if each.get("name") == name:
             return each
-    raise ValueError(f"expected a container named {name}, found none")
+    raise ValueError(f"it has no container named {name}")
 
 
 def mappings_in(spec: dict[str, Any], key: str) -> list[dict[str, Any]]:
@@ -130,7 +130,7 @@ def words_of(container: dict[str, Any]) -> list[str]:
     for key in ("command", "args"):
         part = container.get(key) or []
         if not isinstance(part, list) or not all(isinstance(word, str) for word in part):
-            raise ValueError(f"expected a list of strings under {key}, found something else")
+            raise ValueError(f"its {key} is not a list of strings")
         words += part
     return words
 
@@ -200,7 +200,7 @@ def flags_of(words: Sequence[str], names: Iterable[str], program: str) -> dict[s
         head = name + equals
         flag = name[2:].replace("_", "-") if name.startswith("--") else ""
         if words[index] == "--":
-            raise ValueError("expected only flags, found the word --")
+            raise ValueError("its command has the argument --, which is not supported")
         if flag in flags:
             if program == "etcd" and not equals and "".join(words[index + 1 : index + 2])[:1] in {"", "-"}:
                 head = f"{name}="
@@ -209,7 +209,7 @@ def flags_of(words: Sequence[str], names: Iterable[str], program: str) -> dict[s
                 index = index + 1
                 head = ""
                 if index == len(words):
-                    raise ValueError(f"expected a value after {name}, found none")
+                    raise ValueError(f"{name} has no value")
                 value = words[index]
             flags[flag].append(Flag(index, value.replace("$$", "$"), head, first))
         index += 1
@@ -225,7 +225,7 @@ def _first_flag(words: Sequence[str], program: str) -> int:
             break
     if words and words[0].startswith("--"):  # the image's entrypoint starts the program
         return 0
-    raise ValueError(f"expected a command that starts {program} itself, found {' '.join(words[:2])[:60]!r}")
+    raise ValueError(f"its command does not start {program} directly: {' '.join(words[:2])[:60]!r}")
 
 
 def wrapper_of(words: Sequence[str], program: str) -> str:

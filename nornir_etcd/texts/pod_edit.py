@@ -66,7 +66,7 @@ def _changes(words: Sequence[str], program: str, flags: Flags) -> _Changes:
             continue
         escaped = value.replace("$", "$$")
         if len(present) > 1:
-            raise ValueError(f"expected --{name} once, found it {len(present)} times")
+            raise ValueError(f"cannot edit --{name}: it is set {len(present)} times")
         if not present:
             changes.added.append(f"--{name}={escaped}")
         elif present[0].value != value:
@@ -94,10 +94,10 @@ def _expected(
     if annotations:
         metadata = expected.get("metadata")
         if not isinstance(metadata, dict):
-            raise ValueError("expected metadata, found none")
+            raise ValueError("it has no metadata")
         present = metadata.get("annotations")
         if not isinstance(present, dict | None):
-            raise ValueError("expected a mapping under annotations, found something else")
+            raise ValueError("its annotations are not a mapping")
         metadata["annotations"] = {**(present or {}), **annotations}
     return expected
 
@@ -115,7 +115,7 @@ def _flag_edits(text: str, container_node: yaml.MappingNode, name: str, flags: F
     if added:
         kept = [argument for position, argument in enumerate(arguments) if position not in removed]
         if not kept:
-            raise ValueError("expected an argument that stays, found none")
+            raise ValueError("cannot replace all arguments of its container")
         yield yaml_text.append_items(text, kept[-1][0], added, after=kept[-1][1])
 
 
@@ -126,7 +126,7 @@ def _container_node(document: yaml.MappingNode, name: str) -> yaml.MappingNode:
         pair = yaml_text.mapping_entry(node, "name")
         if pair and pair[1].value == name and isinstance(node, yaml.MappingNode):
             return node
-    raise ValueError(f"expected a container {name} that can be edited, found none")
+    raise ValueError(f"cannot edit the container {name}: it comes from a YAML merge key")
 
 
 def _annotation_edits(

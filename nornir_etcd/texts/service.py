@@ -193,8 +193,8 @@ def with_release(text: str, release: str) -> str:
         ValueError: its release is unknown; the message has one line.
     """
     if not re.search(_RELEASE, text):
-        actual = "a script that starts it in a container" if docker_options(text) else f"none at {program_of(text)}"
-        raise ValueError(f"expected the program of etcd, found {actual}")
+        actual = "a script starts it in a container" if docker_options(text) else f"it is not at {program_of(text)}"
+        raise ValueError(f"cannot replace the etcd program: {actual}")
     return re.sub(_RELEASE, f"etcd Version: {release}\n", text, count=1)
 
 

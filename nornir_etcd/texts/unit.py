@@ -164,7 +164,7 @@ def _split(value: str) -> list[str]:
 def _commands(text: str) -> list[list[Word]]:
     commands = _setting(parts(text), "ExecStart")
     if not commands:
-        raise ValueError("expected ExecStart in the unit, found none")
+        raise ValueError("the unit has no ExecStart")
     return commands
 
 
@@ -200,7 +200,7 @@ def _specifiers(contents: Mapping[str, str]) -> dict[str, str]:
 def _words(path: str, line: re.Match[str], specifiers: Mapping[str, str]) -> Iterator[Word]:
     def specified(match: re.Match[str]) -> str:
         if match[1] not in specifiers:
-            raise Hidden(f"{path} has systemd's specifier {match[0]}, which is not known here")
+            raise Hidden(f"{path} has systemd's specifier {match[0]}, which nornir-etcd does not support")
         return specifiers[match[1]]
 
     position = line.start(1)
@@ -213,7 +213,9 @@ def _words(path: str, line: re.Match[str], specifiers: Mapping[str, str]) -> Ite
             text = re.sub(rf"{_QUOTED}|{_ESCAPED}", _unquoted, match[0])
             yield Word(path, match.start(), position, re.sub("%([%A-Za-z0-9])", specified, text))
         else:
-            raise ValueError(f"expected words and closed quotes, found {content[position : line.end()][:60]!r}")
+            raise ValueError(
+                f"a quote is not closed, or an escape is incomplete: {content[position : line.end()][:60]!r}"
+            )
 
 
 def _unquoted(match: re.Match[str]) -> str:

@@ -49,11 +49,11 @@ def edited_unit(text: str, changes: Mapping[str, str | None], release: str) -> s
 def _require_writable(path: str, content: str) -> None:
     """Refuse a file that would be damaged, or whose change would not last."""
     if path.startswith(_TEMPORARY):
-        raise ValueError(f"expected files that last, found {path}, which another program writes again at each boot")
+        raise ValueError(f"cannot edit {path}: another program writes it again at each boot")
     if "\ufffd" in content:
-        raise ValueError(f"expected UTF-8 in {path}, found other bytes")
+        raise ValueError(f"cannot edit {path}: it is not UTF-8")
     if len(content.encode()) > SIZE_LIMIT:
-        raise ValueError(f"expected at most {SIZE_LIMIT} bytes in {path}, found more")
+        raise ValueError(f"cannot edit {path}: it has more than {SIZE_LIMIT} bytes")
 
 
 def _in_config(text: str, path: str, changes: Mapping[str, str | None]) -> str:
@@ -89,8 +89,8 @@ def _edits(text: str, name: str, value: str | None) -> Iterator[tuple[str, Edit]
     in_command = [words for flag, words in flag_words(text) if flag == name]
     as_variable = [variable for variable in environment_variables(text) if flag_name(variable.value) == name]
     if any(not word.path for words in in_command for word in words):
-        place = "one of its variables" if command[0].path else "the command line of a shell"
-        raise ValueError(f"expected --{name} in the command itself, found it in {place}")
+        place = "a variable that the command expands" if command[0].path else "the command line of a shell"
+        raise ValueError(f"cannot edit --{name}: it is in {place}")
     if value is None:
         for words in in_command:
             yield words[0].path, _word_removal(text, words)
@@ -145,7 +145,7 @@ def _addition(text: str, added: Mapping[str, str]) -> tuple[str, Edit]:
         lines = "".join(f"{variable_name(name)}={_in_file(value)}{newline}" for name, value in added.items())
         return path, Edit(end, end, lines)
     if not etcd_words(text)[0].path:
-        raise ValueError("expected an EnvironmentFile for new flags, found only the command line of a shell")
+        raise ValueError("cannot add flags: a shell starts etcd, and the unit has no EnvironmentFile")
     last = unit.written_command(text)[-1]
     first = next((words[0] for _, words in flag_words(text) if words[-1].start == last.start), last)
     space = contents[last.path][_word_before(text, first).end : first.start]

@@ -41,9 +41,9 @@ def load(text: str, source: object, kind: str = "safe") -> Any:
         at, problem = _syntax(str(error.problem), error.problem_mark.index if error.problem_mark else 0, text)
     except ReaderError as error:
         at = error.position
-        problem = f"expected text, found the control character U+{error.character:04X}; remove it"
+        problem = f"the control character U+{error.character:04X} is not allowed; remove it"
     except MemoryError:
-        raise InventoryError(f"{source}: expected enough memory to read it, found too little") from None
+        raise InventoryError(f"{source}: not enough memory to read it") from None
     line = text.count("\n", 0, at) + 1
     raise InventoryError(f"{source}: line {line}: {problem}")
 
@@ -69,12 +69,12 @@ class _Constructor:
 def _syntax(cause: str, at: int, text: str) -> tuple[int, str]:
     """Return the position of a syntax error, and why it is one. A no-break space is only noticed on the next line."""
     if _TAB in cause:
-        return at, "expected YAML, found a tab; indent with spaces"
+        return at, "YAML does not allow a tab here; indent with spaces"
     begin = text.rfind("\n", 0, max(text.rfind("\n", 0, at), 0)) + 1
     if space := re.search(r"(?m)(^ *|:)\xa0", text[begin : at + 1]):
-        return begin + space.start(), "expected YAML, found a no-break space; replace it with a space"
+        return begin + space.start(), "YAML does not allow a no-break space here; replace it with a space"
     cause = re.sub(_QUOTED, r"\1", " ".join(cause.split()))
-    return at, f"expected YAML, {cause}"
+    return at, f"not valid YAML: {cause}"
 
 
 def _refused(node: Node, text: str) -> str:

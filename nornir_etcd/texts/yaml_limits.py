@@ -82,11 +82,11 @@ def _add(part: _Size, whole: _Size) -> None:
 def _excess(total: _Size, depth: int, *, is_loop: bool) -> str:
     """Return the limit that is exceeded; empty if there is none."""
     if is_loop:
-        return "expected an alias of a value that ends before it, found one that contains itself; remove the alias"
+        return "an alias refers to a value that contains it; remove the alias"
     if depth > MAX_DEPTH:
-        return f"expected at most {MAX_DEPTH} levels of nesting, found more"
+        return f"more than {MAX_DEPTH} levels of nesting"
     if total.values > MAX_VALUES:
-        return f"expected at most {MAX_VALUES:,} values, with all that aliases stand for, found more"
+        return f"more than {MAX_VALUES:,} values once aliases are expanded"
     if total.characters > MAX_CHARACTERS:
-        return f"expected at most {MAX_CHARACTERS:,} characters, with all that aliases stand for, found more"
+        return f"more than {MAX_CHARACTERS:,} characters once aliases are expanded"
     return ""

@@ -42,10 +42,10 @@ def odd_shape(text: str) -> str:
     depth = 0
     for count, event in enumerate(yaml.parse(text, LOADER)):
         if isinstance(event, yaml.AliasEvent):  # nested aliases can expand beyond all memory
-            return "expected no alias, found one"
+            return "it has a YAML alias, which is not supported"
         depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
         if count > _MOST_NODES or depth > _DEEPEST:
-            return f"expected at most {_MOST_NODES} values, {_DEEPEST} deep, found more"
+            return f"it has more than {_MOST_NODES} values or {_DEEPEST} levels of nesting"
     return ""
 
 
@@ -73,11 +73,11 @@ def compose(text: str) -> yaml.MappingNode:
         odd = odd_shape(text)
         node = None if odd else yaml.compose(text, Loader=yaml.SafeLoader)
     except (yaml.YAMLError, RecursionError) as error:
-        raise ValueError(f"expected YAML, found {one_line(error)}") from error
+        raise ValueError(f"not valid YAML: {one_line(error)}") from error
     if odd:
         raise ValueError(odd)
     if not isinstance(node, yaml.MappingNode):
-        raise ValueError("expected a mapping, found something else")  # noqa: TRY004 - the text is wrong, not the call
+        raise ValueError("not a YAML mapping")  # noqa: TRY004 - the text is wrong, not the call
     return node
 
 
@@ -96,7 +96,7 @@ def strings(node: yaml.Node) -> Any:
         return [strings(item) for item in node.value]
     for key, _ in node.value:
         if not isinstance(key, yaml.ScalarNode) or key.tag == _MERGE:
-            raise ValueError(f"expected a name as key, found something else in line {key.start_mark.line + 1}")
+            raise ValueError(f"cannot edit line {key.start_mark.line + 1}: its key is not a plain name")
     return {key.value: strings(value) for key, value in node.value}
 
 
@@ -126,7 +126,7 @@ def replace_scalar(node: yaml.Node, value: str, *, flow: bool = False) -> Edit:
     """
     line = node.start_mark.line
     if not isinstance(node, yaml.ScalarNode) or line != node.end_mark.line:
-        raise ValueError(f"expected a string on one line, found something else in line {line + 1}")
+        raise ValueError(f"cannot edit line {line + 1}: its value is not a string on one line")
     if node.style == "'" and value.isprintable():
         text = "'" + value.replace("'", "''") + "'"
     elif node.style is None and re.fullmatch(_PLAIN, value) and not (flow and "," in value):
@@ -211,7 +211,9 @@ def remove_item(text: str, sequence: yaml.SequenceNode, at: int) -> Edit:
     end = item.end_mark.index
     if sequence.flow_style:
         if not at:
-            raise ValueError(f"expected to keep the first item in line {item.start_mark.line + 1}")
+            raise ValueError(
+                f"cannot edit line {item.start_mark.line + 1}: the first item of its list cannot be removed"
+            )
         return Edit(sequence.value[at - 1].end_mark.index, end, "")
     return Edit(start - len(_before(text, item)), text.find("\n", end) + 1 or len(text), "")
 
@@ -222,7 +224,7 @@ def _before(text: str, item: yaml.Node) -> str:
     before = text[text.rfind("\n", 0, start) + 1 : start]
     if item.start_mark.line != item.end_mark.line or not re.fullmatch(_DASH, before):
         line = item.start_mark.line + 1
-        raise ValueError(f"expected an item behind a dash and on one line, found something else in line {line}")
+        raise ValueError(f"cannot edit line {line}: its item is not on one line after a dash")
     return before
 
 
@@ -243,15 +245,15 @@ def insert_entries(text: str, pair: tuple[yaml.Node, yaml.Node], entries: dict[s
         return _replace(node, quoted(entries))
     if not isinstance(node, yaml.MappingNode):
         line = node.start_mark.line + 1
-        raise ValueError(f"expected a mapping, found something else in line {line}")  # noqa: TRY004 - see above
+        raise ValueError(f"cannot edit line {line}: its value is not a mapping")  # noqa: TRY004 - see above
     if node.flow_style:
         if text[start] != "{":
-            raise ValueError(f"expected a brace, found something else in line {node.start_mark.line + 1}")
+            raise ValueError(f"cannot edit line {node.start_mark.line + 1}: its mapping does not begin with a brace")
         return Edit(start + 1, start + 1, quoted(entries)[1:-1] + (", " if node.value else ""))
     first = node.value[0][0].start_mark
     at = _line_end(text, key.end_mark.index)
     if first.index <= at:
-        raise ValueError(f"expected a mapping below its key, found something else in line {first.line + 1}")
+        raise ValueError(f"cannot edit line {first.line + 1}: its mapping does not begin below its key")
     start = f"{_newline(text)}{' ' * first.column}"
     return Edit(at, at, "".join(f"{start}{_name(name)}: {quoted(value)}" for name, value in entries.items()))
 
@@ -263,7 +265,7 @@ def insert_section(text: str, document: yaml.MappingNode, key: str, entries: dic
         ValueError: the document is in braces.
     """
     if document.flow_style:
-        raise ValueError("expected one section on each line, found a document in braces")
+        raise ValueError("cannot add a section: the whole document is in braces")
     first = document.value[0][0].start_mark
     return Edit(first.index, first.index, f"{key}: {quoted(entries)}{_newline(text)}{' ' * first.column}")
 
@@ -287,7 +289,7 @@ def require_expected(content: object, expected: object, noun: str) -> None:
         ValueError: they differ.
     """
     if content != expected:
-        raise ValueError(f"expected {noun} that can be edited line by line, found one that would change elsewhere too")
+        raise ValueError(f"cannot edit {noun} in which the edit would also change other values")
 
 
 def _plain(value: str) -> str:

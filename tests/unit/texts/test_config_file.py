@@ -189,11 +189,11 @@ def test_a_file_with_an_alias_is_edited_beside_it() -> None:
 @pytest.mark.parametrize(
     ("changes", "cause"),
     [
-        ({"cert-file": "/b"}, "cert-file as an entry of its own, found it shared by an alias"),
-        ({"peer-cert-file": "/b"}, "found an alias in line 4"),
-        ({"peer-cert-file": None}, "shared by an alias"),
-        ({"peer-crl-file": "/b"}, "peer-crl-file, which etcd ignores there"),
-        ({"peer-cert-allowed-cn": "a"}, "which older releases ignore there"),
+        ({"cert-file": "/b"}, "cannot edit cert-file: an alias shares it"),
+        ({"peer-cert-file": "/b"}, "it is an alias in line 4"),
+        ({"peer-cert-file": None}, "an alias shares it"),
+        ({"peer-crl-file": "/b"}, "peer-crl-file, which etcd ignores in this file"),
+        ({"peer-cert-allowed-cn": "a"}, "which older releases ignore in this file"),
         ({"max-wals": "many"}, "expected a whole number for max-wals"),
         ({"corrupt-check-time": "5"}, "expected a duration with a unit"),
     ],

@@ -80,10 +80,13 @@ def test_a_second_edit_changes_nothing(text: str) -> None:
 @pytest.mark.parametrize(
     ("text", "line"),
     [
-        (ARGS, "expected --etcd-servers once, found it 2 times"),
-        (KUBEADM.replace("- --etcd-servers=", "- >-\n      --etcd-servers="), "expected a string on one line"),
-        (KUBEADM.replace("metadata:", "x: &a [b]\ny: *a\nmetadata:"), "expected no alias"),
-        (KUBEADM.replace("spec:\n", "spec:\n  <<: {containers: []}\n").replace("metadata:", "m:"), "expected metadata"),
+        (ARGS, "cannot edit --etcd-servers: it is set 2 times"),
+        (KUBEADM.replace("- --etcd-servers=", "- >-\n      --etcd-servers="), "is not a string on one line"),
+        (KUBEADM.replace("metadata:", "x: &a [b]\ny: *a\nmetadata:"), "it has a YAML alias"),
+        (
+            KUBEADM.replace("spec:\n", "spec:\n  <<: {containers: []}\n").replace("metadata:", "m:"),
+            "it has no metadata",
+        ),
     ],
     ids=range(4),
 )
@@ -306,5 +309,5 @@ def test_the_last_flag_of_a_list_is_not_kept_silently(args: str) -> None:
     text = (
         f"kind: Pod\nspec:\n  containers:\n  - name: kube-apiserver\n    command: [kube-apiserver]\n    args: {args}\n"
     )
-    with pytest.raises(ValueError, match=r"^expected "):
+    with pytest.raises(ValueError, match=r"^cannot edit "):
         edited_manifest(text, flags={"etcd-cafile": None}, annotations={})

@@ -37,7 +37,7 @@ def test_beside_a_configuration_file_nothing_else_counts(words: list[str], varia
 
 
 def test_a_broken_configuration_file_is_named() -> None:
-    with pytest.raises(ValueError, match=r"^/etc/etcd\.yml: expected etcd's configuration"):
+    with pytest.raises(ValueError, match=r"^/etc/etcd\.yml: etcd's configuration is not valid"):
         process_flags(["--config-file=/etc/etcd.yml"], [], "name: [", "/")
 
 
