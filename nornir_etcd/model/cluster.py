@@ -189,7 +189,7 @@ def load_clusters(
             text = f"differs from {_listed(alike[:-1])} only in upper and lower case"
             warnings.append(VariableProblem(alike[-1], "name", text))
     if not hosts:
-        problems.append(VariableProblem("inventory", "", "expected at least one host in the group etcd, found none"))
+        problems.append(VariableProblem("inventory", "", "the group etcd has no hosts"))
     clusters = _clusters(checked)
     # A host with an invalid deploy_name may belong to any cluster.
     relied_on = {"deploy_name", "etcd_initial_cluster", "etcd_address"}
@@ -260,7 +260,7 @@ def _shared(values: Mapping[str, str], variable: str, noun: str) -> Iterable[Var
     """Yield a problem for each value that several hosts share."""
     for value, names in _hosts_by_value(values).items():
         if len(names) > 1:
-            text = f"expected {noun} of its own, found {value!r} also on {_listed(names[:-1])}"
+            text = f"{value!r} is also on {_listed(names[:-1])}; each host needs {noun} of its own"
             yield VariableProblem(names[-1], variable, text)
 
 
@@ -272,7 +272,7 @@ def _shared_folders(clusters: Sequence[Cluster], checked: Mapping[str, HostSetti
             folder = member.settings.generate_certs_dir
             is_faulty = "generate_certs_dir" in checked[member.name].faulty
             if not is_faulty and owners.setdefault(folder, cluster.name) != cluster.name:
-                text = f"expected a folder of its own, found {folder!r} also in cluster {owners[folder]}"
+                text = f"cluster {owners[folder]} also uses {folder!r}; each cluster needs a folder of its own"
                 yield VariableProblem(f"cluster {cluster.name}", "generate_certs_dir", text)
 
 
@@ -283,7 +283,7 @@ def _check_cluster(
     subject = f"cluster {cluster.name}"
     count = len(cluster.members)
     if not count:
-        text = "expected at least one member that stays, found absent on all; whole clusters are not removed"
+        text = "all hosts are absent; at least one member must stay, since whole clusters are not removed"
         return [VariableProblem(subject, "etcd_member", text)], []
     problems = [*_unequal(cluster, checked)]
     warnings = []
@@ -293,7 +293,7 @@ def _check_cluster(
         members = (member for member in cluster.members if "etcd_name" not in checked[member.name].faulty)
         problems += _shared({member.name: member.etcd_name for member in members}, "etcd_name", "a name")
     if cluster.managed and not cluster.has_mutual_tls:
-        text = "expected found, because etcd_client_tls or etcd_peer_tls is not mutual: new clusters get mutual TLS"
+        text = "'cfssl' needs etcd_client_tls and etcd_peer_tls to be mutual, unlike the preset 'found'"
         remedy = "for a cluster that already runs, `nornir-etcd adopt` writes the inventory"
         problems.append(VariableProblem(subject, "etcd_preset", f"{text}; {remedy}"))
     problems += _unreachable(cluster, checked)
@@ -323,7 +323,7 @@ def _unreachable(cluster: Cluster, checked: Mapping[str, HostSettings]) -> Itera
     """Refuse loopback addresses if there are other members to connect to."""
     for member in cluster.members if len(cluster.members) > 1 else ():
         if is_loopback(member.address) and "etcd_address" not in checked[member.name].faulty:
-            text = f"expected an address that the other members reach, found {member.address!r}; set etcd_address"
+            text = f"the other members cannot reach the loopback address {member.address!r}; set etcd_address"
             yield VariableProblem(member.name, "etcd_address", text, checked[member.name].sources["etcd_address"])
 
 
@@ -333,9 +333,12 @@ def _disagreements(cluster: Cluster) -> Iterable[VariableProblem]:
     for value in dict.fromkeys(member.settings.etcd_initial_cluster for member in cluster.members):
         entries = expected if value is None else set(initial_cluster_entries(value))
         if entries != expected:
-            missing = _listed(map("=".join, sorted(expected - entries))) or "only the members of the inventory"
-            unexpected = _listed(map("=".join, sorted(entries - expected))) or "no such entry"
-            text = f"expected {missing}, found {unexpected}; correct it or leave it out"
+            missing = _listed(map("=".join, sorted(expected - entries)))
+            unexpected = _listed(map("=".join, sorted(entries - expected)))
+            fault = f"it lacks {missing}" if missing else f"the inventory has no member {unexpected}"
+            if missing and unexpected:
+                fault = f"expected {missing}, found {unexpected}"
+            text = f"{fault}; correct it or leave it out"
             yield VariableProblem(f"cluster {cluster.name}", "etcd_initial_cluster", text)
 
 

@@ -45,7 +45,7 @@ class Denial(NamedTuple):
     def fault(self) -> Fault:
         """The cause in words, and its remedy."""
         if self.cause == "tls":
-            remedy = "if a certificate has expired or is refused, run `nornir-etcd certs`"
+            remedy = "if a certificate has expired or is refused, run `nornir-etcd certs renew`"
             return Fault(f"the controller cannot ask the members: {self.error}", remedy)
         if self.cause == "scheme":
             return Fault(self.error, self.remedy)

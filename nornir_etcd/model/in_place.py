@@ -210,7 +210,7 @@ def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:
     for name in refused_with_tls_min(flags):
         conflict = f"--{name} together with --tls-min-version={flags['tls-min-version']}"
         if name in inventory_flags:
-            raise ValueError(f"expected flags with which etcd starts, found {conflict}")
+            raise ValueError(f"etcd does not start with {conflict}")
         changes[name] = None
         reasons.append(f"--{name} is removed: etcd does not start with {conflict}")
     return _Changes({**inventory_flags, **changes}, reasons)

@@ -30,7 +30,7 @@ def with_image_tag(text: str, image: str) -> str:
     expected = yaml_text.strings(document)
     local = yaml_text.mapping_entry(document, "etcd", "local")
     if local is None or not isinstance(local[1], yaml.MappingNode):
-        raise ValueError(f"expected etcd.local in {KEY}, found none")
+        raise ValueError(f"{KEY} has no etcd.local")
     if expected["etcd"]["local"].get("imageTag") == tag:
         return text
     expected["etcd"]["local"]["imageTag"] = tag
@@ -63,7 +63,7 @@ def with_etcd_servers(text: str, servers: Sequence[str]) -> str:
     """
     document = yaml_text.compose(text)
     if yaml_text.mapping_entry(document, "etcd", "external"):
-        raise ValueError(f"expected etcd.local in {KEY}, found etcd.external, which has the endpoints itself")
+        raise ValueError(f"{KEY} has etcd.external, so kubeadm takes the endpoints from there")
     if sorted(etcd_servers(text)) == sorted(servers):
         return text
     expected = yaml_text.strings(document)
@@ -76,7 +76,7 @@ def with_etcd_servers(text: str, servers: Sequence[str]) -> str:
         else:
             section["extraArgs"] = _list_with_servers(section.get("extraArgs") or [], value)
     except yaml_text.BROKEN as error:
-        raise ValueError(f"expected apiServer.extraArgs in {KEY} as kubeadm writes it, found another form") from error
+        raise ValueError(f"apiServer.extraArgs in {KEY} is not as kubeadm writes it") from error
     return _edited(text, _server_edits(text, document, section["extraArgs"], value), expected)
 
 
@@ -107,7 +107,7 @@ def _server_edits(text: str, document: yaml.MappingNode, expected: object, value
     first, *repeated = places
     present = yaml_text.mapping_entry(node.value[first], "value")
     if present is None:
-        raise ValueError(f"expected a value for {_SERVERS} in {KEY}, found only its name")
+        raise ValueError(f"{_SERVERS} in {KEY} has no value")
     removals = [yaml_text.remove_later_item(text, node, at) for at in repeated]
     return [yaml_text.replace_value(text, present[1], value), *removals]
 

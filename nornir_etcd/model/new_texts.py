@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 _STARTUP = r"(?m)^(( *)startupProbe:\n(?:\2 .*\n)*?\2 +path: )/readyz$"
 """kubeadm's startup probe. It fails for learners, so the kubelet would restart one that takes minutes to catch up."""
 JOIN = "add the member by hand, with `etcdctl member add` and the flags that it prints"
-_STAYS = "it cannot be moved"
+_STAYS = "its etcd_deploy_mode cannot be changed"
 _METRICS = "listen-metrics-urls"
 _ANSWER_ON_LOOPBACK = ("127.0.0.1", "localhost", "0.0.0.0", "::")  # noqa: S104 - compared, not bound
 
@@ -64,7 +64,9 @@ def joining(member: MemberState, members: Iterable[MemberState], start: FirstSta
         if sibling is None:
             return None
         if isinstance(sibling.written_flags, Unknown):
-            fault = Fault(f"its files are made after those of {sibling.name}: {sibling.written_flags.reason}", JOIN)
+            fault = Fault(
+                f"its files cannot be copied from those of {sibling.name}: {sibling.written_flags.reason}", JOIN
+            )
             raise Uneditable(member.name, fault)
         text = with_urls(sibling_text(sibling, member), joining_urls(url_flags(sibling.definition), member), member)
         text = re.sub(_STARTUP, r"\g<1>/livez", text)
@@ -117,7 +119,7 @@ def in_expected_form(member: MemberState, text: str) -> MemberState:
             raise Uneditable(member.name, Fault(f"{member.starting_file}: {error}", _STAYS)) from error
         flags = host_flags(text)
         if wrong := [name for name in ("data-dir", *FILES) if flags.get(name, "") != expected.get(name, "")]:
-            problem = f"expected --{wrong[0]} in its volumes: {expected.get(wrong[0])}, found none"
+            problem = f"none of its volumes has {expected.get(wrong[0])}, which --{wrong[0]} needs"
             raise Uneditable(member.name, Fault(f"{member.paths.definition}: {problem}", _STAYS))
     host = replace(member.host, texts={**member.host.texts, member.paths.definition: text})
     return replace(member, host=host)

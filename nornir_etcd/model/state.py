@@ -246,7 +246,8 @@ def list_disagreement(state: ClusterState) -> Fault | None:
         fault = "two clusters run, and it is unclear which one has replaced the other"
         remedy = (
             "if both are in use, set another deploy_name for the hosts of one of them; if one is left from before a "
-            "recovery, move first etcd's manifest and then its data directory to another folder on its hosts, and run "
+            "recovery, on its hosts disable etcd (move its manifest away, or disable its service), then move its data "
+            "directory away, and run "
             "`nornir-etcd members apply --accept-no-margin --yes`"
         )
         if unread := [member.name for member in state.members if member.host.error is not None]:
@@ -297,15 +298,8 @@ def no_quorum(state: ClusterState, remedy: str) -> Refusal:
     if refusal is not None:
         blind = [Unknown(refusal.error)]
     elif not blind or len(blind) < len(endpoints) or state.user_refusal:
-        return Refusal(
-            "quorum.none", state.name, expected="a cluster that answers with a quorum", found="none", remedy=remedy
-        )
-    return Refusal(
-        "etcd.unreachable",
-        state.name,
-        expected="members that answer",
-        found=f"that the controller cannot ask them: {blind[0].reason}",
-    )
+        return Refusal("quorum.none", state.name, "the cluster does not answer with a quorum", remedy=remedy)
+    return Refusal("etcd.unreachable", state.name, f"the controller cannot ask the members: {blind[0].reason}")
 
 
 def joining_start(member: Member, live: MemberList) -> FirstStart | None:

@@ -11,7 +11,7 @@ from nornir_etcd.texts.arguments import variable_name
 from nornir_etcd.texts.config_edit import config_line
 from nornir_etcd.texts.config_keys import has_key, place
 
-IN_TURN = "then restart etcd, one member at a time, each when `nornir-etcd safe-to-stop HOST` agrees"
+IN_TURN = "then restart etcd, one member at a time, each after `nornir-etcd safe-to-stop HOST` allows it"
 
 
 class Uneditable(InventoryError):

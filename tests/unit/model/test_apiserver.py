@@ -248,17 +248,17 @@ def test_it_is_asked_at_the_address_that_it_serves(old: str, new: str, address: 
 @pytest.mark.parametrize(
     ("text", "line"),
     [
-        ("", "expected the manifest of a Pod, found something else"),
-        ("kind: Pod\nspec: {containers: [{name: etcd}]}", "expected a container named kube-apiserver, found none"),
-        (KUBEADM.replace("    - --", "    - \t:- *&"), "expected YAML, found"),
+        ("", "not the manifest of a Pod"),
+        ("kind: Pod\nspec: {containers: [{name: etcd}]}", "it has no container named kube-apiserver"),
+        (KUBEADM.replace("    - --", "    - \t:- *&"), "not valid YAML:"),
         (KUBEADM.replace("- kube-apiserver\n", "- /bin/sh\n    - -c\n    - kube-apiserver --v=2\n"), "'/bin/sh -c'"),
         (KUBEADM.replace("- kube-apiserver\n", "- /bin/sh\n    - -ec\n    - kube-apiserver\n"), "'/bin/sh -ec'"),
-        (KUBEADM.replace("--secure-port=6443", "--"), "found the word --"),
-        (KUBEADM.replace("--secure-port=6443", "6443"), "expected a list of strings under command"),
-        (ARGS.replace("--v=2", "--etcd-certfile"), "expected a value after --etcd-certfile, found none"),
-        ("kind: Pod\nspec: {containers: [{name: kube-apiserver}]}", "expected a command that starts kube-apiserver"),
-        ("a: !!bool x", "expected YAML, found"),
-        ("[" * 5000, "found more than 262144 bytes, 1000 brackets"),
+        (KUBEADM.replace("--secure-port=6443", "--"), "has the argument --"),
+        (KUBEADM.replace("--secure-port=6443", "6443"), "its command is not a list of strings"),
+        (ARGS.replace("--v=2", "--etcd-certfile"), "--etcd-certfile has no value"),
+        ("kind: Pod\nspec: {containers: [{name: kube-apiserver}]}", "its command does not start kube-apiserver"),
+        ("a: !!bool x", "not valid YAML:"),
+        ("[" * 5000, "Pod: more than 262144 bytes, 1000 brackets"),
     ],
     ids=range(11),
 )
@@ -345,5 +345,5 @@ def test_files_differ_in_content_and_in_mode() -> None:
 @given(st.text(max_size=200) | st.text("{}[]:-,&*!|>'\"#% \nabkindPodspec", max_size=60))
 def test_no_text_raises_anything_but_a_value_error(text: str) -> None:
     for call in (parse_apiserver, lambda it: edited_manifest(it, flags=FLAGS, annotations=TRUST)):
-        with pytest.raises(ValueError, match=r"^expected"):
+        with pytest.raises(ValueError, match=r"^(not valid YAML|not the manifest|too large|it has)"):
             call(text)

@@ -76,7 +76,7 @@ def test_a_dns_name_stands_in_urls_as_it_is() -> None:
 
 
 def test_an_empty_inventory_is_refused() -> None:
-    assert problems([]) == ("inventory: expected at least one host in the group etcd, found none",)
+    assert problems([]) == ("inventory: the group etcd has no hosts",)
 
 
 def test_more_than_seven_members_are_refused() -> None:
@@ -109,7 +109,7 @@ def test_an_even_number_of_members_is_a_warning(count: int) -> None:
 def test_two_hosts_with_one_address_are_refused(one: str, other: str, shown: str) -> None:
     found = hosts(3, m1={"etcd_address": one}, m3={"etcd_address": other})
     assert problems(found) == (
-        f"master-3: etcd_address: expected an address of its own, found '{shown}' also on master-1",
+        f"master-3: etcd_address: '{shown}' is also on master-1; each host needs an address of its own",
     )
 
 
@@ -117,7 +117,7 @@ def test_two_hosts_with_one_address_are_refused(one: str, other: str, shown: str
 def test_two_members_with_one_name_in_etcd_are_refused(one: str | None, other: str | None) -> None:
     found = hosts(3, m1={"etcd_name": one}, m3={"etcd_name": other})
     assert problems(found) == (
-        f"master-3: etcd_name: expected a name of its own, found '{one or other}' also on master-1",
+        f"master-3: etcd_name: '{one or other}' is also on master-1; each host needs a name of its own",
     )
 
 
@@ -134,7 +134,7 @@ def test_a_name_in_etcd_may_be_that_of_a_leaving_member_or_in_another_cluster() 
 def test_two_clusters_must_not_share_an_address() -> None:
     found = hosts(2, m1={"deploy_name": "a"}, m2={"deploy_name": "b", "etcd_address": "192.0.2.11"})
     assert problems(found) == (
-        "master-2: etcd_address: expected an address of its own, found '192.0.2.11' also on master-1",
+        "master-2: etcd_address: '192.0.2.11' is also on master-1; each host needs an address of its own",
     )
 
 
@@ -142,7 +142,7 @@ def test_two_clusters_must_not_share_a_folder_of_the_controller_but_may_share_a_
     shared = {"generate_certs_dir": "here", "etcd_backup_store": "there"}
     found = hosts(2, shared, m1={"deploy_name": "a"}, m2={"deploy_name": "b"})
     assert problems(found) == (
-        "cluster b: generate_certs_dir: expected a folder of its own, found 'here' also in cluster a",
+        "cluster b: generate_certs_dir: cluster a also uses 'here'; each cluster needs a folder of its own",
     )
 
 
@@ -151,7 +151,7 @@ def test_loopback_is_for_a_cluster_of_one(address: str) -> None:
     assert cluster(hosts(1, m1={"etcd_address": address})).members[0].address == address
     (line,) = problems(hosts(3, m2={"etcd_address": address}))
     assert line == (
-        f"master-2: etcd_address: expected an address that the other members reach, found '{address}'; set etcd_address"
+        f"master-2: etcd_address: the other members cannot reach the loopback address '{address}'; set etcd_address"
     )
 
 
@@ -202,7 +202,7 @@ def test_faults_of_hosts_and_clusters_are_reported_at_once() -> None:
             "group etcd (8 hosts): etcd_snapshot_count: expected a whole number of entries from 1 to "
             "9223372036854775807, found 0"
         ),
-        "master-3: etcd_address: expected an address of its own, found '192.0.2.12' also on master-2",
+        "master-3: etcd_address: '192.0.2.12' is also on master-2; each host needs an address of its own",
         "cluster example: expected at most 7 members, found 8; use 3 or 5",
     )
 
@@ -226,10 +226,10 @@ def test_a_url_of_the_initial_cluster_takes_the_form_that_the_member_advertises(
 @pytest.mark.parametrize(
     ("value", "told"),
     [
-        (INITIAL.rpartition(",")[0], "expected master-2=https://192.0.2.12:2380, found no such entry"),
+        (INITIAL.rpartition(",")[0], "it lacks master-2=https://192.0.2.12:2380"),
         (
             INITIAL + ",x=https://192.0.2.14:2380",
-            "expected only the members of the inventory, found x=https://192.0.2.14:2380",
+            "the inventory has no member x=https://192.0.2.14:2380",
         ),
         (
             INITIAL.replace("192.0.2.12:2380", "192.0.2.99:2380"),

@@ -307,17 +307,17 @@ def test_a_kubelet_expands_no_variable_in_a_value() -> None:
         ("{{ nothing }}", "'nothing' is undefined"),
         ("{{ nothing | quote }}", "'nothing' is undefined"),
         ("{{ settings.etcd_bogus | quote }}", "has no attribute 'etcd_bogus'"),
-        ("a: [", "expected YAML"),
-        ("", "expected the manifest of a Pod"),
-        ("kind: Pod\nspec: {volumes: 3}\n", "expected a container named etcd, found none"),
-        ("kind: Pod\nspec: {containers: [{name: etcd, command: [etcd, 5]}]}\n", "expected a list of strings"),
+        ("a: [", "not valid YAML:"),
+        ("", "not the manifest of a Pod"),
+        ("kind: Pod\nspec: {volumes: 3}\n", "it has no container named etcd"),
+        ("kind: Pod\nspec: {containers: [{name: etcd, command: [etcd, 5]}]}\n", "is not a list of strings"),
         (
             "kind: Pod\nspec: {volumes: 3, containers: [{name: etcd}]}\n",
-            "expected a hostPath volume of type Directory on /var/lib/etcd/member",
+            "it has no hostPath volume of type Directory on /var/lib/etcd/member",
         ),
         (
             SHIPPED.replace("type: Directory\n", "type: DirectoryOrCreate\n"),
-            "expected a hostPath volume of type Directory",
+            "it has no hostPath volume of type Directory",
         ),
     ],
 )
@@ -342,7 +342,7 @@ def test_a_broken_template_is_refused_in_one_line(template: str, complaint: str)
     ],
 )
 def test_what_is_no_manifest_of_etcd_is_refused_in_one_line(text: str) -> None:
-    with pytest.raises(ValueError, match="expected") as error:
+    with pytest.raises(ValueError, match=r"^(not valid YAML|not the manifest|too large|it has)") as error:
         command_flags(text)
     assert "\n" not in str(error.value)
 
@@ -350,14 +350,14 @@ def test_what_is_no_manifest_of_etcd_is_refused_in_one_line(text: str) -> None:
 @patient
 @given(st.text())
 def test_any_other_text_on_a_host_is_refused_and_nothing_else_happens(text: str) -> None:
-    with pytest.raises(ValueError, match="expected"):
+    with pytest.raises(ValueError, match=r"^(not valid YAML|not the manifest|too large|it has)"):
         command_flags(text)
 
 
 def test_flags_are_found_in_a_manifest_made_by_hand() -> None:
     text = "kind: Pod\nspec: {containers: [{name: etcd, args: [etcd, --a=b=c, --d]}]}"
     assert command_flags(text) == {"a": "b=c", "d": ""}
-    with pytest.raises(ValueError, match="expected a list of strings under command, found something else"):
+    with pytest.raises(ValueError, match="its command is not a list of strings"):
         command_flags(text.replace("args:", "command: 3, args:"))
 
 
