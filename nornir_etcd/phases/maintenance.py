@@ -66,7 +66,9 @@ def run_maintenance(
         if counted.usage:
             note = f"{subject}: {usage_sentence(counted.usage)}"
             return report.model_copy(update={"usage": counted.usage, "notes": [*report.notes, note]})
-    return report.model_copy(update={"notes": [*report.notes, f"what fills it is not known: {counted.error}"]})
+    return report.model_copy(
+        update={"notes": [*report.notes, f"what fills the database is not known: {counted.error}"]}
+    )
 
 
 def _after_maintenance(check: Callable[[ClusterFacts], Iterable[Finding]], facts: ClusterFacts) -> list[Finding]:

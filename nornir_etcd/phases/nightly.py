@@ -41,7 +41,7 @@ def parts_without(left_out: str | Sequence[str]) -> tuple[Part, ...]:
     if wrong := [name for name in names if name not in parts]:
         raise InventoryError(f"{argument('without')}: expected one of {', '.join(parts)}, found {wrong[0]!r}")
     if set(parts) <= set(names):
-        raise InventoryError(f"{argument('without')}: expected that a part is left, found none")
+        raise InventoryError(f"{argument('without')}: this leaves out every part, so nothing would run")
     return tuple(part for part in parts if part not in names)
 
 
@@ -150,7 +150,7 @@ def _proven(night: _Run) -> ClusterReport:
 def _newest(cluster: Cluster) -> BackupManifest:
     store = backup_store(cluster.members[0].settings)
     if not (saved := backups(store, cluster.name)):
-        raise BackupError(store.place, host=cluster.name, expected="a backup", found="none", remedy="save one first")
+        raise BackupError(f"{store.place} has no backup", host=cluster.name, remedy="save one first")
     return backup_manifest_of(store, saved[-1])
 
 
@@ -158,5 +158,6 @@ def _unprovable(manifest: BackupManifest, settings: Settings) -> str:
     """Return why a backup is not proven, although nothing is wrong with it; empty if it is."""
     subject = f"{manifest.cluster}: {manifest.backup.id} is not proven"
     if manifest.recipients and not settings.etcd_backup_identity:
-        return f"{subject} without etcd_backup_identity; run `nornir-etcd backup check --rehearse` where that key is"
+        remedy = "run `nornir-etcd backup check --rehearse` on a machine that has that key"
+        return f"{subject} without etcd_backup_identity; {remedy}"
     return f"{subject}: its database is full, and the repair comes first" if "NOSPACE" in manifest.alarms else ""

@@ -97,7 +97,7 @@ def _choice(situation: Situation) -> Iterator[Refusal]:
     for manifest in last:
         age = age_of(situation.desired.now - manifest.created_at)
         content = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
-        line = "the new line" if manifest is last[-1] else "a former line"
+        line = "the new line of backups" if manifest is last[-1] else "a former line of backups"
         yield Refusal(
             "restore.candidate",
             name,
@@ -130,7 +130,7 @@ def _snapshot(situation: Situation) -> Restoration:
     name = f"snapshot {path}"
     is_backup_name = str(path) == NEWEST or (Backup.of("", str(path)) is not None and not path.suffix)
     if is_backup_name and not path.exists():
-        raise BackupError(name, expected="a file", found="none", remedy=f"pass a backup with {argument('backup')}")
+        raise BackupError(f"{name}: no such file", remedy=f"pass a backup with {argument('backup')}")
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
 
     def check_interrupt(_: int) -> None:
@@ -171,19 +171,19 @@ def _backup(situation: Situation) -> Restoration:
     if not saved:
         names = ", ".join(store.folders())
         remedy = f"pass {argument('from_cluster')} to restore one of {names}" if names else "set etcd_backup_store"
-        raise BackupError(store.place, expected=f"a backup of {cluster}", found="none", remedy=remedy)
+        raise BackupError(f"{store.place} has no backup of {cluster}", remedy=remedy)
     newest = max(saved)
     in_progress = source_in_progress(situation.state)
     backup_name = source.backup or (in_progress if in_progress in saved else newest)
     backup = named_backup(tuple(saved.values()), backup_name)
     if backup is None:
         remedy = f"pass a file with {argument('file')}" if os.path.exists(backup_name) else f"the newest is {newest}"  # noqa: PTH110 - it raises for no name
-        raise BackupError(store.place, expected=f"the backup {backup_name} of {cluster}", found="none", remedy=remedy)
+        raise BackupError(f"{store.place} has no backup {backup_name} of {cluster}", remedy=remedy)
     backup_id = backup.id
     manifest = backup_manifest_of(store, backup)
     database = next((file for file in manifest.files if file.name == DATABASE), None)
     if database is None:
         remedy = "use another backup"
-        raise BackupError(f"backup {backup_id}", expected=f"a file {DATABASE}", found="none", remedy=remedy)
+        raise BackupError(f"backup {backup_id} has no file {DATABASE}", remedy=remedy)
     last_revision = _highest_revision(store, cluster)
     return Restoration(f"backup {backup_id}", "", database.size, database.sha256, manifest, newest=last_revision)

@@ -52,9 +52,9 @@ def _count_backup(
     saved = backups(store, cluster.name)
     backup = named_backup(saved, backup_name)
     if backup is None:
-        expected = f"{'a backup' if backup_name == NEWEST else f'the backup {backup_name}'} of {cluster.name}"
+        missing = "backup" if backup_name == NEWEST else f"backup {backup_name}"
         remedy = f"the newest is {saved[-1].id}" if saved else "save one with `nornir-etcd backup create`"
-        raise BackupError(store.place, expected=expected, found="none", remedy=remedy)
+        raise BackupError(f"{store.place} has no {missing} of {cluster.name}", remedy=remedy)
     manifest = backup_manifest_of(store, backup)
     name = f"backup {backup.id}"
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
@@ -66,7 +66,7 @@ def _count_backup(
     ):
         usage = _counted(snapshot, name, manifest.created_at, begin)
     breaks = [gap for gap in history_of(store, cluster.name).breaks if gap.after < backup.id]
-    notes = [f"{name} is of a new line: it does not continue {break_text(breaks)}"] if breaks else []
+    notes = [f"{name} is in a new line of backups, which does not continue {break_text(breaks)}"] if breaks else []
     return ClusterReport(name=cluster.name, outcome=Outcome.CHECKED, members=[], usage=usage, notes=notes)
 
 

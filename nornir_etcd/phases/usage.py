@@ -131,6 +131,6 @@ def _reader(state: ClusterState, scope: frozenset[str]) -> MemberState:
     if name := sender(state, scope) or next((member.name for member in selected if member.status), ""):
         return state.member(name)
     reasons = (member.endpoint.status.reason for member in selected if isinstance(member.endpoint.status, Unknown))
-    found = f"none ({next(reasons, 'none is selected')})"
+    problem = f"no member answers ({next(reasons, 'none is selected')})"
     remedy = "start one, or count a backup"
-    raise EtcdUnreachable(state.name, expected="a member that answers", found=found, remedy=remedy)
+    raise EtcdUnreachable(problem, host=state.name, remedy=remedy)

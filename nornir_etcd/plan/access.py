@@ -22,8 +22,8 @@ def tls_refusal(cluster: Cluster, command: str, remedy: str) -> Refusal | None:
         return None
     values = {f"etcd_{port}_tls: {host.tls(port)}" for host in cluster.hosts for port in ("client", "peer")}
     found = ", ".join(sorted(value for value in values if not value.endswith("mutual")))
-    problem = f"{command} needs mutual TLS on all ports"
-    return Refusal("tls.not_mutual", cluster.name, problem, found=found, remedy=f"{remedy}; {WORKING}")
+    problem = f"{command} needs mutual TLS on all ports, but the inventory has {found}"
+    return Refusal("tls.not_mutual", cluster.name, problem, remedy=f"{remedy}; {WORKING}")
 
 
 def access_refusal(state: ClusterState, planned: Plan, *, replaces_data: bool = False) -> Refusal | None:

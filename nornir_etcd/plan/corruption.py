@@ -87,7 +87,7 @@ def _alarms(state: ClusterState) -> Iterator[CorruptionSign]:
     for number in raised:
         alarm = f"a CORRUPT alarm names member {hexadecimal(number)}"
         if not number:
-            yield CorruptionSign("", "a CORRUPT alarm names no member: etcd did not know whose data are corrupt")
+            yield CorruptionSign("", "a CORRUPT alarm names no member: etcd did not know whose data is corrupt")
         elif number not in listed:
             yield CorruptionSign(
                 "", f"{alarm}, which is no longer in the live list; check the other members, and disarm it"
@@ -109,7 +109,7 @@ def _why_alarms_may_mislead(state: ClusterState, named: Collection[int]) -> str:
     if not storage or min(storage) < NAMING:
         return "releases before 3.6 compare only with the leader"
     if 2 * sum(info.id in named for info in state.voters) >= len(state.voters):
-        return "alarms name so many that no majority is left"
+        return "alarms name at least half of the voters"
     for info in state.listed:
         if info.id not in state.by_id:
             return f"the flags of member {info.name or hexadecimal(info.id)} are not known"
@@ -132,11 +132,11 @@ def _hashes(state: ClusterState) -> Iterator[CorruptionSign]:
         return
     agreeing = ", ".join(sorted(differing.majority))
     for name in differing.few:
-        text = f"its hash is {differing.hashes[name]:08x}, and that of {agreeing} is another at the same revision"
+        text = f"its hash ({differing.hashes[name]:08x}) differs at the same revision from that of {agreeing}"
         if is_itself(state.member(name), state.live):
-            yield CorruptionSign(name, f"{text}: a majority of all voters", certain=True)
+            yield CorruptionSign(name, f"{text}, a majority of all voters", certain=True)
         else:
-            yield CorruptionSign(name, f"{text}; what answers there is not this member")
+            yield CorruptionSign(name, f"{text}; another member answers at its address")
     if not differing.majority:
         names = ", ".join(differing.hashes)
         yield CorruptionSign("", f"{names} have different hashes at one revision, and no majority shows which is right")
@@ -169,5 +169,6 @@ def _differs_from_majority(
             text = f"it has other data than {names}, a majority of all voters, and refuses to start"
             return CorruptionSign(member.name, text, certain=True)
     return CorruptionSign(
-        member.name, "it refuses to start beside members with other data, and no majority shows which is right"
+        member.name,
+        "it refuses to start, since its data differs from that of other members, and no majority shows which is right",
     )

@@ -39,7 +39,7 @@ def plan_deploy(desired: Desired, state: ClusterState, store: StoreContent) -> P
         if not new or planned.refusals:
             return planned
         if planned.steps:
-            later = f"{', '.join(sorted(new))}: joined after that"
+            later = f"{', '.join(sorted(new))} will join after that"
             return planned._replace(again=True, notes=(*planned.notes, later))
     return plan_members(desired, state, store)
 
@@ -59,7 +59,7 @@ def _plan_present(desired: Desired, state: ClusterState, store: StoreContent, ne
     ]
     if left_out := first_start - scope:
         fault = f"a new cluster starts on all its hosts, the selection leaves out {', '.join(sorted(left_out))}"
-        refusals.append(Refusal("selection.partial", state.name, fault, remedy="select all"))
+        refusals.append(Refusal("selection.partial", state.name, fault, remedy="select all its hosts"))
     # Prepare the first start on all hosts before it begins on any of them.
     unprepared = frozenset(member.name for member in state.on(first_start) if not member.is_prepared)
     certificates = plan_certificates(desired._replace(scope=scope), state, store, bootstrap=unprepared)
@@ -91,7 +91,7 @@ def _certificates_first(certificates: CertificatePlan, doubts: list[Refusal], no
     """Plan only the certificates, because etcd may answer after that. Refuse if they are already correct."""
     waves = ordered_waves(certificates.issue, [certificates.place, certificates.clients])  # no quorum to lose
     if not waves:
-        again = f"run the same command again, or pass {argument('accept_downtime', '=True')} if it does not"
+        again = f"run the same command again, or pass {argument('accept_downtime', '=True')} to restart it anyway"
         unclear = f"not restarted, since the cluster may serve clients: {again}"
         return Plan(refusals=tuple(doubt.with_remedy(unclear) for doubt in doubts))
     later = tuple(f"{doubt}; restarts are planned after that" for doubt in doubts)

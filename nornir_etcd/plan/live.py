@@ -86,7 +86,7 @@ def unasked(entries: Sequence[LiveMember], state: ClusterState) -> Iterator[str]
             endpoint = state.observation.unlisted.get(entry.id)
             why = f": {endpoint.blind.reason}" if endpoint is not None and endpoint.blind is not None else ""
             member = f"member {entry.label} ({hexadecimal(entry.id)})"
-            yield f"{member}: whether it is healthy is not known{why}; it counts as lost in every margin"
+            yield f"{member}: its health is not known{why}; it counts as down for the quorum"
 
 
 def leader_of(state: ClusterState) -> int:

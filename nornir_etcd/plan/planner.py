@@ -81,7 +81,7 @@ def _for_the_others(planner: Planner, desired: Desired, state: ClusterState, sto
     if not plan(planner, desired._replace(scope=frozenset(readable)), state.observation, store).steps:
         return []
     command = planner.for_some_hosts.format(",".join(readable))
-    problem = f"{', '.join(readable)} can be changed without it"
+    problem = f"{', '.join(readable)} can be changed without this host"
     return [Refusal("selection.possible", lost[0], problem, remedy=f"run `nornir-etcd {command}`")]
 
 

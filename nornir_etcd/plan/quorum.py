@@ -65,7 +65,6 @@ def login_refusal(member: MemberState) -> Refusal | None:
     return Refusal(
         "host.not_root",
         member.name,
-        expected="root on the host",
-        found=f"uid {member.host.uid}",
+        f"changes need root, but commands run as user ID {member.host.uid}",
         remedy="log in as root, or as a user with sudo",
     )

@@ -33,7 +33,7 @@ def plan_rotation(desired: Desired, state: ClusterState, store: StoreContent) ->
     refusals = list(ca_rotation.rotation_refusals(desired, state, store))
     if left_out := {member.name for member in state.members} - desired.scope:
         fault = f"a CA is rotated on all members, the selection leaves out {', '.join(sorted(left_out))}"
-        refusals.append(Refusal("selection.partial", state.name, fault, remedy="select all"))
+        refusals.append(Refusal("selection.partial", state.name, fault, remedy="select all its hosts"))
     if refusals:
         return Plan(refusals=tuple(refusals))
     planned = plan_deploy(desired, state, store)

@@ -46,7 +46,7 @@ def _assurances(question: Question, unchecked: Sequence[str]) -> Iterator[str]:
             yield f"in cluster {neighbour.state.name}, {margin(neighbour)}"
     member = question.state.member(question.host)
     for etcd in () if isinstance(member.host.other_etcds, Unknown) else member.host.other_etcds:
-        yield f"it also carries {etcd.label}"
+        yield f"it also runs {etcd.label}"
     subjects = list(unchecked)
     if member.host.error is None and not has_systemd(member):
         subjects.insert(0, BOOT)
@@ -55,6 +55,6 @@ def _assurances(question: Question, unchecked: Sequence[str]) -> Iterator[str]:
         listed = f"{', '.join(first)} and {last}" if first else last
         yield f"{listed} {'was' if listed == BOOT else 'were'} not checked"
     if serving := serving_apiservers(question):
-        yield f"the API stays on {', '.join(serving)}"
+        yield f"the Kubernetes API stays available on {', '.join(serving)}"
     elif API not in subjects:
         yield "no API server is known on the members' hosts"

@@ -28,7 +28,7 @@ def machine_refusal(question: Question, *, accept_downtime: bool, accept_unknown
     if len(question.state.voters) == 1 and not question.is_harmless and not accept_downtime:
         confirm = f"pass {argument('accept_downtime', '=True')} to confirm"
         return Refusal(
-            "quorum.lost", question.host, "not changed: the only member, stopping it stops etcd", remedy=confirm
+            "quorum.lost", question.host, "not changed: it is the only member, so etcd would stop", remedy=confirm
         )
     neighbours = tuple(replace(other, accept_downtime=accept_downtime) for other in question.neighbours)
     for objection in objections(replace(question, accept_downtime=accept_downtime, neighbours=neighbours)):

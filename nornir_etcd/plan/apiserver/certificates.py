@@ -89,7 +89,7 @@ def _differs(member: MemberState, apiserver: ApiServer, content: StoreContent) -
     flags = expected_flags(member.paths)
     differing = [f"--{name} will be {path}" for name, path in flags.items() if apiserver.files[name] != path]
     if apiserver.trusted_ca != hashlib.sha256(content.trusted or b"").hexdigest():
-        differing.append("it was started with other CAs")
+        differing.append("it must restart to trust the current CAs")
     return "; ".join(differing)
 
 
@@ -100,7 +100,7 @@ def obstacles(apiserver: ApiServer, paths: Layout, host: HostObservation) -> lis
         if apiserver.files.get(name) != path and not sees(apiserver, path):
             reasons.append(f"{path} is not mounted into its container")
         if not host.has(path):
-            reasons.append(f"{path} is {'absent' if host.lacks(path) else 'not known to be there'}")
+            reasons.append(f"{path} is {'absent' if host.lacks(path) else 'of unknown state'}")
     if apiserver.user:
         reasons.append(f"it runs as user {apiserver.user}, who cannot read {paths.apiserver_key}")
     return reasons

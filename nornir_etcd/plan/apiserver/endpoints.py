@@ -80,8 +80,8 @@ class StaleClient(NamedTuple):
     def reason(self) -> str:
         """The problem with its endpoints, in one line."""
         faults = (
-            (self.gone, "is no member's", "are no member's"),
-            (self.leaving, "is that of a member which leaves", "are those of members which leave"),
+            (self.gone, "belongs to no member", "belong to no member"),
+            (self.leaving, "belongs to a member that leaves", "belong to members that leave"),
             (self.missing, "is missing", "are missing"),
         )
         texts = ((urls, singular if len(urls) == 1 else plural) for urls, singular, plural in faults if urls)
@@ -196,9 +196,9 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
         if not isinstance(apiserver, ApiServer):
             continue
         endpoints = by_owner(member, apiserver.etcd_servers, ownership)
-        asks_for = f"{client} asks {', '.join(apiserver.etcd_servers) or f'(no --{FLAG})'}"
+        asks_for = f"{client} uses {', '.join(apiserver.etcd_servers) or f'(no --{FLAG})'}"
         if state.live is None:
-            yield f"{asks_for}: no quorum confirms the member list, so whose these are is not known"
+            yield f"{asks_for}: without a quorum, these cannot be compared with the member list"
             continue
         if stale := stale_client(member, apiserver.etcd_servers, ownership):
             command = "apiservers" if gets_all(member) else "members apply --update-apiserver"
@@ -211,11 +211,11 @@ def apiserver_lines(state: ClusterState) -> Iterator[str]:
         else:
             yield f"{asks_for}: {_unchanged(member, endpoints, state)}"
         if endpoints.unknown and endpoints.named:
-            yield f"{client}: {', '.join(endpoints.unknown)}: owner not known; left alone"
+            yield f"{client}: {', '.join(endpoints.unknown)}: not a known member; left unchanged"
         for resource, servers in apiserver.etcd_servers_overrides:
             overrides = by_owner(member, servers, ownership)
             if wrong := (*overrides.gone, *overrides.leaving):
-                fault = f"expected members of the inventory, found {', '.join(wrong)}"
+                fault = f"the inventory has no member at {', '.join(wrong)}"
                 yield f"{client}: --{FLAG}-overrides for {resource}: {fault}; set it by hand"
 
 
@@ -223,12 +223,12 @@ def _unchanged(member: MemberState, endpoints: EndpointsByOwner, state: ClusterS
     """Return why an API server's endpoints stay unchanged."""
     present = set(endpoints.named.values())
     if not present:
-        return "no member of this cluster; another etcd or a load balancer, left alone"
+        return "no member of this cluster; another etcd or a load balancer, left unchanged"
     if len(present) > 1 or len(state.members) == 1:
         return "all members"
     if present != {member.name}:
-        return f"{present.pop()} alone; left alone"
-    return f"its own host's etcd alone{'' if member.entry else ', which is no member yet'}; left alone"
+        return f"only {present.pop()}; left unchanged"
+    return f"only the etcd on its own host{'' if member.entry else ', which is not a member yet'}; left unchanged"
 
 
 def servers_diff(state: ClusterState, stale: StaleClient) -> Maybe[str]:

@@ -18,7 +18,7 @@ from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Maybe, Unknown
 
 COMMAND = "nornir-etcd apiservers"
-NOT_KUBEADMS = Fault(expected="a cluster of kubeadm", found="another", remedy="leave it out")
+NOT_KUBEADMS = Fault("kubeadm did not build this cluster", "leave the option out")
 
 
 class KubeadmConfig(NamedTuple):
@@ -51,8 +51,7 @@ def plan_apiservers(desired: Desired, state: ClusterState, _store: StoreContent)
             Refusal(
                 "member.unhealthy",
                 state.name,
-                expected="healthy voters",
-                found=f"{', '.join(unhealthy)} not",
+                f"not all members are healthy: {', '.join(unhealthy)}",
                 remedy=HEALTHY_FIRST,
             )
         )
@@ -65,7 +64,7 @@ def _unchanged_notes(desired: Desired, state: ClusterState) -> Iterator[str]:
     """Yield which API servers keep their endpoints, and why."""
     by_host = reliance.endpoints_by_host(state)
     for member in state.on(desired.scope):
-        subject = f"{member.name}: the API server is left alone"
+        subject = f"{member.name}: the API server is left unchanged"
         present = by_host.get(member.name)
         if isinstance(apiserver := reliance.apiserver_on(member), Unknown):
             yield f"{subject}: {reliance.unknown_for_note(member, apiserver)}"
@@ -117,15 +116,19 @@ def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -
         except ValueError as error:
             problem = str(error)
     if is_requested and (problem or not is_kubeadms):
-        fault = Fault(problem, "leave it out") if is_kubeadms else NOT_KUBEADMS
+        fault = Fault(problem, "leave the option out") if is_kubeadms else NOT_KUBEADMS
         return Plan(refusals=(option_refusal(state, fault),))
     if diff:
-        step = Step(config_host(state), Action.UPDATE_KUBEADM_SERVERS, "for `kubeadm upgrade` and `join`", diff=diff)
+        step = Step(
+            config_host(state), Action.UPDATE_KUBEADM_SERVERS, "so that kubeadm keeps these endpoints", diff=diff
+        )
         return planned._replace(waves=(*planned.waves, (step,)))
     changes = any(step.action is Action.REPLACE_ETCD_SERVERS for step in planned.steps)
     if is_kubeadms and changes and (problem or not is_listed):
-        why = f"`kubeadm upgrade` writes --{endpoints.FLAG} again, from the ConfigMap {NAME}"
-        return planned._replace(notes=(*planned.notes, f"{why}: to keep it, run `{COMMAND} --update-kubeadm-config`"))
+        why = f"`kubeadm upgrade` resets --{endpoints.FLAG} from the ConfigMap {NAME}"
+        return planned._replace(
+            notes=(*planned.notes, f"{why}: to keep all members, run `{COMMAND} --update-kubeadm-config`")
+        )
     return planned
 
 

@@ -21,7 +21,7 @@ LEFT_RUNNING = 70
 `kubeadm upgrade`. docs/restarts.md has the measurements."""
 
 
-_NOT_KNOWN = "whether one runs is not known"
+_NOT_KNOWN = "it is not known whether one runs"
 
 
 def unknown_for_note(member: MemberState, apiserver: Unknown) -> str:

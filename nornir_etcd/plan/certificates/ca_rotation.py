@@ -51,19 +51,12 @@ def rotation_refusals(desired: Desired, state: ClusterState, content: StoreConte
     """Yield why the CA of a cluster cannot be rotated now, one line each."""
     settings = state.members[0].settings
     if not state.cluster.managed:
-        why = "only the CA of a cluster that nornir-etcd built is rotated here"
-        yield Refusal(
-            "rotation.foreign",
-            state.name,
-            "etcd_preset",
-            expected="cfssl",
-            found=f"{settings.etcd_preset}: {why}",
-            remedy=f"follow {ROTATE}",
-        )
+        why = f"another tool built this cluster (etcd_preset is '{settings.etcd_preset}'), so its CA is not rotated"
+        yield Refusal("rotation.foreign", state.name, why, remedy=f"follow {ROTATE}")
         return
     if settings.etcd_ca == "cluster":
-        remedy = "set etcd_ca to dedicated: the cluster's CA is not replaced, since not only etcd uses it"
-        yield Refusal("rotation.shared_ca", state.name, "etcd_ca", expected="dedicated", found="cluster", remedy=remedy)
+        why = "etcd shares its CA with Kubernetes (etcd_ca is 'cluster'), and that CA is not replaced"
+        yield Refusal("rotation.shared_ca", state.name, why, remedy="set etcd_ca to dedicated to give etcd its own CA")
     if content.ca.certificate is None or state.life != "live":
         yield no_quorum(state, HEALTHY_FIRST)
         return
@@ -71,7 +64,7 @@ def rotation_refusals(desired: Desired, state: ClusterState, content: StoreConte
         expected = desired.definitions[member.name]
         text = member.definition
         if text is not None and not starts_alike(without_ca_fingerprint(text), without_ca_fingerprint(expected)):
-            fault = f"{member.paths.definition}: differs in more than the CA"
+            fault = f"{member.paths.definition} differs from the inventory in more than the CA"
             yield Refusal("rotation.drift", member.name, fault, remedy="run `nornir-etcd deploy` first")
 
 
@@ -85,15 +78,15 @@ def unproven(state: ClusterState) -> list[Refusal]:
         if refusal := runtime_refusal(member):
             doubts.append(refusal)
         elif member.is_overdue:
-            fault = "the container is older than its manifest and trusts other CAs"
-            doubts.append(Refusal("member.overdue", member.name, fault, remedy="see the kubelet's log"))
+            fault = f"etcd has not restarted since its {member.form.noun} changed, and trusts other CAs"
+            doubts.append(Refusal("member.overdue", member.name, fault, remedy=f"see `{member.form.start_log}`"))
     silent = [member.name for member in state.members if member.name not in state.healthy]
     return doubts or [
         Refusal(
             "member.unhealthy",
             name,
-            "does not answer, and every member has to before the next phase",
-            remedy="look at its container",
+            "does not answer, and the next phase needs every member",
+            remedy="see its log",
         )
         for name in silent
     ]
@@ -117,17 +110,17 @@ def next_phase(desired: Desired, state: ClusterState, content: StoreContent, cli
         "settled": (
             Action.ADD_CA,
             f"phase 1 of 3: make a new CA, and trust it beside '{signer}', which continues to sign",
-            "then: both CAs to every host, and a rolling restart; then phases 2 and 3, each planned when it comes",
+            "next, every host gets both CAs and the members restart in turn; phases 2 and 3 are planned after that",
         ),
         "trust-both": (
             Action.SWITCH_SIGNER,
-            f"phase 2 of 3: the new CA signs instead of '{signer}', and every certificate is made again",
-            "then: new certificates to every host, without a restart; then phase 3, planned when it comes",
+            f"phase 2 of 3: the new CA signs instead of '{signer}', and every certificate is issued again",
+            "next, every host gets new certificates, without a restart; phase 3 is planned after that",
         ),
         "new-leaves": (
             Action.RETIRE_CA,
             f"phase 3 of 3: only '{signer}' is trusted; the files of the former CA ({content.trust.trusted[0]}) stay",
-            "then: only the new CA to every host, and a rolling restart",
+            "next, every host gets only the new CA and the members restart in turn",
         ),
     }[content.trust.phase]
     return Plan(waves=((Step("", action, reason),),), notes=(coming,), again=True)
@@ -146,15 +139,15 @@ def _waits(desired: Desired, content: StoreContent, clients: ApiServers) -> str:
         if content.trust.signer == CLUSTER or rotation.force or age >= HOURS_APART:
             return ""
         remedy = f"to replace a CA that is younger than {HOURS_APART} hours, pass {argument('force', '=True')}"
-        return f"'{signer.subject}', made {age:.1f} hours ago, is the only CA that signs and is trusted; {remedy}"
+        return f"nothing to rotate: the only CA, '{signer.subject}', was made {age:.1f} hours ago; {remedy}"
     if clients.hosts and not clients.unready:
         return ""
     again = "then run the same command again with"
     if phase == "trust-both" and not rotation.clients_trust_new:
-        pause = f"pause: give every client of etcd {content.directory / 'trusted.pem'} to trust"
+        pause = f"paused: make every client of etcd trust {content.directory / 'trusted.pem'}"
         return f"{pause}, {again} {argument('clients_trust_new', '=True')}, to serve new certificates"
     if phase == "new-leaves" and not rotation.clients_use_new:
-        pause = f"pause: give every client of etcd a certificate of '{signer.subject}'"
+        pause = f"paused: give every client of etcd a certificate signed by '{signer.subject}'"
         return f"{pause}, {again} {argument('clients_use_new', '=True')}, to refuse certificates of the former CA"
     return ""
 

@@ -53,8 +53,7 @@ def plan_existing(
                 Refusal(
                     "cluster.absent",
                     state.name,
-                    expected=f"the cluster that the inventory describes (etcd_preset {preset})",
-                    found="no etcd on its hosts",
+                    f"no etcd is found on its hosts, but etcd_preset '{preset}' is for an existing cluster",
                     remedy=remedy,
                 ),
             )
@@ -177,19 +176,15 @@ def _cannot_sign(due: Sequence[ExistingCertificate], state: ClusterState, store:
     remedy = BY_KUBESPRAY if is_kubesprays(state.members[0]) else BY_HAND
     if state.members[0].settings.etcd_preset == "kubeadm":
         remedy = BY_KUBEADM
-    files = f"{len(due)} certificates are due, the first is {first.copies[0].path} on {', '.join(first.hosts)}"
+    more = f" and {len(due) - 1} more" if due[1:] else ""
+    files = f"cannot issue {first.copies[0].path} (on {', '.join(first.hosts)}){more}"
     if ca.certificate is None or ca.key is None:
-        expected = f"the key of the CA '{name}' at {store.directory / CA_KEYS[0]}"
-        return Refusal("ca.no_key", state.name, files, expected, "none", f"copy it there, or {remedy}")
+        problem = f"{files}: the key of the CA '{name}' is not at {store.directory / CA_KEYS[0]}"
+        return Refusal("ca.no_key", state.name, problem, remedy=f"copy it there, or {remedy}")
     if any(not fingerprints(certificate.ca) <= fingerprints(ca.certificate) for certificate in due):
-        return Refusal(
-            "ca.other",
-            state.name,
-            files,
-            expected=f"the CA '{name}', which signed them, in {store.directory}",
-            found=f"that of '{describe(ca.certificate).subject}'",
-            remedy=remedy,
-        )
+        other = describe(ca.certificate).subject
+        problem = f"{files}: the issuer is '{name}', but {store.directory} has another CA, '{other}'"
+        return Refusal("ca.other", state.name, problem, remedy=remedy)
     return None
 
 

@@ -38,14 +38,12 @@ class _Signer(NamedTuple):
 
     def due(self, member: Member, pair: Pair | None, request: LeafRequest) -> str | None:
         """Return why a certificate must be renewed, or None if it can stay."""
-        if self.ca_pem is None:
-            return "a new CA"
         certificate, key = (pair.certificate, pair.key) if pair else (None, None)
         now = self.now
         days = self.renewal.days(member.settings)
         force = self.renewal.force
         reason = due(certificate, key, ca_pem=self.ca_pem, request=request, now=now, renew_days=days, force=force)
-        return with_shortfall(reason, describe(self.ca_pem), request, now=now) if reason else None
+        return with_shortfall(reason, describe(self.ca_pem), request, now=now) if reason and self.ca_pem else reason
 
 
 def leaf_request(member: Member) -> LeafRequest:
@@ -201,17 +199,12 @@ def _ca_refusals(state: ClusterState, store: StoreContent) -> Iterator[Refusal]:
     """Refuse to create or copy a CA if another one is in use, because kubelets and API servers may need it."""
     settings = state.members[0].settings
     if store.ca.certificate is None and store.leaves:
-        fault = f"{settings.generate_certs_dir} holds certificates and not the CA that signed them"
+        fault = f"{settings.generate_certs_dir} holds certificates, but not the CA that signed them"
         remedy = "put its ca.pem and ca-key.pem back; only if nothing is deployed with them, move the folder aside"
         yield Refusal("ca.missing", state.name, fault, remedy=remedy)
     if settings.etcd_ca == "cluster" and store.trust.trusted != (CLUSTER,):
         yield Refusal(
-            "ca.setting",
-            state.name,
-            "etcd_ca",
-            expected="cluster",
-            found="that etcd uses a separate CA",
-            remedy="set it to dedicated",
+            "ca.setting", state.name, "etcd_ca is 'cluster', but etcd uses a separate CA", remedy="set it to dedicated"
         )
         return
     texts = {member.name: member.host.texts.get(f"{member.paths.etcd}/{CA}", "") for member in state.members}
@@ -237,16 +230,12 @@ def _foreign_ca(member: MemberState, store: StoreContent, trusting: Collection[s
         # If it was overwritten, its certificates are placed again, and this file with them.
         is_overwritten = trusting and not is_general and _is_overwritten(member, store, text)
         if not is_overwritten and not _knows(store, text, whole=not is_general):
-            remedy = "put the cluster's CA and key there, deploy replaces no CA"
+            remedy = "put the cluster's CA and key into that folder: this command never replaces a CA"
             if not is_general:
                 fetch = f"rsync -a CONTROLLER:{folder}/ {folder}/"
                 remedy = f"if another controller has rotated it, fetch its folder: {fetch}"
             return Refusal(
-                "ca.other",
-                member.name,
-                f"{path}: the host has another CA",
-                expected=f"the one in {folder}",
-                remedy=remedy,
+                "ca.other", member.name, f"{path}: the host has another CA than the one in {folder}", remedy=remedy
             )
     return None
 
@@ -305,7 +294,7 @@ def _place(member: MemberState, store: StoreContent, *, new: bool, first_start: 
     if new:
         differences.insert(0, "a new certificate")
     if first_start:
-        differences.append(f"{member.paths.guard} is to be prepared for the first start")
+        differences.append(f"{member.paths.guard} is created for the first start")
     if not differences:
         return []
     return [Step(member.name, Action.PREPARE_MEMBER if first_start else Action.PLACE_FILES, "; ".join(differences))]

@@ -34,14 +34,10 @@ def plan_backup(desired: Desired, state: ClusterState, _store: StoreContent) -> 
     host = sender(state, desired.scope)
     if not host:
         return Plan(
-            refusals=(
-                Refusal(
-                    "member.unhealthy", state.name, expected="a healthy voter among the selected hosts", found="none"
-                ),
-            )
+            refusals=(Refusal("member.unhealthy", state.name, "none of the selected hosts has a healthy voter"),)
         )
-    role = "the leader; no follower can" if host == state.leader else "a follower, to spare the leader"
-    return Plan(((Step(host, Action.SAVE_BACKUP, f"its member sends the database: {role}"),),))
+    role = "the leader, since no follower can" if host == state.leader else "a follower, to spare the leader"
+    return Plan(((Step(host, Action.SAVE_BACKUP, f"the database is read from {role}"),),))
 
 
 def backed_up(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
@@ -57,7 +53,7 @@ def backed_up(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
     has_one = has_one or any(map(move_has_begun, state.members))
     if (state.cluster.managed and not moves) or not actions or Action.SAVE_BACKUP in actions or not host or has_one:
         return planned
-    reason = "members move to another form of deployment" if moves else f"another tool built {state.name}"
+    reason = "etcd_deploy_mode changes" if moves else f"another tool built {state.name}"
     if not state.cluster.managed:  # otherwise, the store was not read
         reason += f", and {why_no_backup_counts(desired.get(OwnBackups).times, desired.now, FRESH)}"
     horizon = None if planned.horizon is None else planned.horizon + 1

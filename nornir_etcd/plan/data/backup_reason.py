@@ -25,4 +25,4 @@ def why_no_backup_counts(backups: Sequence[datetime], now: datetime, fresh: time
     if ages and min(ages) < fresh:
         return f"the newest backup ({min(ages).total_seconds():.0f} s old) is from before the last change of a member"
     limit = f"no backup is younger than {fresh.total_seconds() / 60:g} min"
-    return limit if len(ages) == len(backups) else f"{limit}, except with a time in the future"
+    return limit if len(ages) == len(backups) else f"{limit}, apart from backups dated in the future"

@@ -81,8 +81,10 @@ def judge_compaction(state: ClusterState, scope: Collection[str], *, by_clients:
             return Compaction(reason=f"{promise.reason}; {until}")
         reason = f"nothing has compacted it for {seconds / MINUTE:.0f} min"
     if left_out := [member.name for member in state.members if member.name not in scope]:
-        return Compaction(reason=f"that concerns all members, and the selection leaves out {', '.join(left_out)}")
-    reason = f"the database is near its quota, and {reason}: keeps the newest revisions ({kept})"
+        return Compaction(
+            reason=f"a compaction affects all members, and the selection leaves out {', '.join(left_out)}"
+        )
+    reason = f"the database is near its quota, and {reason}: keeps the newest {kept} revisions"
     return Compaction(newest - kept, reason)
 
 
@@ -103,7 +105,7 @@ def _own_promise(member: MemberState, state: ClusterState, history: int) -> _Pro
     flag = f"--{RETENTION}={retention}"
     if member.name == state.leader or not state.leader or state.member(state.leader).flag(RETENTION) == retention:
         return _Promise(patience, f"that is left to etcd's {flag}: lower it to keep less")
-    return _Promise(patience, f"{member.name} has {flag}, but only that of the leader counts: set it on every member")
+    return _Promise(patience, f"{member.name} has {flag}, but only the leader's setting counts: set it on every member")
 
 
 def _seconds_without_compaction(state: ClusterState) -> float | None:

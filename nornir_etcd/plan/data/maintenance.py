@@ -36,7 +36,7 @@ from nornir_etcd.unknown import Maybe, Unknown
 BRIEF = 32 * 2**20
 """Bytes in use up to which a pause is some tenths of a second. That harms less than cutting connections."""
 SEE = "`nornir-etcd verify` shows the cause, and what to do"
-LOST = "no present key is lost, but former revisions are, and watchers list again"
+LOST = "current keys stay, older revisions are dropped, and watchers must list again"
 Statuses = dict[str, MemberStatus]
 
 
@@ -102,11 +102,13 @@ def _plan_full(desired: Desired, state: ClusterState, statuses: Statuses) -> Pla
     """Plan for a cluster that rejects writes. If space was freed or the quota raised, only the alarm is left."""
     if left_out := sorted({member.name for member in state.members} - desired.scope):
         fault = f"the alarm NOSPACE concerns all members, the selection leaves out {', '.join(left_out)}"
-        return Plan(refusals=(Refusal("selection.partial", state.name, fault, remedy="select all"),), final=True)
+        return Plan(
+            refusals=(Refusal("selection.partial", state.name, fault, remedy="select all its hosts"),), final=True
+        )
     below = f"every database is below {space.FULL_PERCENT} % of its quota"
     if not (full := space.full_members(state)):
         disarm = Step(_any_host(state), Action.DISARM_NOSPACE, f"{below}: writes can work again")
-        return Plan(((disarm,),), notes=("what else is due is planned after that",), again=True)
+        return Plan(((disarm,),), notes=("other maintenance is planned after that",), again=True)
     revision = max(status.revision for status in statuses.values())
     revision = revision if revision > compacted_revision(state) else 0
     members = state.members if revision else full  # an interrupted run may have done the others
@@ -114,7 +116,7 @@ def _plan_full(desired: Desired, state: ClusterState, statuses: Statuses) -> Pla
         return Plan(refusals=refusals, final=True)
     steps = _compaction(state, revision, "the database is full: keeps only the current revision")
     steps += _defragmentation(state, {member.name: "the database is full" for member in members}, revision)
-    steps.append(Step(_any_host(state), Action.DISARM_NOSPACE, f"if {below}, writes work again"))
+    steps.append(Step(_any_host(state), Action.DISARM_NOSPACE, f"allows writes again, once {below}"))
     return _completed(steps, [], desired, state)
 
 
@@ -179,7 +181,7 @@ def _compaction(state: ClusterState, revision: int, reason: str) -> list[Step]:
         return []
     host = sender(state, state.healthy) or _any_host(state)
     return [
-        Step(host, Action.SAVE_BACKUP, "it keeps the former revisions, which the compaction drops"),
+        Step(host, Action.SAVE_BACKUP, "saves the older revisions before the compaction drops them"),
         Step(_any_host(state), Action.COMPACT, f"{reason}; {LOST}", revision=revision),
     ]
 
@@ -201,7 +203,10 @@ def _defragmentation(state: ClusterState, reasons: dict[str, str], revision: int
         compacted = revision or compacted_revision(state)
         step = Step(member.name, action, reason, disruptive=True, margin=margin, revision=compacted)
         if action is Action.DEFRAGMENT_OFFLINE:
-            step = replace(step, reason=f"{reason}; it is stopped meanwhile, since its release could damage data")
+            step = replace(
+                step,
+                reason=f"{reason}; it is stopped meanwhile, since its release could damage data",
+            )
         elif others and _diverts(member, state):
             step = replace(step, reason=f"{reason}, with its clients sent to the others", diverts=True)
         steps.append(step)
@@ -235,7 +240,9 @@ def _before_stops(steps: list[Step], desired: Desired, state: ClusterState) -> l
     """Return what members need before they are stopped: the tool on their hosts, and a backup."""
     stopped = state.on({step.host for step in steps if step.action is Action.DEFRAGMENT_OFFLINE})
     first = [
-        Step(member.name, Action.PULL_IMAGE, "the host lacks the tool of its release, which etcd_programs has")
+        Step(
+            member.name, Action.PULL_IMAGE, "the host lacks etcd's tool for defragmenting: it comes from etcd_programs"
+        )
         for member in stopped
         if gets_tool(member, desired.get(Maintenance).starts.get(member.name))
     ]
@@ -255,8 +262,8 @@ def step_refusal(step: Step, state: ClusterState, desired: Desired) -> Refusal |
         return Refusal(
             "plan.outdated",
             step.host,
-            "not defragmented",
-            remedy="it runs another release than planned; run the same command again",
+            "not defragmented: it runs another release than when the plan was made",
+            remedy="run the same command again",
         )
     for member in space.full_members(state) if step.action is Action.DISARM_NOSPACE else ():
         found = mib(member.status.db_size if member.status else 0)
@@ -264,9 +271,9 @@ def step_refusal(step: Step, state: ClusterState, desired: Desired) -> Refusal |
         return Refusal(
             "database.full",
             member.name,
-            "the alarm stays",
-            expected=f"a database below {mib(space.full_limit(member, state))}",
-            found=f"{found} of present keys",
+            "the alarm NOSPACE stays, since the database is still too large",
+            expected=f"less than {mib(space.full_limit(member, state))}",
+            found=found,
             remedy=remedy,
         )
     return None

@@ -51,23 +51,19 @@ def gets_tool(member: MemberState, reading: Maybe[StartReading] | None) -> bool:
 
 def _start_fault(member: MemberState, reading: StartReading | None) -> Fault | None:
     if not member.form.can_start:
-        remedy = "stop it yourself when `nornir-etcd safe-to-stop` agrees, and run `etcdutl defrag --data-dir DIR`"
+        remedy = "stop it yourself when `nornir-etcd safe-to-stop` allows it, and run `etcdutl defrag --data-dir DIR`"
         return Fault(f"it was started by {member.form.starter}", remedy)
     if masked := mask_fault(member):
         return masked
     if member.is_moving or member.starts_twice:
-        return Fault(f"{member.paths.elsewhere} starts etcd, or did so", SEE)
+        return Fault(f"{member.paths.elsewhere} also starts etcd, or a change of etcd_deploy_mode is unfinished", SEE)
     return _file_fault(member, reading) or _trust_fault(member) or offline_of(member).start_fault(member, reading)
 
 
 def _file_fault(member: MemberState, reading: StartReading | None) -> Fault | None:
     """Return that etcd lacks a file that it needs to start."""
     if reading is not None and not reading.first("pid"):
-        return Fault(
-            expected=f"that its etcd has {member.paths.database} open",
-            found="that none has",
-            remedy="correct etcd_data_dir",
-        )
+        return Fault(f"no etcd has {member.paths.database} open", "correct etcd_data_dir")
     if reading is not None and (path := reading.first("missing")):
         return Fault(f"{path} is missing or unusable", "put it back")
     if reading is not None and (path := reading.first("denied")):
@@ -100,6 +96,6 @@ def finishing(state: ClusterState, scope: Collection[str]) -> Plan | None:
     masked = [fault.refusal("member.masked", member.name) for member in members if (fault := masking(member))]
     if masked:
         return Plan(refusals=tuple(masked), final=True)
-    reason = "a run was interrupted while it defragmented the member: it is started, unless it runs"
+    reason = "a defragmentation was interrupted: the member is started if it is stopped"
     steps = tuple(Step(member.name, Action.FINISH_DEFRAGMENTATION, reason) for member in members)
     return Plan((steps,), notes=("the next steps are planned after that",), again=True) if steps else None

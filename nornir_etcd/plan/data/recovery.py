@@ -145,7 +145,7 @@ def _rebuild(desired: Desired, state: ClusterState, source: SourceDisk, before: 
     """Stop everything, and rebuild the cluster from the newest disk."""
     member = source.member
     readable = [host for host in state.members if host.host.error is None]
-    first = [*before, *stopping(readable, "the recovery", "no two members may form a quorum later")]
+    first = [*before, *stopping(readable, "the recovery", "the old members must not form a quorum again")]
     first = [wave for wave in first if wave]
     method = "its log is replayed on a copy, which is restored"
     if source.disk.log.damage:
@@ -156,10 +156,10 @@ def _rebuild(desired: Desired, state: ClusterState, source: SourceDisk, before: 
         waves=(
             *first,
             *(() if source.token in restored_tokens(member) else [(rebuild,)]),
-            (Step(member.name, Action.REPLACE_DATA, f"{member.paths.guard} is kept beside it"),),
+            (Step(member.name, Action.REPLACE_DATA, f"the rebuilt data replaces {member.paths.guard}, which is kept"),),
             (Step(member.name, Action.START_RESTORED_MEMBER, "a new cluster of one member, with the data"),),
         ),
-        notes=(f"{' and '.join(joining)}: joins the new cluster after that",) if joining else (),
+        notes=(f"{' and '.join(joining)} will join the new cluster after that",) if joining else (),
         again=True,
         horizon=len(first) or None,  # the logs may grow until all members have stopped
         consents=(Consent("restore", state.name, _consequence(desired, state, source)),),
@@ -195,9 +195,11 @@ def _plan_completion(desired: Desired, state: ClusterState, store: StoreContent)
         kept = [member for member in readable if member is not rebuilt and member.host.has(member.paths.stopped)]
         repeat = desired.get(Recovery).write_again and any(entry.write for entry in _uncommitted(state, rebuilt))
         waves = (
-            steps([rebuilt] if repeat else [], Action.WRITE_AGAIN, "the writes beyond the commit index"),
-            steps(lost, Action.SET_DATA_ASIDE, "its data is of the lost cluster"),
-            steps(kept, Action.KEEP_FORMER_DATA, "the former manifest is no longer needed"),
+            steps(
+                [rebuilt] if repeat else [], Action.WRITE_AGAIN, "repeats the writes that are not known to be committed"
+            ),
+            steps(lost, Action.SET_DATA_ASIDE, "its data belongs to the lost cluster"),
+            steps(kept, Action.KEEP_FORMER_DATA, "the file that started the old member is no longer needed"),
             # Last, because its name shows that something is left to do.
             steps([rebuilt], Action.KEEP_FORMER_DATA, former_data(rebuilt)),
         )
@@ -237,7 +239,7 @@ def _refusals(desired: Desired, state: ClusterState) -> Iterator[Refusal]:
         fault = f"a quorum still has its data ({names})"
         yield Refusal("recover.needless", name, fault, remedy="start it with `nornir-etcd deploy`, and nothing is lost")
     elif not with_data and all(member.name in lost or not isinstance(member.data, Unknown) for member in state.members):
-        yield Refusal("recover.no_data", name, "no host has its data any more", remedy=RESTORE)
+        yield Refusal("recover.no_data", name, "no host has data of this cluster", remedy=RESTORE)
     for member in state.members:
         yield from _member_refusals(member, lost)
     for member in with_data:
@@ -253,7 +255,7 @@ def _refusals(desired: Desired, state: ClusterState) -> Iterator[Refusal]:
         yield Refusal(
             "recover.mixed_disks",
             name,
-            f"the disks are of different clusters ({', '.join(sorted(clusters))})",
+            f"the disks belong to different clusters ({', '.join(sorted(clusters))})",
             remedy="move the wrong data away",
         )
 
@@ -261,7 +263,7 @@ def _refusals(desired: Desired, state: ClusterState) -> Iterator[Refusal]:
 def _voter_refusals(state: ClusterState, lost: frozenset[str], voters: Sequence[MemberInfo]) -> Iterator[Refusal]:
     """Yield which members the inventory does not have, and which lost members there never were."""
     if unknown := sorted(lost - {member.name for member in state.members} - {voter.label for voter in voters}):
-        yield Refusal("recover.no_member", "", f"{argument('lost')}: {', '.join(unknown)}: no member of {state.name}")
+        yield Refusal("recover.no_member", "", f"{argument('lost')}: {state.name} has no member {', '.join(unknown)}")
     expected = {member.peer_url for member in state.members}
     for voter in voters:
         if not expected & set(voter.peer_urls) and voter.label not in lost:
@@ -308,13 +310,13 @@ def _consequence(desired: Desired, state: ClusterState, source: SourceDisk) -> s
     log = source.disk.log
     lost = desired.get(Recovery).lost
     gone = [member.name for member in state.members if member.name in lost or not member.has_data]
-    missing = f"a write that only {' and '.join(gone)} had is lost" if gone else "nothing is known to be lost"
+    missing = f"writes that only {' and '.join(gone)} had are lost" if gone else "nothing is known to be lost"
     if log.damage:
         missing = f"its log is damaged, so writes after index {log.index} may be lost"
     writes = sum(entry.write is not None for entry in log.uncommitted)
     if writes and not desired.get(Recovery).write_again:
-        missing += f"; so may be the last writes in its log ({writes}), unless you pass {argument('write_again')}"
-    return f"it is rebuilt from {source}; {missing}, and etcd and its API servers stop meanwhile"
+        missing += f"; its uncommitted writes ({writes}) may be lost, unless you pass {argument('write_again')}"
+    return f"it is rebuilt from {source}; {missing}; etcd and its API servers stop meanwhile"
 
 
 def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
@@ -323,10 +325,12 @@ def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
     for source in _sources(state, recovery):
         member = source.member
         log = source.disk.log
-        line = f"{member.name}: term {log.term}, index {log.index}, committed up to {log.commit}"
-        line += f", written {age_of(timedelta(seconds=member.host.clock - source.disk.written_at))} ago"
+        line = (
+            f"{member.name}: its log ends at index {log.index} (term {log.term}), is committed up to index {log.commit}"
+        )
+        line += f", and was last written {age_of(timedelta(seconds=member.host.clock - source.disk.written_at))} ago"
         if newest is not None and member.name == newest.member.name:
-            line += ", the newest"
+            line += "; this is the newest data"
         if log.damage:
             line += f"; its log is damaged ({log.damage}), so only its database can be used, without later writes"
         yield line
@@ -334,12 +338,12 @@ def disk_lines(state: ClusterState, recovery: Recovery) -> Iterator[str]:
         return
     for member in state.members:
         if member.name in recovery.lost and member.host.error is not None:
-            why = "with others, it could run the lost cluster beside the new one; then run `nornir-etcd verify`"
+            why = "it could revive the lost cluster beside the new one; once it is cleared, run `nornir-etcd verify`"
             yield f"{member.name}: keep it switched off until its disk is cleared: {why}"
     writes = [entry for entry in newest.disk.log.uncommitted if entry.write]
     doubt = "only in the damaged log" if newest.disk.log.damage else "not known to be committed"
     for entry in writes[:_SHOWN]:
-        yield f"{doubt}: {entry.index}: {entry.write}"
+        yield f"{doubt}: index {entry.index}: {entry.write}"
     if len(writes) > _SHOWN:
         yield f"{doubt}: {len(writes) - _SHOWN} more"
     if writes and not recovery.write_again:

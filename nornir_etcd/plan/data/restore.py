@@ -111,9 +111,9 @@ def _plan_data(desired: Desired, state: ClusterState, restoration: Restoration, 
     exchange = () if len(in_place) == len(members) else _exchange(state, restoration, before, in_place)
     stopped = [member for member in members if member.host.has(member.paths.apiserver_stopped)]
     clients = [member for member in members if member in stopped or (exchange and member.host.apiserver is not None)]
-    comparison = "revision and number of keys are compared with the manifest"
+    comparison = "checks that revision and number of keys match the backup"
     if restoration.manifest is None:
-        comparison = "there are keys; without a manifest, their number cannot be compared"
+        comparison = "checks that there are keys (a snapshot does not record how many)"
     start = (
         steps(members, Action.START_RESTORED_MEMBER, "starts with the restored data, all members together"),
         steps(members, Action.COMPARE_DATA, comparison),
@@ -131,7 +131,7 @@ def _plan_data(desired: Desired, state: ClusterState, restoration: Restoration, 
 
 def _with_cas(planned: Plan, restoration: Restoration) -> Plan:
     """Return a plan that first puts the backup's CAs into the controller's folder. The rest is then planned again."""
-    cas = Step("", Action.RESTORE_CAS, f"the controller has no CA, {restoration.name} has those of the cluster")
+    cas = Step("", Action.RESTORE_CAS, f"the controller has no CA, and gets the cluster's from {restoration.name}")
     later = [wave for wave in planned.waves if wave[0].action is not Action.FETCH_BACKUP]
     return planned._replace(waves=((_fetch(restoration),), (cas,), *later), again=True, horizon=2)
 
@@ -150,7 +150,7 @@ def _exchange(state: ClusterState, restoration: Restoration, before: Waves, in_p
         *before,
         steps(lacking, Action.RESTORE_DATA, f"{name}, beside the present data"),
         *stopping(state.members, "the restore", "all members stop: etcd is down until they start"),
-        tuple(Step(member.name, Action.REPLACE_DATA, f"{_former(member)}: replaced by {name}") for member in replaced),
+        tuple(Step(member.name, Action.REPLACE_DATA, f"switches to {name}: {_former(member)}") for member in replaced),
     )
 
 
@@ -180,7 +180,11 @@ def undo_restore(state: ClusterState, *, lived: bool) -> Waves:
     running = _may_run(state.members) if progress.tokens_in_progress(state) else []
     waves = (
         steps(running, Action.STOP_MEMBER, "the restore has failed"),
-        steps(changed, Action.PUT_BACK, "data and manifests are put back after a failed restore"),
+        steps(
+            changed,
+            Action.PUT_BACK,
+            "the restore has failed: puts back the former data, and starts what it had stopped",
+        ),
         steps(etcds, Action.AWAIT_MEMBER, "the member runs with its former data again"),
     )
     return tuple(filter(None, waves))
@@ -218,9 +222,7 @@ def _refusals(state: ClusterState, restoration: Restoration) -> Iterator[Refusal
         yield Refusal(
             "restore.version",
             state.name,
-            restoration.name,
-            expected=f"etcd_version {minor}, which wrote the data",
-            found=settings.etcd_version,
+            f"{restoration.name} was written by etcd {minor}, but etcd_version is {settings.etcd_version}",
             remedy=f"set it to a release of {minor}, and run `nornir-etcd upgrade` after the restore",
         )
     if restoration.size + REQUEST_BYTES >= settings.etcd_quota_backend_bytes:
@@ -260,21 +262,18 @@ def _host_refusals(member: MemberState, restoration: Restoration) -> Iterator[Re
         yield Refusal(
             "data.foreign",
             member.name,
-            member.settings.etcd_data_dir,
-            expected="data of etcd or none",
-            found=names,
+            f"{member.settings.etcd_data_dir} holds files that are not etcd's: {names}",
             remedy="empty it or set etcd_data_dir to another directory",
         )
     yield from filter(None, [runtime_refusal(member)])
     if isinstance(apiserver, Unknown):
         yield Refusal("apiserver.unknown", member.name, f"it is unknown whether an API server runs: {apiserver.reason}")
     elif apiserver is not None and (apiserver.manifest is None or isinstance(apiserver.manifest, Unknown)):
-        why = apiserver.manifest.reason if apiserver.manifest else f"none at {member.paths.apiserver_manifest}"
+        why = apiserver.manifest.reason if apiserver.manifest else f"it is not at {member.paths.apiserver_manifest}"
         yield Refusal(
             "apiserver.manifest",
             member.name,
-            expected="the manifest of the API server that runs",
-            found=why,
+            f"an API server runs, and its manifest cannot be read: {why}",
             remedy="set etcd_apiserver_manifest",
         )
     volumes = member.host_details.volumes
@@ -296,7 +295,7 @@ def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> I
     manifest = restoration.manifest
     version = state.members[0].settings.etcd_version
     if manifest is None:
-        yield f"{name}: no manifest is used, so nothing checks which cluster it belongs to, and how old it is"
+        yield f"{name}: it is a plain snapshot, so nothing checks which cluster it belongs to or how old it is"
         if not restoration.checksum:
             why = "it has no checksum, so etcd's tool checks its pages on each host before anything is stopped"
             yield f"{name}: {why}; the last writes may only be in the WAL of its data directory"
@@ -305,7 +304,7 @@ def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> I
         yield f"{name}: made {origin}, revision {manifest.revision}, number of keys: {manifest.keys}"
         yield from (f"{name}: {warning}" for warning in manifest.warnings)
         if manifest.line and manifest.line.breaks:
-            yield f"{name}: it is of a new line: it does not continue {break_text(manifest.line.breaks)}"
+            yield f"{name}: it is in a new line of backups, which does not continue {break_text(manifest.line.breaks)}"
         revision = max(_revisions(state), default=0)
         later = revision - manifest.last_revision
         if later > 0 and f"{state.cluster_id:x}" == manifest.cluster_id:
@@ -346,12 +345,12 @@ def _consequence(desired: Desired, restoration: Restoration) -> str:
 
 
 def _former(member: MemberState) -> str:
-    return f"{member.paths.guard} is kept beside it" if member.has_data else "the host has no data"
+    return f"the old {member.paths.guard} is kept" if member.has_data else "the host has no data"
 
 
 def former_data(member: MemberState) -> str:
     """Return where a complete restore or recovery leaves the former data, and until when."""
-    until = "delete it when nobody needs it, and no lost host can come back"
+    until = "delete it only when nobody needs it and no lost host can come back"
     return f"any former data stays in {member.paths.guard}{REMOVED}*: {until}"
 
 

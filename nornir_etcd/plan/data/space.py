@@ -93,7 +93,7 @@ def stopped_for_defragmentation(member: MemberState) -> Fault | None:
     if not is_unfinished(member):
         return None
     reason = "etcd was stopped for a defragmentation, and has not started again yet"
-    return Fault(reason, "unless that run still works, run `nornir-etcd maintain`: it starts the member")
+    return Fault(reason, "unless that run is still in progress, run `nornir-etcd maintain`: it starts the member")
 
 
 def room_first(member: MemberState, status: MemberStatus) -> Fault | None:
@@ -107,7 +107,7 @@ def room_first(member: MemberState, status: MemberStatus) -> Fault | None:
     if free >= needed:
         return None
     remedy = room_remedy(member, "free space there", needed - free)
-    return Fault(expected=f"{mib(needed)} free in {path} for the new file", found=mib(free), remedy=remedy)
+    return Fault(f"the defragmented copy needs {mib(needed)} in {path}, and only {mib(free)} are free", remedy)
 
 
 def nospace_alarms(state: ClusterState) -> set[int]:

@@ -34,7 +34,7 @@ REASONS = {flag: variable for variable, flag in FLAGS.items()} | {
     "client-cert-auth": "clients need a certificate of the CA",
     "peer-client-cert-auth": "peers need a certificate of the CA",
     "listen-metrics-urls": "for the probes, on loopback",
-    "experimental-initial-corrupt-check": "a member whose data differ from the others' does not start",
+    "experimental-initial-corrupt-check": "a member whose data differs from the others' does not start",
     "experimental-compact-hash-check-enabled": "corruption is found while etcd runs",
     "experimental-watch-progress-notify-interval": "as kubeadm has it, for Kubernetes' watch cache",
     "feature-gates": "corruption is found at a start and while etcd runs",
@@ -126,7 +126,7 @@ def role_notes(state: ClusterState, definitions: Mapping[str, str]) -> tuple[str
 
 def _manifest_notes(roles: Sequence[MemberState], definitions: Mapping[str, str]) -> Iterator[str]:
     if not definitions:
-        yield "they are served when deploy has replaced the manifests, one member at a time"
+        yield "the members serve the new certificates once `nornir-etcd deploy` has replaced their manifests"
         return
     paths = roles[0].paths
     yield (

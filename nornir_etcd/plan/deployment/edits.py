@@ -84,8 +84,7 @@ def _join_fault(member: MemberState, text: str, state: ClusterState) -> Fault | 
     data = host_flags(texts[0]).get("data-dir")
     if data and posixpath.normpath(data) != member.paths.data:
         return Fault(
-            expected=f"etcd's data in {member.paths.data}",
-            found=f"that it would keep them in {data}",
-            remedy=f"set etcd_data_dir of this host to {data}",
+            f"etcd would keep its data in {data}, not in {member.paths.data}",
+            f"set etcd_data_dir of this host to {data}",
         )
     return None

@@ -30,7 +30,8 @@ def _move_fault(member: MemberState) -> Fault | None:
         fault = "etcd_deploy_mode: docker is only for clusters that run in Docker already"
         return Fault(fault, "use manifest or systemd")
     if member.paths.foreign and "etcd_deploy_mode" not in member.set_variables:
-        return _other_mode(member, "none", f"set it, or {member.form.mode} to move the member")
+        remedy = f"set it to {member.form.other_mode} to keep that, or to {member.form.mode} to move the member"
+        return _other_mode(member, "not set", remedy)
     if is_roles(member):
         remedy = "set etcd_deploy_mode to manifest, and run `nornir-etcd deploy` first"
         return Fault("deployed by the Ansible role", remedy)
@@ -45,7 +46,9 @@ def _move_fault(member: MemberState) -> Fault | None:
 def before_upgrade(state: ClusterState, scope: Collection[str]) -> Iterator[Refusal]:
     """Yield which members in `scope` must be moved to their expected form of deployment before an upgrade."""
     for member in _moving(state, scope):
-        fault = _other_mode(member, member.form.mode, "correct it, or run `nornir-etcd deploy` first")
+        fault = _other_mode(
+            member, member.form.mode, f"set it to {member.form.other_mode}, or run `nornir-etcd deploy` first"
+        )
         yield fault.refusal("move.pending", member.name)
 
 
@@ -53,9 +56,8 @@ def _moving(state: ClusterState, scope: Collection[str]) -> list[MemberState]:
     return [member for member in state.on(scope) if member.is_moving]
 
 
-def _other_mode(member: MemberState, found: str, remedy: str) -> Fault:
-    expected = f"{member.form.other_mode}, since {member.starting_file} starts etcd"
-    return Fault("etcd_deploy_mode", remedy, expected=expected, found=found)
+def _other_mode(member: MemberState, mode: str, remedy: str) -> Fault:
+    return Fault(f"etcd_deploy_mode is {mode}, but {member.starting_file} starts etcd", remedy)
 
 
 def move_has_begun(member: MemberState) -> bool:
@@ -65,7 +67,7 @@ def move_has_begun(member: MemberState) -> bool:
 
 def move_reason(member: MemberState) -> str:
     """Return what a move does, in a few words."""
-    return f"moves from {member.paths.other.form.title} to {member.form.title}, on its own data"
+    return f"moves from {member.paths.other.form.title} to {member.form.title}, and keeps its data"
 
 
 def undo_move(state: ClusterState, host: str) -> Step | str:
@@ -75,7 +77,7 @@ def undo_move(state: ClusterState, host: str) -> Step | str:
     if member.host.error is not None:
         return f"not moved back, since the host does not answer: {member.host.error.reason}; {again}"
     if not move_has_begun(member):
-        return "nothing to move back: it still has its former form"
+        return "nothing to move back: the move had not begun"
     if host in state.healthy:
         return f"not moved back, since it now answers; {again}"
     if len(state.members) > 1 and (refused := stop_refusal(member, state)):

@@ -84,12 +84,15 @@ def _process(member: MemberState, *, loopback: bool) -> Refusal | None:
         unlisted = f"a container that {runtime(expected).client} does not list (pid {listener.pid})"
         remedy = "set container_runtime to the runtime of the kubelet"
         return Refusal(
-            "origin.runtime", member.name, f"etcd runs here in {unlisted}", expected=f"one of {expected}", remedy=remedy
+            "origin.runtime",
+            member.name,
+            f"container_runtime is {expected}, but etcd runs in {unlisted}",
+            remedy=remedy,
         )
     return Refusal(
         "origin.process",
         member.name,
-        f"etcd runs here outside {member.form.starter}: {_process_details(listener)}",
+        f"an etcd runs here that {member.form.starter} did not start: {_process_details(listener)}",
         remedy=_adopting(member),
     )
 
@@ -174,7 +177,7 @@ def mismatch(member: MemberState) -> Refusal | None:
     """
     if address := _other_address(member):
         return address
-    sources = {f"as in {member.starting_file}": member.written_flags, "as its etcd runs": member.flags}
+    sources = {f"{member.starting_file} has": member.written_flags, "etcd runs with": member.flags}
     files = _FILES if member.has_mutual_tls else {}  # otherwise its certificate files are never written
     variables = {flag: (name, str(getattr(member.settings, name))) for flag, name in files.items()}
     variables["name"] = ("etcd_name", member.etcd_name)
@@ -187,10 +190,8 @@ def mismatch(member: MemberState) -> Refusal | None:
                 return Refusal(
                     "origin.mismatch",
                     member.name,
-                    variable,
-                    expected=f"{expected or 'none'}, {source}",
-                    found=present,
-                    remedy="correct it",
+                    f"{variable} is {present}, but {source} {expected or 'none'}",
+                    remedy="correct the inventory",
                 )
     return None
 
@@ -210,10 +211,8 @@ def _other_address(member: MemberState) -> Refusal | None:
     return Refusal(
         "origin.address",
         member.name,
-        "etcd_address",
-        expected=f"{addresses}, from its peer URL",
-        found=member.address,
-        remedy="correct it",
+        f"etcd_address is {member.address}, but the member's peer URL has {addresses}",
+        remedy="correct the inventory",
     )
 
 
@@ -226,11 +225,10 @@ def data_elsewhere(member: MemberState) -> Fault | None:
         return None
     if not directory:
         return Fault(
-            expected=f"a folder of the host as data directory in {member.starting_file}",
-            found="none: the data is lost with the container",
-            remedy=REPLACE,
+            f"the data directory in {member.starting_file} is not on the host, so the data is lost with the container",
+            REPLACE,
         )
-    return Fault("etcd_data_dir", "correct it", expected=f"{directory}, the data directory of its etcd", found=expected)
+    return Fault(f"etcd_data_dir is {expected}, but etcd keeps its data in {directory}", "correct the inventory")
 
 
 def log_elsewhere(member: MemberState) -> Fault | None:
@@ -238,9 +236,9 @@ def log_elsewhere(member: MemberState) -> Fault | None:
     if not (directory := member.flag("wal-dir") or member.written_flag("wal-dir")):
         return None
     expected = f"{member.paths.guard}/wal"
-    remedy = f"stop etcd, move the log to {expected}, and remove --wal-dir or the log's own volume"
+    remedy = f"stop etcd, move the WAL to {expected}, and remove --wal-dir or the WAL's own volume"
     in_turn = "one member at a time, each healthy before the next"
-    return Fault(expected=f"the log in {expected}", found=directory, remedy=f"{remedy}, {in_turn}")
+    return Fault(f"etcd keeps its WAL in {directory}, outside its data directory", f"{remedy}, {in_turn}")
 
 
 def unclaimed_among(state: ClusterState, hosts: Collection[str]) -> list[Refusal]:
@@ -259,7 +257,7 @@ def unclaimed(member: MemberState) -> Refusal | None:
     ours = (f"{paths.etcd}/..data", paths.former, paths.roles_manifest, *paths.links)
     if any(map(member.host.has, ours)):
         return None
-    why = "nothing is changed, since nothing on the host shows that this program started it"
+    why = "nothing is changed, since nothing on the host shows that nornir-etcd started it"
     remedy = f"if no other tool starts that etcd, hand it over: run `touch {paths.former}` on the host"
     return Refusal(
         "data.unclaimed",
@@ -279,10 +277,8 @@ def _address(member: MemberState) -> Refusal | None:
         return Refusal(
             "origin.address",
             member.name,
-            "etcd_address",
-            expected="an address of this host",
-            found=member.address,
-            remedy="correct it",
+            f"etcd_address is {member.address}, which is not an address of this host",
+            remedy="correct the inventory",
         )
     if isinstance(host.listeners, Unknown) or isinstance(host.data, Unknown):
         return None

@@ -123,7 +123,7 @@ def _of_kubeadm(member: MemberState, flags: Mapping[str, str], text: str, *, upd
     if flags:
         names = ", ".join(f"--{name}" for name in flags)
         remedy = "put them into the ConfigMap kubeadm-config (etcd.local.extraArgs), or pass it --etcd-upgrade=false"
-        yield f"the next `kubeadm upgrade` takes changes of flags back ({names}): {remedy}"
+        yield f"the next `kubeadm upgrade` reverts the changed flags ({names}): {remedy}"
     if not updates_config and image_of(text) != image_of(member.definition or ""):
         version = member.settings.etcd_version
         command = f"nornir-etcd upgrade --to {version} --update-kubeadm-config"

@@ -30,7 +30,7 @@ def reported_release(host: str, subject: str, text: Maybe[str]) -> Maybe[Version
     """Return the release in a text that a member has reported, or why it is unknown. `subject` names the text."""
     if isinstance(text, Unknown):
         return text
-    return version_or_none(text) or Unknown(f"{host}: {subject}: expected one such as 3.5.16, found {text[:40]!r}")
+    return version_or_none(text) or Unknown(f"{host}: {subject}: {text[:40]!r} is not a version such as 3.5.16")
 
 
 def present_version(member: MemberState) -> str:
@@ -107,7 +107,7 @@ def _downgrade_fault(state: ClusterState) -> Fault | None:
     remedy = f"set etcd_version to {tag_of(state, newest)} in the inventory"
     if downgrade_has_begun(state):
         remedy = f"run `nornir-etcd upgrade --to {expected}` to finish the downgrade"
-    return Fault("etcd_version", remedy, expected=f"{newest} or later, which a member has", found=expected)
+    return Fault(f"etcd_version is {expected}, but a member already has the newer {newest}", remedy)
 
 
 def downgrade_has_begun(state: ClusterState) -> bool:
@@ -146,7 +146,7 @@ def _version_faults(state: ClusterState) -> dict[str, Fault]:
         later = "run `nornir-etcd upgrade` when the members run"
         remedy = f"set etcd_version to {tag_of(state, newest)} in the inventory, and {later}"
     return {
-        member.name: Fault("etcd_version", remedy, expected=member.settings.etcd_version, found=present)
+        member.name: Fault(f"etcd_version is {member.settings.etcd_version}, but the member has {present}", remedy)
         for member in state.members
         if (present := present_version(member))
         and version_or_none(present) != parse_version(member.settings.etcd_version)

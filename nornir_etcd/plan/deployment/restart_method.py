@@ -70,7 +70,11 @@ def _is_backed_off(member: MemberState) -> bool:
 def putting_back(state: ClusterState, scope: Collection[str]) -> tuple[Step, ...]:
     """Return the steps for members whose manifest is still taken out, for example after a power failure."""
     return tuple(
-        Step(member.name, Action.PUT_MANIFEST_BACK, f"a restart was interrupted: it is at {member.paths.taken_out}")
+        Step(
+            member.name,
+            Action.PUT_MANIFEST_BACK,
+            f"a restart was interrupted, and left the manifest at {member.paths.taken_out}",
+        )
         for member in state.on(scope)
         if member.is_taken_out
     )

@@ -45,7 +45,7 @@ def plan_starts(state: ClusterState, diffs: Mapping[str, str]) -> tuple[list[tup
             action = Action.MOVE_MEMBER
             reason = moves.move_reason(member)
         elif member.has_data:
-            reason = "the member is down and its manifest differs" if diff else "its service is stopped"
+            reason = f"the member is down and its {member.form.noun} differs" if diff else "its service is stopped"
         step = Step(member.name, action, reason, diff=diff, creates_definition=member.definition is None)
         if state.life == "live" and member.has_data:
             refused = refused or stop_refusal(member, state)
@@ -98,15 +98,15 @@ def restart_refusals(state: ClusterState, planned: frozenset[str]) -> Iterator[R
             yield Refusal(
                 "member.unhealthy",
                 member.name,
-                "does not answer since its manifest was replaced",
+                f"has not answered since its {member.form.noun} was replaced",
                 remedy=f"make it healthy first: {then}",
             )
         elif member.is_overdue:
             yield Refusal(
                 "member.overdue",
                 member.name,
-                "its kubelet has not applied the new manifest",
-                remedy=f"see the kubelet's log: {then}",
+                f"etcd has not restarted with its new {member.form.noun}",
+                remedy=f"see `{member.form.start_log}`: {then}",
             )
 
 
@@ -118,7 +118,7 @@ def awaits(state: ClusterState, hosts: frozenset[str]) -> Iterator[Step]:
     for member in state.on(hosts):
         has_time = not member.has_data or member.host.clock - member.written < member.settings.etcd_health_timeout
         if member.is_moving:
-            yield Step(member.name, Action.MOVE_MEMBER, "a move to this form of deployment was interrupted")
+            yield Step(member.name, Action.MOVE_MEMBER, f"the move to {member.form.title} was interrupted")
         elif member.is_restarting:
             reason = "the manifest was written, and the kubelet may still restart the member"
             yield Step(member.name, Action.AWAIT_RESTART, reason)
@@ -147,7 +147,7 @@ def rolling(
             role = "the leader, restarted last"
             if candidates := by_then.healthy - {member.name}:
                 waves.append((move_leader_first(member.name, candidates),))
-        reason = "the manifest differs" if diff else "the unit was changed and the service not restarted"
+        reason = f"the {member.form.noun} differs" if diff else "the service has not restarted since it was changed"
         if action == Action.UPGRADE_MEMBER:
             is_newer = (version_or_none(present_version(member)) or ()) > parse_version(member.settings.etcd_version)
             reason = f"{'downgrade ' if is_newer else ''}to {member.settings.etcd_version}"

@@ -81,7 +81,7 @@ def _all_objections(question: Question) -> Iterator[Objection]:
     yield from _of_its_cluster(question)
     for neighbour in question.neighbours:
         for objection in _of_its_cluster(neighbour):
-            yield objection.within(f"it also carries {neighbour.host} of cluster {neighbour.state.name}")
+            yield objection.within(f"it also runs {neighbour.host} of cluster {neighbour.state.name}")
     yield from _found(question, OF_A_MACHINE)
 
 

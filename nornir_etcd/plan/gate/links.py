@@ -81,7 +81,7 @@ def _broken(first: _Voter, second: _Voter, question: Question) -> Objection | No
     # The metrics alone are enough for a step, which is proven afterwards. Nobody watches a machine that stops.
     if is_open or (any(reports) and question.disturbance != "machine"):
         return None
-    remedy = "see that their hosts answer over SSH, and have bash or nc"
+    remedy = "make sure that their hosts answer over SSH, and have bash or nc"
     return Objection(f"it is not known whether {first.name} and {second.name} reach each other", remedy, "unseen")
 
 
@@ -97,7 +97,7 @@ def parted_voters(question: Question) -> Objection | None:
     objection = main_objection([_broken(first, second, question) for first, second in pairs])
     if objection is None or objection.certainty != "certain":
         return objection
-    return replace(objection, problem=f"the voters that stay must reach each other, and {objection.problem}")
+    return replace(objection, problem=f"the remaining voters must reach each other, but {objection.problem}")
 
 
 def shut_out(question: Question) -> Objection | None:
@@ -139,16 +139,14 @@ def cut_off_by_leader(question: Question) -> Objection | None:
     if not objections or None in objections:
         return None
     mildest = max(filter(None, objections), key=lambda objection: objection.certainty != "certain")
-    return replace(mildest, problem=f"{rule}, and {mildest.problem}")
+    return replace(mildest, problem=f"{rule}, but {mildest.problem}")
 
 
 def unfit_leader(question: Question) -> Objection | None:
     """The member that is to lead is no healthy voter, or the present leader cannot be asked to hand over."""
     state = question.state
     if question.host not in state.healthy - state.restarting or question.entry is None or question.entry.is_learner:
-        return Objection(
-            expected="a healthy voter as the new leader", found="that it is none", remedy=f"choose another, {SEE}"
-        )
+        return Objection("it is not a healthy voter", f"choose another, {SEE}")
     if state.leader not in state.healthy:
-        return Objection(expected="a leader that answers and is in the inventory", found="none")
+        return Objection("the present leader does not answer, or is not in the inventory")
     return None

@@ -88,9 +88,9 @@ def other_etcds(question: Question) -> Objection | None:
         return None
     etcds = member.host.error or member.host.other_etcds
     if isinstance(etcds, Unknown):
-        return Objection(f"it is not known which other etcds it carries: {etcds.reason}", READABLE, "unseen")
+        return Objection(f"it is not known which other etcds run on it: {etcds.reason}", READABLE, "unseen")
     return main_objection(
-        objection.within(f"it also carries {etcd.label}, which is not in the inventory")
+        objection.within(f"it also runs {etcd.label}, which is not in the inventory")
         for etcd in etcds
         if (objection := _needed(etcd))
     )
@@ -120,7 +120,9 @@ def _below_quorum(elsewhere: Sequence[OtherMember], margin: Margin) -> Objection
         return Objection(f"the health of {', '.join(unasked)} is not known", BY_HAND, "unseen")
     reason = f"its quorum would be lost ({margin})"
     if down := [member.info.label for member in elsewhere if member.healthy is False]:
-        return Objection(f"{reason}: {', '.join(down)} is not healthy", "make its members healthy first")
+        return Objection(
+            f"{reason}: {', '.join(down)} {'are' if down[1:] else 'is'} not healthy", "make its members healthy first"
+        )
     return Objection(reason, "stop that etcd first, if nothing needs it")
 
 

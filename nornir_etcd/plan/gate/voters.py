@@ -46,9 +46,9 @@ def may_serve(member: MemberState, state: ClusterState) -> str:
     if member.endpoint.blind is not None:
         return f"etcd runs and the controller cannot ask it: {member.endpoint.blind.reason}"
     if member.status is not None and member.status.leader:
-        return f"etcd knows a leader, and answered no read {within}"
+        return f"etcd has a leader, but did not answer a read {within}"
     if member.status is None and len(running) >= state.cluster.quorum:
-        return f"etcd listens, and gave no answer {within}"
+        return f"etcd listens, but did not answer {within}"
     return ""
 
 
@@ -83,7 +83,9 @@ def unfinished_join(question: Question) -> Objection | None:
     if not joining:
         return None
     names = ", ".join(info.label for info in joining)
-    return Objection(f"{names} has not joined as a voter", _finishing(joining[0], question.state))
+    return Objection(
+        f"{names} {'have' if joining[1:] else 'has'} not joined as a voter", _finishing(joining[0], question.state)
+    )
 
 
 def _finishing(info: MemberInfo, state: ClusterState) -> str:
@@ -146,7 +148,7 @@ def lost_quorum(question: Question) -> Objection | None:
         why = "the quorum needs both members" if voters > 1 else f"it is the only member, so etcd would {effect}"
         return None if question.accept_downtime else Objection(why, confirm)
     if question.disturbance == "restart" and voters == 1:
-        return None if question.accept_downtime else Objection("the only member, stopping it stops etcd", confirm)
+        return None if question.accept_downtime else Objection("it is the only member, so etcd would stop", confirm)
     if voters == 1 and question.disturbance == "machine" and question.accept_downtime:
         return None
     if voters == 1:

@@ -45,9 +45,9 @@ def moved_members(state: ClusterState) -> list[Refusal]:
     refusals = []
     for member in state.members:
         if (entry := _moved_entry(member, state)) is not None:
-            expected = f"the address at which it is a member ({', '.join(entry.peer_urls)})"
-            remedy = f"{MEMBERS} to move the member there"
-            refusals.append(Refusal("member.moved", member.name, "etcd_address", expected, member.address, remedy))
+            problem = f"etcd_address is {member.address}, but the member list has it at {', '.join(entry.peer_urls)}"
+            remedy = f"{MEMBERS} to move the member to {member.address}"
+            refusals.append(Refusal("member.moved", member.name, problem, remedy=remedy))
     return refusals
 
 
@@ -70,16 +70,17 @@ def _remedy_without_quorum(member: MemberState, state: ClusterState) -> list[Ref
     if new_addresses(member):
         return [
             Refusal(
-                "member.moved", member.name, f"its host has another address than in {path}: {former}", remedy=MEMBERS
+                "member.moved",
+                member.name,
+                f"its host no longer has the address {former}, which is in {path}",
+                remedy=MEMBERS,
             )
         ]
     return [
         Refusal(
             "member.moved",
             member.name,
-            "etcd_address",
-            expected=f"{former}, as {path} has it",
-            found=f"{member.address}: no member can move without a quorum",
+            f"etcd_address is {member.address}, but {path} has {former}, and no member can move without a quorum",
             remedy=f"set it to {former} again, and run `nornir-etcd deploy`",
         )
     ]
@@ -118,7 +119,7 @@ def _list_refusals(state: ClusterState, new: frozenset[str]) -> Iterator[Refusal
             problem = f"member {name} ({', '.join(info.peer_urls)}) {fault.reason}"
             yield Refusal("member.unlisted", state.name, problem, remedy=fault.remedy)
         elif info.is_learner and not new & {hosts.get(url, "") for url in info.peer_urls}:
-            yield Refusal("member.learner", name, "is a learner, expected a voter", remedy=MEMBERS)
+            yield Refusal("member.learner", name, "is still a learner", remedy=MEMBERS)
 
 
 def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
@@ -135,23 +136,16 @@ def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]
             remedy="make it readable for root",
         )
     elif lacks_log(data) and member.has_definition:
-        why = "its first start was interrupted, or its log is lost"
-        remedy = "see the container's log, then run the same command again"
+        why = "its first start was interrupted, or its WAL is lost"
+        remedy = "see etcd's log, then run the same command again"
         if member.entry is not None and not never_started(member.entry):  # a kubelet restarts it for ever
             why = "it has lost its data"
             remedy = returning(member.name)
-        yield Refusal(
-            "data.lost", member.name, directory, expected="member/wal", found=f"only member/snap: {why}", remedy=remedy
-        )
+        yield Refusal("data.lost", member.name, f"{directory} has member/snap but no member/wal: {why}", remedy=remedy)
     elif data.state == "other":
         remedy = "find out what needs it, and empty the directory or set etcd_data_dir to another one"
         yield Refusal(
-            "data.foreign",
-            member.name,
-            directory,
-            expected="absent or empty",
-            found=f"{contents(data)}, which is no etcd data",
-            remedy=remedy,
+            "data.foreign", member.name, f"{directory} holds files that are not etcd's: {contents(data)}", remedy=remedy
         )
     elif _moved_entry(member, state) is not None:
         return  # it is the member's own data; the live list has another address for it
@@ -174,10 +168,10 @@ def obsolete_data(member: MemberState, cluster_id: int) -> str:
     """
     data = member.data
     if member.replaced_cluster:
-        return f"its data is of cluster {hexadecimal(member.replaced_cluster)}, which was replaced"
+        return f"its data belongs to cluster {hexadecimal(member.replaced_cluster)}, which was replaced"
     if isinstance(data, Unknown) or data.state != "member" or data.cluster_id != cluster_id:
         return ""
-    return f"its data is of member {hexadecimal(data.node_id)}, which was removed from the cluster"
+    return f"its data belongs to member {hexadecimal(data.node_id)}, which was removed from the cluster"
 
 
 def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState) -> Iterator[Refusal]:
@@ -194,7 +188,7 @@ def _foreign_data(member: MemberState, data: DataDirectory, state: ClusterState)
     if state.live is None:
         yield from filter(None, [_doubtful_data(member, data, state)])
     elif (data.cluster_id, data.node_id) != (state.cluster_id, entry.id if entry else None):
-        expected = f"member {hexadecimal(entry.id)} of" if entry else "none, since it is no member of"
+        expected = f"should have member {hexadecimal(entry.id)} of" if entry else "is not a member of"
         owner = state.owner_of_data(member)
         remedy = MOVE_AWAY
         if owner is not None and not any(other.entry == owner for other in state.on(state.healthy)):
@@ -206,9 +200,7 @@ def _foreign(member: MemberState, data: DataDirectory, expected: str, remedy: st
     return Refusal(
         "data.foreign",
         member.name,
-        f"{member.settings.etcd_data_dir} holds foreign data",
-        expected=expected,
-        found=contents(data),
+        f"{member.settings.etcd_data_dir} holds foreign data ({contents(data)}): this host {expected}",
         remedy=f"it is left untouched; {remedy}",
     )
 
@@ -223,7 +215,7 @@ def _doubtful_data(member: MemberState, data: DataDirectory, state: ClusterState
     cluster_id, member_ids = bootstrap_ids(state.cluster)
     if (data.cluster_id, data.node_id) == (cluster_id, member_ids[member.name]):
         return None
-    bootstrapped = f"member {hexadecimal(member_ids[member.name])} of cluster {hexadecimal(cluster_id)}"
+    bootstrapped = f"should have member {hexadecimal(member_ids[member.name])} of cluster {hexadecimal(cluster_id)}"
     if owners := [name for name, number in member_ids.items() if number == data.node_id and name != member.name]:
         return _foreign(member, data, bootstrapped, f"{owners[0]} may need it: {MIXED_UP_REMEDY}")
     hosts = [host for host in state.hosts if host.has_data and not host.replaced_cluster]
@@ -233,7 +225,7 @@ def _doubtful_data(member: MemberState, data: DataDirectory, state: ClusterState
     if all(map(unclaimed, hosts)):
         ours = f"if it is this cluster's, hand it over: run `touch {member.paths.former}` on the host"
         remedy = f"{ours}; for a new cluster, set etcd_data_dir to another directory"
-        return _foreign(member, data, f"{bootstrapped}, or a file of this program on the host", remedy)
+        return _foreign(member, data, f"{bootstrapped}, and has no file of nornir-etcd", remedy)
     return None
 
 
@@ -253,8 +245,8 @@ def _disagreement(member: MemberState, disks: Mapping[str, DataDirectory], state
     other_id, names = max(by_cluster.items(), key=lambda item: len(item[1]))
     other = f"of cluster {hexadecimal(other_id)}"
     if len(names) >= state.cluster.quorum:
-        return _foreign(member, data, f"member data {other}, as on {', '.join(names)}", UNPROVEN)
-    fault = f"{directory} holds {contents(data)}, and the data on {', '.join(names)} is {other}"
+        return _foreign(member, data, f"should have data {other}, as on {', '.join(names)}", UNPROVEN)
+    fault = f"{directory} holds {contents(data)}, but {', '.join(names)} {'have' if names[1:] else 'has'} data {other}"
     return Refusal("data.foreign", member.name, fault, remedy=f"it is left untouched; {UNPROVEN}")
 
 
@@ -274,9 +266,11 @@ def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
         if all(host.host.error is None and not host.has_data for host in state.members):
             new = f"to create a new cluster, move {member.paths.definition} away on all hosts"
             remedy = f"restore a backup with `nornir-etcd restore`; {new}"
-        yield Refusal("data.lost", member.name, f"{absent}, but the member has a manifest: {lost}", remedy=remedy)
+        yield Refusal(
+            "data.lost", member.name, f"{absent}, but the member has a {member.form.noun}: {lost}", remedy=remedy
+        )
     elif state.life == "starting":
-        circumstance = "while other members of the cluster have data or a manifest, and no bootstrap was begun here"
+        circumstance = "while other members are already deployed, and this host was not prepared for a first start"
         yield Refusal("data.lost", member.name, f"{absent} {circumstance}", remedy=quorum_remedy(state))
 
 

@@ -28,7 +28,7 @@ from nornir_etcd.plan.members.data_directory import MOVE_AWAY, contents, lacks_l
 from nornir_etcd.plan.unlisted import LEAVES, UNLISTED, is_joining, never_started, unlisted_remedy
 from nornir_etcd.unknown import Unknown
 
-LOST = "it counts as lost in every margin"
+LOST = "it counts as down for the quorum"
 
 Kind = Literal["remove", "add", "resume", "update", "settle", "clear"]
 """add: add a learner and promote it. resume: start and promote an existing learner. update: change the peer URL.
@@ -143,12 +143,11 @@ def _taken(changes: Sequence[Change], entries: Sequence[LiveMember]) -> Iterator
     for change in changes:
         for entry in entries:
             if taken := ({entry.name, *entry.peer_urls} & change.takes) - freed:
-                remedy = f"give this host another one; to remove the member, {LEAVES}"
+                remedy = f"give this host another name or address; to remove that member, {LEAVES}"
                 yield Refusal(
                     "member.taken",
                     change.name,
-                    expected="a name and an address of its own",
-                    found=f"that member {hexadecimal(entry.id)} has {', '.join(sorted(taken))}",
+                    f"member {hexadecimal(entry.id)} already has {', '.join(sorted(taken))}",
                     remedy=remedy,
                 )
 
@@ -191,7 +190,7 @@ def _by_data(
             continue
         if data.node_id in holders:
             both = f"holds the data of member {hexadecimal(data.node_id)}, as {holders[data.node_id]} does"
-            remedy = "find out which host runs etcd with them, and move the copy on the other one away"
+            remedy = "find out which host runs etcd with it, and move the copy on the other one away"
             differences.refusals.append(Refusal("data.copy", host.name, both, remedy=remedy))
         elif data.node_id in by_id:
             holders[data.node_id] = host.name
@@ -225,7 +224,7 @@ def _with_data(host: MemberState, entry: LiveMember, differences: Differences) -
         # become visible only when the member runs again.
         differences.changes.append(_settle(host, entry, "start"))
     elif entry.healthy is False:
-        note = f"{member} is not healthy, and has its data: {LOST}; `nornir-etcd verify` shows why, and what to do"
+        note = f"{member} has its data, but is not healthy: {LOST}; `nornir-etcd verify` shows why, and what to do"
         differences.notes.append(f"{host.name}: {note}")
 
 
@@ -249,9 +248,7 @@ def _leaves(host: MemberState, entry: LiveMember | None, cluster_id: int, differ
             Refusal(
                 "data.foreign",
                 host.name,
-                "data directory",
-                expected="data of this cluster",
-                found=contents(data),
+                f"its data directory holds data that is not this cluster's: {contents(data)}",
                 remedy=MOVE_AWAY,
             )
         )
@@ -277,12 +274,12 @@ def _unlisted(entries: Sequence[LiveMember], differences: Differences, given_up:
             )
         elif entry.is_learner and "add" in kinds:
             # --max-learners is 1 (https://etcd.io/docs/v3.5/learning/design-learner/).
-            fault = "and is a learner: etcd takes one at a time"
+            fault = "and is a learner: etcd allows only one learner at a time"
             differences.refusals.append(
                 Refusal("member.unlisted", "", f"{member}, {fault}", remedy=unlisted_remedy(entry))
             )
         elif not entry.is_learner and not entry.healthy and "add" in kinds:
-            fault = "and is not known to be healthy: not adding others beside it"
+            fault = "and is not known to be healthy: no member is added until it is"
             differences.refusals.append(Refusal("member.unlisted", "", f"{member}, {fault}", remedy=UNLISTED))
         else:
             differences.notes.append(f"{member}; it is left unchanged; {unlisted_remedy(entry)}")
@@ -341,12 +338,13 @@ def _unread(host: MemberState, data: Unknown) -> str:
 def _unfit(host: MemberState) -> Refusal | None:
     """Return why a member must not start on a host; None if its data directory is missing or empty."""
     data = host.data
-    expected = "an empty data directory"
     if isinstance(data, Unknown):
-        found = f"that it could not be read: {data.reason}"
-        return Refusal("data.unreadable", host.name, expected=expected, found=found, remedy="not adding the member")
+        problem = f"not added: its data directory could not be read: {data.reason}"
+        return Refusal("data.unreadable", host.name, problem)
     if data.state in {"member", "other"}:
-        return Refusal("data.foreign", host.name, expected=expected, found=contents(data), remedy=MOVE_AWAY)
+        return Refusal(
+            "data.foreign", host.name, f"its data directory is not empty: {contents(data)}", remedy=MOVE_AWAY
+        )
     return None
 
 
@@ -377,7 +375,7 @@ def _without_data(host: MemberState, entry: LiveMember, differences: Differences
             Refusal(
                 "data.elsewhere",
                 host.name,
-                f"{member} is healthy, and its data directory is absent or empty",
+                f"{member} is healthy, but its data directory is absent or empty",
                 remedy=remedy,
             )
         )

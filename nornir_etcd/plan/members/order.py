@@ -168,12 +168,12 @@ def _effect(action: Action, change: Change, before: Margin) -> tuple[Margin, Mar
 
 
 PURPOSES = {
-    "add": "the inventory has it, the live list does not",
+    "add": "it is in the inventory, but not a member yet",
     "remove": "the inventory has `etcd_member: absent` for it",
     "repair": "its data is lost",
     "re-address": "the inventory has it at another address",
     "failed join": "it is not in the inventory, and has not joined",
-    "start": "its data is on the host, and no manifest",
+    "start": "its data is on the host, but nothing starts etcd",
 }
 LATER = {
     Action.START_LEARNER: "it gets the data of the others",
@@ -213,7 +213,7 @@ def _about(change: Change, action: Action) -> str:
         return ": its host is cleared"
     reason = PURPOSES[change.purpose]
     if change.kind == "clear":
-        reason = "it is no longer a member, and its host still has files of it"
+        reason = "it is no longer a member, and its host still has its files"
     elif change.damage:
         reason = f"its data is corrupt ({change.damage})"
     elif change.kind == "remove" and not change.clears:

@@ -81,9 +81,9 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     notes = [f"{state.name}: {note}" for note in (*selected.notes, *live.unasked(entries, state))]
     if refusals:
         return Plan(refusals=tuple(dict.fromkeys(refusals)), notes=tuple(notes))
-    narrow = ", ".join(f"{stage.change.name}: {stage.action}" for stage in sequence if stage.needs_acknowledgement)
+    narrow = ", ".join(f"{stage.action} on {stage.change.name}" for stage in sequence if stage.needs_acknowledgement)
     if narrow:
-        notes.append(f"{state.name}: to be acknowledged: one more failure would stop it at {narrow}")
+        notes.append(f"{state.name}: needs confirmation: one more failure would stop the cluster during {narrow}")
     first = [wave for wave in (_disarming(state), awaiting) if wave]
     leader = live.leader_of(state)
     steps = [tuple(steps_of(stage, leader)) for stage in sequence]
@@ -127,7 +127,7 @@ def _at_new_addresses(desired: Desired, state: ClusterState, store: StoreContent
         for name in names - desired.scope
     ]
     if not desired.accept_downtime:
-        why = "runs, and its host has another address: it is restarted"
+        why = "is running, and must be restarted because its host has another address"
         remedy = f"pass {argument('accept_downtime', '=True')} to confirm"
         refusals += [
             Refusal("confirm.downtime", member.name, why, remedy=remedy)
@@ -185,7 +185,7 @@ def _unselected_dependencies(chosen: Sequence[Change], left_out: Sequence[Change
             why = f"takes the name or the peer URL of {frees.name}, which is not selected"
             yield Refusal("selection.partial", change.name, why, remedy="select both")
         elif change.kind == "add" and learner is not None:
-            why = f"{learner.name}, which is not selected, is a learner: etcd takes one at a time"
+            why = f"{learner.name}, which is not selected, is a learner: etcd allows only one learner at a time"
             yield Refusal("selection.partial", change.name, f"not added while {why}", remedy="select both")
 
 
@@ -203,7 +203,9 @@ def _disarming(state: ClusterState) -> tuple[Step, ...]:
     if not stray:
         return ()
     number, kind = min(stray)
-    reason = f"is of member {hexadecimal(number)}, which was removed" if number else "names no member, and all agree"
+    reason = (
+        f"is for member {hexadecimal(number)}, which was removed" if number else "names no member, and all hashes match"
+    )
     return (Step(state.members[0].name, Action.DISARM_ALARM, f"the alarm {kind} {reason}", member_id=number),)
 
 
@@ -226,15 +228,17 @@ def _preparing(
 def _consents(state: ClusterState, changes: Sequence[Change], narrow: str) -> Iterator[Consent]:
     """Yield what the operator must confirm. `narrow` has the steps during which one more failure stops the cluster."""
     if narrow:
-        yield Consent("no-margin", state.name, f"one more failure would stop the cluster at {narrow}")
+        yield Consent("no-margin", state.name, f"one more failure would stop the cluster during {narrow}")
     for change in changes:
         if change.kind == "remove" and change.purpose == "repair" and change.votes:
-            why = f"are corrupt ({change.damage})" if change.damage else "are lost"
-            text = f"the data of member {hexadecimal(change.id)} {why}: it is removed and joins again as a learner"
+            why = f"is corrupt ({change.damage})" if change.damage else "is lost"
+            text = (
+                f"the data of member {hexadecimal(change.id)} {why}: the member is removed and joins again as a learner"
+            )
             yield Consent("repair", change.name, text)
         elif change.kind == "clear" and change.purpose == "repair":
             lost = data_directory.obsolete_data(state.member(change.name), state.cluster_id)
-            yield Consent("repair", change.name, f"{lost}: it is renamed, and the host joins as a learner")
+            yield Consent("repair", change.name, f"{lost}: the data is renamed, and the host joins as a learner")
 
 
 def member_lines(state: ClusterState) -> Iterator[str]:

@@ -55,10 +55,8 @@ def plan_upgrade(desired: Desired, state: ClusterState, store: StoreContent) -> 
             Refusal(
                 "certificate.due",
                 state.name,
-                "certificates",
-                expected="nothing to do",
-                found=f"{due[0].host or 'the controller'}: {due[0].reason}",
-                remedy="run `nornir-etcd certs` first",
+                f"certificates must be up to date first ({due[0].host or 'the controller'}: {due[0].reason})",
+                remedy="run `nornir-etcd certs renew` first",
             )
         )
     planned = _plan_members(desired, state)
@@ -168,9 +166,7 @@ def _without_definition(desired: Desired, state: ClusterState) -> list[Refusal]:
         Refusal(
             "file.missing",
             member.name,
-            member.paths.definition,
-            expected="the manifest of the member that runs",
-            found="none",
+            f"{member.paths.definition} is missing",
             remedy="run `nornir-etcd deploy` first",
         )
         for member in members
@@ -215,10 +211,10 @@ def _finish(member: MemberState, state: ClusterState, diff: str | None) -> Step:
     """
     margin = str(margin_without(member, state)) if state.live else ""
     if diff is None:
-        reason = "the manifest was changed before, and the member does not run or answer according to it yet"
+        reason = f"an earlier run changed the {member.form.noun}, and the member does not serve with it yet"
         return Step(member.name, Action.FINISH_UPGRADE, reason, margin=margin)
-    reason = "the manifest was changed before, and the member does not run with it yet"
-    reason += ", and another one is expected now" if diff else ""
+    reason = f"an earlier run changed the {member.form.noun}, and the member does not run with it yet"
+    reason += ": it is changed again to match the inventory" if diff else ""
     stops = not member.is_surely_down
     return Step(member.name, Action.UPGRADE_MEMBER, reason, disruptive=stops, margin=margin, diff=diff)
 

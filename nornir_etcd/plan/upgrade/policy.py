@@ -37,7 +37,7 @@ from nornir_etcd.plan.deployment.releases import expected_release
 from nornir_etcd.plan.upgrade.facts import Facts, Kind, VersionChange, path_text
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
-_ASK_AUTH = "ask with etcdctl --user=nobody:x get x, which cannot log in if it is on, and not with auth status"
+_ASK_AUTH = "run `etcdctl --user=nobody:x get x`: its login fails if it is on (`etcdctl auth status` can crash 3.4)"
 """How an operator can check whether authentication is on. 3.4 does not know `etcdctl auth status`, and every 3.4 member
 that runs beside a later release crashes permanently because of it (see nornir_etcd.etcd_client.rpc.auth_enabled)."""
 _PUT_TOOL = (
@@ -45,7 +45,7 @@ _PUT_TOOL = (
 )
 """How an operator gets the v2 store checked if the container has no such tool."""
 _SEE_STATUS = "see etcdctl endpoint status -w table"
-_NOT_LOOKED_UP = "is the newest that is known here, and was not looked up"
+_NOT_LOOKED_UP = "nornir-etcd does not check online for later ones"
 
 
 class Advice(str):
@@ -110,8 +110,8 @@ def may_go_back(from_: Version, to: Version, *, still_on_old: bool) -> Refusal |
     remedy = "restore the snapshot that was taken before"
     if from_.line in versions.DOWNGRADES:
         remedy = "use etcd's own downgrade (validate, then enable), one minor at a time, or restore a snapshot"
-    expected = f"a member that still runs {to.major}.{to.minor}" if is_next else "one minor back at most"
-    return _refuse("upgrade.no_way_back", f"going back to {to}", expected, f"a cluster that runs {from_}", remedy)
+    why = f"no member still runs {to.major}.{to.minor}" if is_next else "that is more than one minor version"
+    return _refuse("upgrade.no_way_back", f"cannot go back from {from_} to {to}: {why}", remedy)
 
 
 def release_refusals(state: ClusterState) -> list[Refusal]:
@@ -124,25 +124,18 @@ def release_refusals(state: ClusterState) -> list[Refusal]:
 def _bad_release(version: Version) -> Iterator[Refusal]:
     bad = versions.known_bad(version)
     if bad is not None and bad.refused:
-        expected = "a release that keeps its data and starts again"
         yield _refuse(
-            "version.bad",
-            "etcd_version",
-            expected,
-            f"{version}: {bad.why} ({bad.source})",
-            f"choose {bad.use} or later",
+            "version.bad", f"etcd {version} has a serious bug: {bad.why} ({bad.source})", f"choose {bad.use} or later"
         )
 
 
 def _unread(change: VersionChange) -> Iterator[Refusal]:
     for name, unknown in change.unread.items():
         remedy = "make the member answer first"
-        yield _refuse("version.unknown", "version", "one that can be read", f"none: {unknown.reason}", remedy).under(
-            name
-        )
+        yield _refuse("version.unknown", f"its version is not known: {unknown.reason}", remedy).under(name)
     if not change.running and not change.unread:
         yield _refuse(
-            "version.unknown", "version", "the members' versions", "no member", "name the members in the inventory"
+            "version.unknown", "there is no member to read a version from", "name the members in the inventory"
         )
 
 
@@ -150,10 +143,8 @@ def _unsupported(change: VersionChange) -> Iterator[Refusal]:
     minors = ", ".join(f"{major}.{minor}" for major, minor in versions.SUPPORTED)
     for version in sorted({*change.running.values(), change.expected}):
         if version.line not in versions.SUPPORTED:
-            remedy = "go to or from it by hand, by etcd's own guide"
-            yield _refuse(
-                "version.unsupported", "version", f"one of {minors}, whose rules are known here", str(version), remedy
-            )
+            remedy = "change to or from it by hand, with etcd's upgrade guide"
+            yield _refuse("version.unsupported", f"etcd {version} is not supported, only {minors}", remedy)
 
 
 def _apart(change: VersionChange) -> Iterator[Refusal]:
@@ -161,22 +152,18 @@ def _apart(change: VersionChange) -> Iterator[Refusal]:
         actual = "; ".join(f"{version} on {names}" for version, names in change.by_version(change.running).items())
         yield _refuse(
             "upgrade.apart",
-            "versions",
-            "members of neighbouring minors",
-            actual,
-            "bring them to neighbouring minors by hand",
+            f"the members are more than one minor version apart: {actual}",
+            "bring them to neighbouring minor versions by hand",
         )
 
 
 def _distance(change: VersionChange) -> Iterator[Refusal]:
     """Only one minor version at a time, up or down (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/)."""
     if change.kind != "unclear" and len(change.borders) > 1:
-        remedy = "restore a snapshot of that minor"
+        remedy = "restore a snapshot of that minor version"
         if change.stages:
-            remedy = f"go in stages, each a change of its own: {path_text(change.stages)}"
-        yield _refuse(
-            "upgrade.too_far", "etcd_version", "one minor at a time", f"{change.expected} after {change.origin}", remedy
-        )
+            remedy = f"go in stages, one run each: {path_text(change.stages)}"
+        yield _refuse("upgrade.too_far", f"{change.origin} to {change.expected} is more than one minor version", remedy)
 
 
 def _offered(change: VersionChange) -> Iterator[Refusal]:
@@ -203,10 +190,8 @@ def _floors(change: VersionChange) -> Iterator[Refusal]:
         if missed := versions.missed_floors(version):
             least = missed[-1].least
             reasons = "; ".join(f"{floor.why} ({floor.source})" for floor in missed)
-            expected = f"{least} or later beside {version.major}.{version.minor + 1}"
-            refusal = _refuse(
-                "upgrade.patch_first", "", expected, f"{version}: {reasons}", f"{verb} {least} or later first"
-            )
+            problem = f"{version} is too old to run beside {version.major}.{version.minor + 1}: {reasons}"
+            refusal = _refuse("upgrade.patch_first", problem, f"{verb} {least} or later first")
             yield refusal.under(names) if change.kind == "minor" else refusal.under("", names)
 
 
@@ -217,18 +202,16 @@ def _expected(change: VersionChange) -> Iterator[Refusal | Advice]:
     if not is_back and change.kind not in ("none", "unclear"):
         yield from _bad_release(expected)
     if bad := versions.known_bad(expected):
-        actual = f"{expected}: {bad.why} ({bad.source})"
-        remedy = f"choose {bad.use} or later"
-        yield _advise("etcd_version", "a release that etcd does not advise against", actual, remedy)
+        problem = f"etcd advises against {expected}: {bad.why} ({bad.source})"
+        yield _advise(problem, f"choose {bad.use} or later")
     if versions.has_ended(expected):
-        actual = f"{expected}: {expected.major}.{expected.minor} has ended and gets no fixes"
         remedy = f"continue to {versions.SECURITY_FLOOR[0]} or later afterwards"
-        yield _advise("etcd_version", "a minor that still gets fixes", actual, remedy)
+        yield _advise(f"etcd {expected.major}.{expected.minor} no longer gets fixes", remedy)
     if newest := _newest(expected, change.available):
         floor = versions.security_floor(expected)
-        hole = ", in which a client can deny the service in the TLS handshake" if floor and expected < floor else ""
-        actual = f"{expected}{hole}; {newest} {_NOT_LOOKED_UP}"
-        yield _advise("etcd_version", "the newest patch", actual, f"choose {newest} or later")
+        hole = ", and is open to a denial of service in the TLS handshake" if floor and expected < floor else ""
+        problem = f"{expected} is not the newest patch release{hole}"
+        yield _advise(problem, f"choose {newest} or later ({_NOT_LOOKED_UP})")
 
 
 def _newest(version: Version, available: Iterable[Version]) -> Version | None:
@@ -242,21 +225,21 @@ def _present(change: VersionChange) -> Iterator[Advice]:
     for version, names in change.by_version(change.running).items():
         bad = versions.known_bad(version)
         if bad and bad.fault == "loses data" and version != change.expected:
-            actual = f"{version}: {bad.why} ({bad.source})"
-            remedy = "compare the hashes of all members (verify) before and after"
-            yield _advise(f"{names}: data", "members that are known to hold the same", actual, remedy)
+            remedy = "before and after the upgrade, compare the members' data with `nornir-etcd verify`"
+            yield _advise(f"{names}: with {version}, {bad.why} ({bad.source})", remedy)
         newest = _newest(version, change.available)
         if newest and change.kind == "minor" and version.line < change.expected.line:
-            actual = f"{version}; {newest} {_NOT_LOOKED_UP}"
-            remedy = f"upgrade to {newest} or later first"
-            yield _advise(names, "the newest patch before the next minor", actual, remedy)
+            problem = (
+                f"{names}: {version} is not the newest patch release, which etcd recommends before a minor upgrade"
+            )
+            yield _advise(problem, f"upgrade to {newest} or later first ({_NOT_LOOKED_UP})")
 
 
 def _cluster(change: VersionChange) -> Iterator[Advice]:
     version = change.facts.cluster_version
     if change.kind == "minor" and isinstance(version, Unknown):
         remedy = "see etcdcluster of /version on a member"
-        yield _advise("cluster version", "to know it", f"none: {version.reason}", remedy)
+        yield _advise(f"the cluster version is not known: {version.reason}", remedy)
 
 
 def _auth(change: VersionChange) -> Iterator[Refusal | Advice]:
@@ -264,22 +247,16 @@ def _auth(change: VersionChange) -> Iterator[Refusal | Advice]:
     auth = change.facts.auth
     if versions.AUTH_FORMAT not in change.borders or auth is False:
         return
-    expected = "off, since 3.4 and 3.5 do not read each other's WAL entries of it (etcd#11943)"
+    rule = "authentication must be off, since 3.4 and 3.5 cannot read each other's WAL entries for it (etcd#11943)"
     if not isinstance(auth, Unknown):
         yield _refuse(
-            "upgrade.authentication",
-            "authentication",
-            expected,
-            "on",
-            "switch it off for the step: etcdctl auth disable",
+            "upgrade.authentication", f"{rule}, but it is on", "switch it off for the upgrade: etcdctl auth disable"
         )
     elif change.kind != "rollback":
-        yield _refuse(
-            "upgrade.authentication", "authentication", expected, f"none that could be read: {auth.reason}", _ASK_AUTH
-        )
+        yield _refuse("upgrade.authentication", f"{rule}, but its state is not known: {auth.reason}", _ASK_AUTH)
     else:
         remedy = f"{_ASK_AUTH}; 3.4 may then not read what 3.5 has written (etcd#11943)"
-        yield _advise("authentication", "to know that it is off", f"none: {auth.reason}", remedy)
+        yield _advise(f"it is not known whether authentication is off: {auth.reason}", remedy)
 
 
 def _v2(change: VersionChange) -> Iterator[Refusal | Advice]:
@@ -295,23 +272,22 @@ def _v2(change: VersionChange) -> Iterator[Refusal | Advice]:
         if clean is True:
             continue
         if not isinstance(clean, Unknown):
-            actual = "some, by etcdutl check v2store"
-            remedy = "move them to the v3 API first: https://etcd.io/docs/v3.4/op-guide/v2-migration/"
+            actual = "`etcdutl check v2store` found some"
+            remedy = "move it to the v3 API first: https://etcd.io/docs/v3.4/op-guide/v2-migration/"
         elif isinstance(flags, Unknown):
-            actual = f"no check ({clean.reason}), and flags that could not be read ({flags.reason})"
+            actual = f"neither the v2 store ({clean.reason}) nor the flags ({flags.reason}) could be checked"
         elif _v2_on(flags):
-            actual = f"the v2 API on, and no check ({clean.reason})"
+            actual = f"the v2 API is on, but its store could not be checked ({clean.reason})"
         else:
             unchecked[clean.reason].append(name)
             continue
-        yield _refuse(
-            "upgrade.v2_data", "v2 store", "no custom data, on which 3.6 does not start", actual, remedy
-        ).under(name)
+        yield _refuse("upgrade.v2_data", f"3.6 does not start with data of the v2 API, and {actual}", remedy).under(
+            name
+        )
     for reason, names in unchecked.items():
-        actual = f"the v2 API off now, and no check ({reason})"
-        remedy = "if it was ever on, 3.6 may not start"
-        subject = f"{', '.join(names)}: v2 store"
-        yield _advise(subject, "a check that finds no custom data", actual, f"{remedy}: {_PUT_TOOL}")
+        problem = f"{', '.join(names)}: the v2 store could not be checked ({reason})"
+        risk = "the v2 API is off now, but if it was ever on, 3.6 may not start"
+        yield _advise(problem, f"{risk}: {_PUT_TOOL}")
 
 
 def _v2_on(flags: Mapping[str, str]) -> bool:
@@ -326,17 +302,19 @@ def _downgrade(change: VersionChange) -> Iterator[Refusal | Advice]:
         return
     if isinstance(target, Unknown):
         refuses = change.kind == "minor"
-        expected = f"to know {'that none' if refuses else 'whether one'} is enabled"
-        line = _refuse("upgrade.downgrade_enabled", "downgrade", expected, f"none: {target.reason}", _SEE_STATUS)
+        problem = f"it is not known whether a downgrade is enabled: {target.reason}"
+        line = _refuse("upgrade.downgrade_enabled", problem, _SEE_STATUS)
     elif change.kind == "downgrade-minor" and target.line == change.expected.line:
         return
     else:
         refuses = change.kind in ("minor", "downgrade-minor")
-        expected = f"none enabled{f' for a change to {change.expected}' if refuses else ''}"
+        effect = f", which prevents a change to {change.expected}" if refuses else ""
         minor = f"{target.major}.{target.minor}"
         remedy = f"pass a release of {minor} with {argument('to')} to finish it, or cancel it"
         line = _refuse(
-            "upgrade.downgrade_enabled", "downgrade", expected, f"one to {minor}", f"{remedy}: etcdctl downgrade cancel"
+            "upgrade.downgrade_enabled",
+            f"a downgrade to {minor} is enabled{effect}",
+            f"{remedy}: etcdctl downgrade cancel",
         )
     yield line if refuses else Advice(line)
 
@@ -351,21 +329,19 @@ def _protocol(change: VersionChange) -> Iterator[Refusal | Advice]:
         for host, subject, version in reported:
             if not isinstance(version, Unknown) and version.line > expected.line:
                 remedy = "use etcd's own downgrade if it offers one, or restore the snapshot that was taken before"
-                highest = f"{expected.major}.{expected.minor} at most"
-                yield _refuse("upgrade.no_way_back", subject, highest, str(version), remedy).under(host)
+                problem = f"cannot go back to {expected.major}.{expected.minor}: the {subject} is already {version}"
+                yield _refuse("upgrade.no_way_back", problem, remedy).under(host)
         # A member runs the old minor version, so the storage should be the old one too, but this is not confirmed.
         for name, present in change.running.items():
             storage = change.facts.storage.get(name, NOT_READ)
             if present.line > expected.line and change.reports_downgrade and isinstance(storage, Unknown):
-                yield _advise(f"{name}: storage version", "to know it", f"none: {storage.reason}", _SEE_STATUS)
+                yield _advise(f"{name}: its storage version is not known: {storage.reason}", _SEE_STATUS)
     elif change.kind == "minor" and not isinstance(cluster, Unknown) and cluster.line < change.minors[0]:
         least = "{}.{}".format(*change.minors[0])
-        remedy = "see that every member answers, and wait for the leader to raise it"
+        remedy = "make sure that every member answers, and wait for the leader to raise it"
         yield _refuse(
             "upgrade.cluster_version",
-            "cluster version",
-            f"{least}, which every member runs at least",
-            str(cluster),
+            f"the cluster version is still {cluster}, although every member runs {least} or later",
             remedy,
         )
 
@@ -382,14 +358,14 @@ def _flags(change: VersionChange) -> Iterator[Refusal | Advice]:
     yield from (flag_refusal(fault, names) for fault, names in faults.items())
     for flag, names in unknown.items():
         remedy = f"see etcd --help of {change.expected}: etcd does not start with a flag that it does not know"
-        yield _advise(f"{', '.join(names)}: --{flag}", "flags that are known here", "one that is not", remedy)
+        yield _advise(f"{', '.join(names)}: nornir-etcd does not know the flag --{flag}", remedy)
 
 
-def _refuse(code: str, subject: str, expected: str, actual: str, remedy: str) -> Refusal:
+def _refuse(code: str, problem: str, remedy: str) -> Refusal:
     """Return a refusal that concerns the whole cluster."""
-    return Refusal(code, "", subject, expected, " ".join(actual.split()), remedy)
+    return Refusal(code, "", " ".join(problem.split()), remedy=remedy)
 
 
-def _advise(subject: str, expected: str, actual: str, remedy: str) -> Advice:
+def _advise(problem: str, remedy: str) -> Advice:
     """Return a warning in one line."""
-    return Advice(Fault(subject, remedy, expected=expected, found=" ".join(actual.split())))
+    return Advice(Fault(" ".join(problem.split()), remedy))

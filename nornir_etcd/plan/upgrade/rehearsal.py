@@ -45,7 +45,7 @@ def plan_alone(desired: Desired, state: ClusterState, verdict: Verdict) -> Plan:
                     "upgrade.not_rehearsed",
                     state.name,
                     f"not rehearsed: {why}",
-                    remedy="the downgrade itself rehearses after that",
+                    remedy="the real downgrade includes a rehearsal",
                 ),
             )
         )
@@ -74,8 +74,8 @@ def rehearsed(desired: Desired, clients: Waves, changes: Sequence[tuple[Step, ..
 
 def _step(desired: Desired, host: str, action: Action) -> Step:
     version = desired.cluster.member(host).settings.etcd_version
-    when = "a copy of its data" if action is Action.REHEARSE_UPGRADE else "a new copy: it has new entries by then"
-    return Step(host, action, f"{version} must start on {when}")
+    when = "a copy of its data" if action is Action.REHEARSE_UPGRADE else "a new copy, with the latest writes"
+    return Step(host, action, f"checks that {version} starts on {when}")
 
 
 def flags_for_copy(definition: str, version: Version, folder: str) -> list[str]:

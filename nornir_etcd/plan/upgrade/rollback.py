@@ -32,12 +32,12 @@ def undo_definition(state: ClusterState, definitions: Mapping[str, str], host: s
     former = member.former_definition or ""
     present = member.definition or ""
     if without_ca_fingerprint(former) == without_ca_fingerprint(present):
-        return "not rolled back, since only the trusted CAs differ in its manifest; see its log"
+        return f"not rolled back, since only the trusted CAs differ in its {member.form.noun}; see its log"
     # A manifest that was replaced more than a day ago belongs to an earlier change.
     recent = member.was_replaced and member.host.clock - member.written <= OF_THIS_UPGRADE.total_seconds()
     if not recent or not _differs(former, present):
-        why = f"{paths.former} holds no usable manifest that was replaced within the last day"
-        return f"not rolled back, since {why}; see the container and its log"
+        why = f"{paths.former} holds no usable {member.form.noun} that was replaced within the last day"
+        return f"not rolled back, since {why}; see etcd's log"
     # One of several members may serve others, even if it does not answer the controller. A single member serves nobody.
     refused: str | Refusal | None = _outdated(member, state)
     margin = ""
@@ -74,7 +74,7 @@ def _why_no_rollback(member: MemberState, state: ClusterState, expected: str) ->
     if member.host.error is not None:
         return f"not rolled back, since the host does not answer: {member.host.error.reason}; {again}"
     if image_of(member.definition or "") != image_of(expected):
-        return f"nothing to roll back: {member.paths.definition} does not have the new image"
+        return f"nothing to roll back: {member.paths.definition} does not have the new release"
     if has_arrived(member, state):
         if not starts_alike(without_ca_fingerprint(member.definition or ""), without_ca_fingerprint(expected)):
             return "nothing to roll back: its files were not replaced, and it still answers"
@@ -95,9 +95,9 @@ def _outdated(member: MemberState, state: ClusterState) -> str:
     entry = member.entry
     url = command_flags(former).get("initial-advertise-peer-urls", "")
     if entry is not None and url and not set(map(normal_url, urls_in(url))) & set(entry.peer_urls):
-        return f"the member is now at {', '.join(entry.peer_urls)}, and the former manifest has {url}"
+        return f"the member is now at {', '.join(entry.peer_urls)}, and the former {member.form.noun} has {url}"
     if member.has_other_data(former):
-        return f"its data is in {member.paths.data}, and the former manifest starts etcd on other data"
+        return f"its data is in {member.paths.data}, and the former {member.form.noun} starts etcd on other data"
     from_ = _release_in(member.definition or "")
     to = _release_in(former)
     if from_ is None or to is None:

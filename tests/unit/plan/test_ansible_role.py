@@ -151,7 +151,7 @@ def test_the_selected_host_alone_is_changed_and_the_rest_stays_the_roles() -> No
 def test_certificates_alone_are_served_after_deploy_and_that_is_reported() -> None:
     planned = RolesWorld().plan(command=CERTS)
     assert [step.host for step in planned.steps if step.action == "place-files"] == ["master-1", "master-2", "master-3"]
-    assert "they are served when deploy has replaced the manifests" in planned.notes[-1]
+    assert "once `nornir-etcd deploy` has replaced their manifests" in planned.notes[-1]
 
 
 @pytest.mark.parametrize(
@@ -172,7 +172,7 @@ def test_data_at_another_path_than_the_inventorys_is_refused() -> None:
     world = RolesWorld()
     assert world[1].manifest is not None
     world[1].manifest = world[1].manifest.replace("path: /var/lib/etcd", "path: /data/etcd")
-    refused = "master-1: etcd_data_dir: expected /data/etcd, the data directory of its etcd, found /var/lib/etcd"
+    refused = "master-1: etcd_data_dir is /var/lib/etcd, but etcd keeps its data in /data/etcd"
     assert refused in world.refusals()
 
 

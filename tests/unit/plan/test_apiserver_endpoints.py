@@ -141,7 +141,7 @@ def test_a_member_that_the_inventory_names_as_leaving_is_taken_from_the_list() -
     )
     assert found is not None
     assert (found.leaving, found.expected) == ((M3,), (M1, M2))
-    assert found.reason == f"{M3} is that of a member which leaves"
+    assert found.reason == f"{M3} belongs to a member that leaves"
 
 
 def test_members_of_a_list_that_are_all_gone_are_known_from_the_first_start() -> None:
@@ -213,7 +213,7 @@ def test_a_member_that_is_to_come_is_missing() -> None:
     assert found is not None
     assert found.missing == (M3,)
     told = lines(world, seen(world, OWN, number=3))
-    assert "https://127.0.0.1:2379: its own host's etcd alone, which is no member yet; left alone" in told
+    assert "https://127.0.0.1:2379: only the etcd on its own host, which is not a member yet; left unchanged" in told
 
 
 def test_without_a_quorum_nothing_is_judged() -> None:
@@ -223,7 +223,7 @@ def test_without_a_quorum_nothing_is_judged() -> None:
     observation = seen(world, M1, GONE)
     assert stale_clients(cluster_state(world.cluster, observation)) == ()
     assert plan_clients(cluster_state(world.cluster, observation), world.names) == ()
-    assert "no quorum confirms the member list, so whose these are is not known" in lines(world, observation)
+    assert "without a quorum, these cannot be compared with the member list" in lines(world, observation)
 
 
 def test_one_api_server_a_wave_in_inventory_order_and_within_the_scope() -> None:
@@ -237,7 +237,7 @@ def test_one_api_server_a_wave_in_inventory_order_and_within_the_scope() -> None
         [f"master-{number}/replace-etcd-servers"] for number in (1, 2, 3)
     ]
     ((first,), *_) = waves
-    assert first.reason == f"the API server's --etcd-servers: {GONE} is no member's; {M3} is missing"
+    assert first.reason == f"the API server's --etcd-servers: {GONE} belongs to no member; {M3} is missing"
     assert not first.disruptive
     assert [line for line in first.diff.splitlines()[2:] if line[0] in "+-"] == [
         f"-    - --etcd-servers={M1},{M2},{GONE}",
@@ -253,7 +253,7 @@ def test_a_manifest_that_cannot_be_edited_is_named_and_has_no_step() -> None:
     observation = seen(world, M1, M2, more=f"\n    - --etcd-servers={GONE}")
     assert not plan_clients(cluster_state(world.cluster, observation), world.names)
     assert "set it by hand, since" in lines(world, observation)
-    assert "expected --etcd-servers once, found it 2 times" in lines(world, observation)
+    assert "cannot edit --etcd-servers: it is set 2 times" in lines(world, observation)
     path = layout(world[1].member.settings).apiserver_manifest
     observation = seen(world, M1, M2)
     observation.hosts["master-1"].files[path] = FileState("link")
@@ -277,18 +277,18 @@ def test_every_api_server_is_named_with_what_it_asks() -> None:
     assert lines(world, world.observe()) == ""
     first, *more = lines(world, seen(world, M1, M2, GONE, BALANCER)).splitlines()
     assert first.startswith(
-        f"client: master-1: kube-apiserver asks {M1}, {M2}, {GONE}, {BALANCER}: {GONE} is no member's; {M3} is "
+        f"client: master-1: kube-apiserver uses {M1}, {M2}, {GONE}, {BALANCER}: {GONE} belongs to no member; {M3} is "
         f"missing; expected --etcd-servers={M1},{M2},{M3},{BALANCER}; run `nornir-etcd members apply --update-"
     )
-    assert more == [f"client: master-1: kube-apiserver: {BALANCER}: owner not known; left alone"]
+    assert more == [f"client: master-1: kube-apiserver: {BALANCER}: not a known member; left unchanged"]
     for servers, verdict in (
-        ((OWN,), "its own host's etcd alone; left alone"),
-        ((M2,), "master-2 alone; left alone"),
+        ((OWN,), "only the etcd on its own host; left unchanged"),
+        ((M2,), "only master-2; left unchanged"),
         ((M3, M2, M1), "all members"),
-        ((BALANCER,), "no member of this cluster; another etcd or a load balancer, left alone"),
+        ((BALANCER,), "no member of this cluster; another etcd or a load balancer, left unchanged"),
     ):
         asked = ", ".join(servers)
-        assert lines(world, seen(world, *servers)) == f"client: master-1: kube-apiserver asks {asked}: {verdict}"
+        assert lines(world, seen(world, *servers)) == f"client: master-1: kube-apiserver uses {asked}: {verdict}"
 
 
 def test_servers_of_a_single_resource_are_named_if_they_are_gone_and_never_changed() -> None:
@@ -298,17 +298,17 @@ def test_servers_of_a_single_resource_are_named_if_they_are_gone_and_never_chang
     assert not stale_clients(cluster_state(world.cluster, observation))
     (_, told) = lines(world, observation).splitlines()
     assert told == (
-        f"client: master-1: kube-apiserver: --etcd-servers-overrides for /events: expected members of the inventory, "
-        f"found {GONE}; set it by hand"
+        f"client: master-1: kube-apiserver: --etcd-servers-overrides for /events: the inventory has no member "
+        f"at {GONE}; set it by hand"
     )
 
 
 @pytest.mark.parametrize(
     ("state", "words"),
     [
-        (Unknown("crictl: not found"), "whether one runs is not known: crictl: not found"),
+        (Unknown("crictl: not found"), "it is not known whether one runs: crictl: not found"),
         (ApiServerState(None, ()), "it runs, and its manifest is not at /"),
-        (ApiServerState(Unknown("expected YAML"), ()), "expected YAML"),
+        (ApiServerState(Unknown("not valid YAML:"), ()), "not valid YAML:"),
     ],
 )
 def test_one_that_could_not_be_read_is_named(state: Maybe[ApiServerState | None], words: str) -> None:

@@ -30,7 +30,7 @@ def test_a_cluster_with_findings_is_saved_from_a_healthy_member() -> None:
     world[1].up = False
     assert senders(world) == ["master-3/save-backup"]
     refused = world.plan(command=BACKUP, scope=["master-1"])
-    assert as_lines(refused.refusals) == ("example: expected a healthy voter among the selected hosts, found none",)
+    assert as_lines(refused.refusals) == ("example: none of the selected hosts has a healthy voter",)
 
 
 def test_a_cluster_of_another_tool_is_saved_as_well() -> None:
@@ -45,4 +45,4 @@ def test_without_a_quorum_there_is_no_backup(size: int) -> None:
     for number in range(1, size + 1):
         world[number].up = False
     (refusal,) = as_lines(world.plan(command=BACKUP).refusals)
-    assert refusal.startswith("example: expected a cluster that answers with a quorum, found none; make a majority")
+    assert refusal.startswith("example: the cluster does not answer with a quorum; make a majority")

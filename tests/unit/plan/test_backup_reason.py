@@ -17,7 +17,7 @@ from tests.unit.plan.upgrade.test_planner import upgrading
     [
         (76, "the newest backup (76 s old) is from before the last change of a member"),
         (600, "no backup is younger than 10 min"),
-        (-60, "no backup is younger than 10 min, except with a time in the future"),
+        (-60, "no backup is younger than 10 min, apart from backups dated in the future"),
     ],
 )
 def test_an_upgrade_names_what_is_wrong_with_the_newest_backup(age: int, reason: str) -> None:
@@ -29,4 +29,4 @@ def test_an_upgrade_names_what_is_wrong_with_the_newest_backup(age: int, reason:
 
 
 def test_a_move_claims_nothing_about_a_store_that_was_not_read() -> None:
-    assert served_by_services().plan().steps[0].reason == "members move to another form of deployment"
+    assert served_by_services().plan().steps[0].reason == "etcd_deploy_mode changes"

@@ -161,8 +161,8 @@ def test_a_member_without_data_is_awaited_however_old_its_manifest_is() -> None:
 def test_a_bootstrap_of_a_part_of_the_hosts_is_refused() -> None:
     said = World().refusals({"master-1"})
     assert (
-        said
-        == "example: a new cluster starts on all its hosts, the selection leaves out master-2, master-3; select all"
+        said == "example: a new cluster starts on all its hosts, the selection leaves out master-2, master-3; "
+        "select all its hosts"
     )
 
 
@@ -206,13 +206,13 @@ def test_a_host_whose_user_is_not_root_is_refused() -> None:
     world.seen = observation
     assert (
         world.refusals()
-        == "master-2: expected root on the host, found uid 1000; log in as root, or as a user with sudo"
+        == "master-2: changes need root, but commands run as user ID 1000; log in as root, or as a user with sudo"
     )
 
 
 def test_no_new_cluster_begins_with_a_release_that_may_not_start() -> None:
     (refused,) = as_lines(World(etcd_version="3.6.2-0").plan().refusals)
-    assert refused.startswith("example: etcd_version: ")
+    assert refused.startswith("example: etcd 3.6.")
     assert refused.endswith("; choose 3.6.4 or later")
 
 

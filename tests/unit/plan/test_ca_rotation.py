@@ -134,7 +134,7 @@ def test_the_same_command_again_begins_no_other_rotation() -> None:
     assert not again.steps
     assert again.notes == (
         (
-            "'etcd CA 0', made 0.1 hours ago, is the only CA that signs and is trusted; "
+            "nothing to rotate: the only CA, 'etcd CA 0', was made 0.1 hours ago; "
             "to replace a CA that is younger than 24 hours, pass force=True"
         ),
     )
@@ -198,7 +198,7 @@ def test_no_phase_begins_while_a_container_is_older_than_its_manifest() -> None:
     world[2].manifest_age = 100.0
     world[2].late = -50.0
     (refused,) = as_lines(next_plan(world).refusals)
-    assert refused.startswith("master-2: the container is older than its manifest")
+    assert refused.startswith("master-2: etcd has not restarted since its manifest changed")
 
 
 def test_a_manifest_that_was_only_touched_stops_no_rotation() -> None:
@@ -235,26 +235,27 @@ def test_other_differences_are_not_changed_as_a_side_effect() -> None:
     differ(world[2])
     (refused,) = as_lines(next_plan(world).refusals)
     assert refused == (
-        "master-2: /etc/kubernetes/manifests/etcd.yaml: differs in more than the CA; run `nornir-etcd deploy` first"
+        "master-2: /etc/kubernetes/manifests/etcd.yaml differs from the inventory in more than the CA; "
+        "run `nornir-etcd deploy` first"
     )
 
 
 def test_the_clusters_ca_is_not_replaced() -> None:
     (refused,) = as_lines(next_plan(deployed()).refusals)
-    assert refused.startswith("example: etcd_ca: expected dedicated, found cluster")
+    assert refused.startswith("example: etcd shares its CA with Kubernetes (etcd_ca is 'cluster')")
 
 
 def test_a_selection_that_leaves_out_a_member_is_refused() -> None:
     world = rotating()
     planned = world.plan(["master-1"], command=command_of("certs_rotate_ca", **ALL._asdict()))
     assert as_lines(planned.refusals) == (
-        "example: a CA is rotated on all members, the selection leaves out master-2, master-3; select all",
+        "example: a CA is rotated on all members, the selection leaves out master-2, master-3; select all its hosts",
     )
 
 
 def test_a_cluster_that_is_not_there_has_no_ca_to_rotate() -> None:
     world = World(3, etcd_ca="dedicated")
-    assert "expected a cluster that answers with a quorum, found none" in as_lines(next_plan(world).refusals)[0]
+    assert "the cluster does not answer with a quorum" in as_lines(next_plan(world).refusals)[0]
 
 
 def test_a_new_cluster_gets_a_ca_of_its_own_at_once() -> None:
@@ -282,7 +283,7 @@ def test_the_clusters_ca_is_not_gone_back_to() -> None:
     complete(world)
     back = deployed()
     back.store = world.store
-    assert "etcd_ca: expected cluster, found that etcd uses a separate CA" in back.refusals()
+    assert "etcd_ca is 'cluster', but etcd uses a separate CA" in back.refusals()
 
 
 def test_the_manifest_records_with_which_cas_a_member_is_started() -> None:

@@ -132,8 +132,8 @@ def test_a_host_with_another_ca_is_refused(where: str) -> None:
     said = refusals(world)
     paths = layout(node.member.settings)
     named = paths.ca if where in {"ca_dir", "both"} else f"{paths.etcd}/ca.pem"
-    assert f"master-2: {named}: the host has another CA: expected the one in certs/example" in said
-    assert ("deploy replaces no CA" in said) or ("rsync -a CONTROLLER:" in said)
+    assert f"master-2: {named}: the host has another CA than the one in certs/example" in said
+    assert ("never replaces a CA" in said) or ("rsync -a CONTROLLER:" in said)
 
 
 @pytest.mark.parametrize("text", [OTHER.pem, b"no certificate"])
@@ -168,7 +168,7 @@ def test_a_host_with_a_ca_is_refused_if_the_folder_has_none(*, placed: bool) -> 
 def test_a_folder_with_certificates_and_without_their_ca_is_refused() -> None:
     world = World()
     world.store = full_store()._replace(ca=Pair())
-    assert "certs/example holds certificates and not the CA that signed them; put its ca.pem" in refusals(world)
+    assert "certs/example holds certificates, but not the CA that signed them; put its ca.pem" in refusals(world)
 
 
 def test_a_ca_that_differs_in_white_space_alone_is_the_same_and_stays_as_it_is() -> None:

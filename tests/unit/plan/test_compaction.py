@@ -73,7 +73,7 @@ def test_a_duration_keeps_all_revisions_in_the_mode_revision() -> None:
 
 
 def test_the_flag_of_a_follower_compacts_nothing() -> None:
-    assert "only that of the leader counts" in why_not(compacted(crowded("retention=1", on=(1,)), 134))
+    assert "only the leader's setting counts" in why_not(compacted(crowded("retention=1", on=(1,)), 134))
     assert COMPACT in ids(compacted(crowded("retention=1", on=(1,)), 136))
 
 

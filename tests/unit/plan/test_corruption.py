@@ -101,7 +101,7 @@ def test_an_alarm_that_names_nobody_is_reported() -> None:
     world = at("3.5.30")
     world.alarms = (Alarm(0, "CORRUPT"),)
     assert certain(world) == {}
-    assert said(world) == "example: a CORRUPT alarm names no member: etcd did not know whose data are corrupt"
+    assert said(world) == "example: a CORRUPT alarm names no member: etcd did not know whose data is corrupt"
 
 
 def test_an_alarm_that_is_left_of_a_removed_member_is_reported() -> None:
@@ -126,7 +126,7 @@ def test_a_member_that_no_host_is_gets_no_verdict() -> None:
 def test_alarms_that_leave_no_majority_are_not_believed() -> None:
     world = corrupt(at("3.6.12"), 1, 2)
     assert certain(world) == {}
-    assert said(world).count("alarms name so many that no majority is left") == 2
+    assert said(world).count("alarms name at least half of the voters") == 2
 
 
 def with_flags(world: World, *flags: str) -> None:
@@ -176,7 +176,7 @@ def hashed(*hashes: Maybe[HashKv]) -> World:
 
 def test_a_hash_that_a_majority_of_all_voters_contradicts_is_corrupt_data() -> None:
     assert certain(hashed(A, B, A)) == {
-        "master-2": "its hash is 0000000b, and that of master-1, master-3 is another at the same revision: "
+        "master-2": "its hash (0000000b) differs at the same revision from that of master-1, master-3, "
         "a majority of all voters"
     }
     assert set(certain(hashed(A, B, A, C, A))) == {"master-2", "master-4"}
@@ -236,7 +236,7 @@ def test_an_etcd_that_is_no_member_neither_counts_nor_is_judged() -> None:
     assert not isinstance(foreign, Unknown)
     endpoint(world, "master-3", status=foreign._replace(cluster_id=1))
     assert certain(world) == {}
-    assert "what answers there is not this member" in said(world)
+    assert "another member answers at its address" in said(world)
     endpoint(world, "master-1", status=foreign._replace(cluster_id=1))
     endpoint(world, "master-3", status=foreign)
     assert certain(world) == {}
@@ -335,7 +335,8 @@ def test_a_member_that_refuses_to_start_beside_others_may_be_right(hashes: dict[
     stopped(world, initial_check(world, hashes))
     assert certain(world) == {}
     assert said(world) == (
-        "master-3: it refuses to start beside members with other data, and no majority shows which is right"
+        "master-3: it refuses to start, since its data differs from that of other members, "
+        "and no majority shows which is right"
     )
 
 

@@ -92,8 +92,8 @@ def test_foreign_data_are_refused_and_named(life: str, wrong: str) -> None:
     world[2].data = found
     world[2].up = False
     said = world.refusals()
-    assert "master-2: /var/lib/etcd holds foreign data: expected member " in said
-    assert f"found member {hexadecimal(found.node_id)} of cluster {hexadecimal(found.cluster_id)}" in said
+    member = f"member {hexadecimal(found.node_id)} of cluster {hexadecimal(found.cluster_id)}"
+    assert f"master-2: /var/lib/etcd holds foreign data ({member}): this host should have " in said
     assert "it is left untouched" in said
 
 
@@ -130,7 +130,8 @@ def test_data_of_a_host_that_the_live_cluster_does_not_know_are_foreign() -> Non
     world[3].up = False
     world[3].data = FOREIGN
     said = world.refusals()
-    assert "master-3: /var/lib/etcd holds foreign data: expected none, since it is no member of cluster " in said
+    assert "master-3: /var/lib/etcd holds foreign data (" in said
+    assert "this host is not a member of cluster " in said
     assert "is not in the live member list" in said
 
 
@@ -140,8 +141,7 @@ def test_a_directory_with_something_else_in_it_is_refused(life: str) -> None:
     world[2].up = False
     world[2].data = DataDirectory("other", content=("backup.tar", "notes"))
     said = world.refusals()
-    assert "master-2: /var/lib/etcd: expected absent or empty" in said
-    assert "found backup.tar, notes" in said
+    assert "master-2: /var/lib/etcd holds files that are not etcd's: backup.tar, notes" in said
 
 
 @pytest.mark.parametrize("life", ["new", "live", "down"])
@@ -177,7 +177,7 @@ def test_a_first_start_that_was_broken_off_is_left_to_the_kubelet_and_reported()
     world[2].up = False
     world[2].data = DataDirectory("other", content=("member", "member/snap"))
     said = world.refusals()
-    assert said.startswith("master-2: /var/lib/etcd: expected member/wal, found only member/snap")
+    assert said.startswith("master-2: /var/lib/etcd has member/snap but no member/wal")
     assert "move it away" not in said
 
 

@@ -109,7 +109,7 @@ def test_a_cluster_that_answers_too_late_is_not_restarted(*, after_a_power_failu
     late = Unknown("no answer within 3 s")
     for name, seen in world.seen.endpoints.items():
         world.seen.endpoints[name] = seen._replace(read_seconds=late, members=late, alarms=late)
-    assert world.refusals().count("etcd knows a leader, and answered no read within") == 3
+    assert world.refusals().count("etcd has a leader, but did not answer a read within") == 3
     assert len(world.plan(accept_downtime=True).steps) == 3
 
 

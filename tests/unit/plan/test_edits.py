@@ -163,7 +163,7 @@ def test_a_broken_configuration_file_is_a_refusal_and_no_error() -> None:
     state = found(service(f"{ETCD} --config-file={CONFIG}", files={CONFIG: "name: [\n"}))
     assert reasons(state.members) == ()
     (refusal,) = refusals(state, DEPLOY)
-    assert f"{CONFIG}: expected etcd's configuration as YAML or JSON, found an error in line 2" in refusal
+    assert f"{CONFIG}: etcd's configuration is not valid YAML or JSON: an error in line 2" in refusal
 
 
 def before_joining(state: ClusterState, host: str) -> list[str]:
@@ -175,12 +175,12 @@ def before_joining(state: ClusterState, host: str) -> list[str]:
 def test_no_member_is_touched_whose_text_cannot_join_again() -> None:
     assert before_joining(found(SHAPES["Patroni"], SHAPES["RHEL and Fedora"]), "m2") == []
     (refusal,) = before_joining(found(SHELL, SHELL), "m1")
-    assert "found it in the command line of a shell; add the member by hand" in refusal
+    assert "it is in the command line of a shell; add the member by hand" in refusal
 
 
 def test_no_host_is_made_after_a_script() -> None:
     (refusal,) = refusals(found(SCRIPT, None), MEMBERS)
-    assert refusal.startswith(f"m2: its files are made after those of m1: {UNIT}: etcd is started by the script")
+    assert refusal.startswith(f"m2: its files cannot be copied from those of m1: {UNIT}: etcd is started by the script")
 
 
 def test_a_host_without_data_dir_only_joins_if_the_inventory_has_its_folder() -> None:

@@ -117,12 +117,12 @@ def test_without_the_cas_key_one_line_names_its_expected_path() -> None:
     found = kubeadms(age=350)
     found.store = found.store._replace(ca=Pair(found.ca.pem))
     (refusal,) = as_lines(found.plan().refusals)
-    assert "expected the key of the CA 'etcd-ca' at certs/example/ca-key.pem, found none" in refusal
+    assert "the key of the CA 'etcd-ca' is not at certs/example/ca-key.pem" in refusal
     assert "`kubeadm certs renew all`" in refusal
     other = kubeadms()
     found.store = other.store
     (refusal,) = as_lines(found.plan().refusals)
-    assert "expected the CA 'etcd-ca', which signed them" in refusal
+    assert "the issuer is 'etcd-ca', but certs/example has another CA" in refusal
 
 
 def test_the_inventory_decides_how_long_and_for_which_names() -> None:
@@ -205,7 +205,7 @@ def test_no_cluster_is_built_in_the_name_of_another_tool() -> None:
     planned = found.plan()
     assert not (*planned.issue, *planned.place)
     (refusal,) = as_lines(planned.refusals)
-    assert "(etcd_preset kubeadm), found no etcd on its hosts" in refusal
+    assert "no etcd is found on its hosts, but etcd_preset 'kubeadm'" in refusal
 
 
 def test_files_that_are_named_after_their_host_are_not_taken_for_kubesprays() -> None:

@@ -121,7 +121,7 @@ def test_a_disk_without_room_for_the_new_file_is_left_out() -> None:
     small = {"/var/lib/etcd": Volume("/var/lib/etcd", 400 * MIB, writable=True, mount="/")}
     host(world, "master-1", host_details=details._replace(volumes=small))
     assert ids(world) == IN_TURN[1:]
-    assert "expected 428 MiB free in /var/lib/etcd for the new file, found 400 MiB" in planned(world).notes[0]
+    assert "needs 428 MiB in /var/lib/etcd, and only 400 MiB are free" in planned(world).notes[0]
 
 
 @pytest.mark.parametrize(
@@ -216,7 +216,8 @@ def test_a_full_database_is_saved_compacted_and_defragmented_before_the_alarm_en
     assert {step.revision for step in planned(world).steps if step.action in {"compact", "defragment"}} == {5000}
     assert "select all" in as_lines(planned(world, scope=frozenset({"master-1"})).refusals)[0]
     stays = as_line(step_refusal(planned(world).steps[-1], cluster_state(world.cluster, world.seen), desired(world)))
-    assert stays.startswith("master-1: the alarm stays: expected a database below 1843 MiB, found 2048 MiB")
+    problem = "the alarm NOSPACE stays, since the database is still too large"
+    assert stays.startswith(f"master-1: {problem}: expected less than 1843 MiB, found 2048 MiB")
 
 
 def test_an_interrupted_repair_continues_with_what_is_left() -> None:
@@ -248,13 +249,13 @@ def test_the_leader_moves_to_a_healthy_voter_also_while_a_member_is_down() -> No
     assert ids(world, Leaders({"master-1": "why"}), command=MOVE_LEADER) == ["master-1/make-leader"]
     assert ids(world, Leaders({"master-2": "why"}), command=MOVE_LEADER) == []
     assert (
-        "expected a healthy voter"
+        "it is not a healthy voter"
         in as_lines(planned(world, Leaders({"master-3": "why"}), command=MOVE_LEADER).refusals)[0]
     )
     world[3].up = True
     world.entries["master-3"] = replace(world.entry(world[3]), is_learner=True)
     assert (
-        "expected a healthy voter"
+        "it is not a healthy voter"
         in as_lines(planned(world, Leaders({"master-3": "why"}), command=MOVE_LEADER).refusals)[0]
     )
 

@@ -78,7 +78,7 @@ def test_services_are_moved_one_at_a_time_after_a_backup_with_the_leader_last() 
     ]
     step = planned.waves[1][0]
     assert (step.disruptive, step.margin[:14]) == (True, "2 of 3 voters ")
-    assert step.reason == "moves from the service etcd.service to a static Pod, on its own data (a follower)"
+    assert step.reason == "moves from the service etcd.service to a static Pod, and keeps its data (a follower)"
 
 
 def test_a_dry_run_shows_what_is_stopped_and_the_whole_new_text() -> None:
@@ -103,7 +103,7 @@ def test_an_interrupted_move_is_finished_before_another_member_is_stopped(placed
 
 def test_a_member_that_does_not_come_up_is_moved_back_and_one_that_answers_is_not() -> None:
     world = served_by_services()
-    assert "it still has its former form" in str(way_back(world, "master-3"))
+    assert "the move had not begun" in str(way_back(world, "master-3"))
     interrupted(world, "master-3", placed=True)
     back = way_back(world, "master-3")
     assert isinstance(back, Step)
@@ -122,9 +122,9 @@ def way_back(world: World, host: str) -> Step | str:
 @pytest.mark.parametrize(
     ("flags", "reason"),
     [
-        ({"wal-dir": "/wal"}, "master-1: expected the log in /var/lib/etcd/member/wal, found /wal; stop etcd"),
+        ({"wal-dir": "/wal"}, "master-1: etcd keeps its WAL in /wal, outside its data directory; stop etcd"),
         ({"config-file": "/etc/etcd.yml"}, "etcd reads its settings from /etc/etcd.yml"),
-        ({"data-dir": "/srv/etcd"}, "etcd_data_dir: expected /srv/etcd, the data directory of its etcd"),
+        ({"data-dir": "/srv/etcd"}, "etcd_data_dir is /var/lib/etcd, but etcd keeps its data in /srv/etcd"),
     ],
 )
 def test_a_service_that_a_static_pod_cannot_replace_is_left_alone(flags: dict[str, str], reason: str) -> None:
@@ -143,8 +143,8 @@ def test_the_service_of_another_tool_is_left_alone_without_its_settings() -> Non
 def test_a_cluster_is_moved_before_an_upgrade() -> None:
     world = served_by_services(1)
     planned = world.plan(command=UPGRADE)
-    expected = f"etcd_deploy_mode: expected systemd, since {UNIT} starts etcd, found manifest"
-    assert as_lines(planned.refusals) == (f"master-1: {expected}; correct it, or run `nornir-etcd deploy` first",)
+    expected = f"etcd_deploy_mode is manifest, but {UNIT} starts etcd; set it to systemd"
+    assert as_lines(planned.refusals) == (f"master-1: {expected}, or run `nornir-etcd deploy` first",)
 
 
 def test_a_unit_that_another_tool_has_written_again_starts_a_second_etcd() -> None:

@@ -83,8 +83,8 @@ def test_each_release_has_its_tools(release: str, tools: tuple[str, ...]) -> Non
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        ("", "found that none has; correct etcd_data_dir"),
-        ("pid 7", "expected etcdutl or etcdctl of 3.5.16 in "),
+        ("", "no etcd has /var/lib/etcd/member/snap/db open; correct etcd_data_dir"),
+        ("pid 7", "no etcdutl or etcdctl of 3.5.16 could be run from "),
         (f"{POD}missing /pki/ca.crt", "/pki/ca.crt is missing"),
         (f"{POD}denied /pki/ca.crt", "can no longer open /pki/ca.crt"),
         (f"{POD}link /db", "/db is a link"),
@@ -146,9 +146,9 @@ def test_a_ca_that_was_replaced_on_the_disk_would_shut_the_member_out() -> None:
 @pytest.mark.parametrize(
     ("line", "cause"),
     [
-        ("LoadState not-found", "systemd has loaded etcd.service, found not-found"),
-        ("ActiveState inactive", "found that something else does"),
-        ("outside yes", "found that something else does"),
+        ("LoadState not-found", "systemd has not loaded etcd.service (not-found)"),
+        ("ActiveState inactive", "is not run by etcd.service"),
+        ("outside yes", "is not run by etcd.service"),
         ("Transient yes", "is transient"),
         ("RefuseManualStart yes", "has RefuseManualStart=yes"),
         ("bound patroni.service", "patroni.service would stop"),
@@ -173,7 +173,7 @@ def test_a_service_gets_a_missing_tool_only_from_the_programs_that_the_inventory
     )
     world = old(full=True, etcd_deploy_mode="systemd", etcd_programs="/srv/etcd")
     assert ids(world, Maintenance(starts=starts))[:3] == ["master-3/pull-image", *COMPACTION]
-    assert "found none" in obstacle(world, SERVICE), "right before the stop, it must be there"
+    assert "the host has no etcdutl" in obstacle(world, SERVICE), "right before the stop, it must be there"
 
 
 @pytest.mark.parametrize("size", [1, 3])

@@ -56,7 +56,7 @@ def test_an_etcd_without_a_kubelet_is_refused_with_who_runs_it(cgroup: str, who:
         bare(node)
     refused = as_lines(seen(world, containers=(), listeners=listener(cgroup)).plan().refusals)
     assert len(refused) == 3
-    assert refused[0].startswith("master-1: etcd runs here outside the kubelet: pid 4711")
+    assert refused[0].startswith("master-1: an etcd runs here that the kubelet did not start: pid 4711")
     assert all(who in line for line in refused)
 
 
@@ -83,7 +83,7 @@ def test_data_of_another_volume_is_not_looked_for_at_its_former_path(command: Co
     world = deployed()
     assert world[2].manifest is not None
     world[2].manifest = re.sub(r"(\n +path: .?)/var/lib/etcd", r"\1/data/etcd", world[2].manifest)
-    expected = "etcd_data_dir: expected /data/etcd, the data directory of its etcd, found /var/lib/etcd; correct it"
+    expected = "etcd_data_dir is /var/lib/etcd, but etcd keeps its data in /data/etcd; correct the inventory"
     assert as_lines(world.plan(command=command).refusals) == (f"master-2: {expected}",)
     assert list(as_lines(data_directory.data_refusals(world.state.member("master-2"), world.state))) == [
         f"master-2: {expected}"
@@ -96,7 +96,7 @@ def test_data_that_is_lost_with_the_container_is_refused_with_a_remedy() -> None
     assert world[2].manifest is not None
     world[2].manifest = world[2].manifest.replace("hostPath:", "emptyDir:")
     (refused,) = as_lines(world.plan().refusals)
-    assert "expected a folder of the host as data directory" in refused
+    assert "is not on the host, so the data is lost with the container" in refused
     assert "run `nornir-etcd backup create` now" in refused
 
 
@@ -122,7 +122,8 @@ def test_an_address_that_the_host_does_not_have_is_refused(command: Command) -> 
     """Of another machine, maybe: no peer finds anything wrong with it, and etcd could not listen there."""
     planned = seen(deployed(), has_address=False, listeners=()).plan(command=command)
     assert as_lines(planned.refusals) == tuple(
-        f"master-{number}: etcd_address: expected an address of this host, found 192.0.2.1{number}; correct it"
+        f"master-{number}: etcd_address is 192.0.2.1{number}, which is not an address of this host; "
+        "correct the inventory"
         for number in (1, 2, 3)
     )
 

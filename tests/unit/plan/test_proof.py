@@ -66,7 +66,8 @@ def test_only_the_host_that_differs_from_a_quorum_of_disks_is_named() -> None:
     world = of_other_ids(3)
     world[3].data = DataDirectory("member", 3, 0xD, ("member",))
     (refusal,) = world.refusals().splitlines()
-    assert refusal.startswith("master-3: /var/lib/etcd holds foreign data: expected member data of cluster c, as on ")
+    assert refusal.startswith("master-3: /var/lib/etcd holds foreign data (member 3 of cluster d): ")
+    assert "this host should have data of cluster c, as on " in refusal
     assert "nothing shows which data is right" in refusal
 
 
@@ -90,7 +91,7 @@ def test_a_member_that_is_only_stopped_keeps_its_data() -> None:
     world = deployed()
     world[3].up = False
     (note,) = world.plan(command=MEMBERS).notes
-    assert "is not healthy, and has its data" in note
+    assert "has its data, but is not healthy" in note
     assert "away" not in note
 
 

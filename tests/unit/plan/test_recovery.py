@@ -71,7 +71,7 @@ def test_everything_stops_before_the_newest_disk_becomes_a_new_cluster() -> None
     assert (found.again, found.horizon) == (True, 1)
     (consent,) = found.consents
     assert (consent.kind, consent.subject) == ("restore", "example")
-    assert "a write that only master-2 and master-3 had is lost" in consent.text
+    assert "writes that only master-2 and master-3 had are lost" in consent.text
 
 
 def test_a_cluster_is_not_rebuilt_with_an_older_release() -> None:
@@ -104,9 +104,12 @@ def test_the_report_names_the_disks_and_the_writes_that_may_be_missing() -> None
     world = lost(5, 1, 4)
     observation = seen(world, {1: disk(world, 4, 31), 4: disk(world, 4, 20)})
     lines = list(disk_lines(cluster_state(world.cluster, observation), Recovery()))
-    assert lines[0] == "master-1: term 4, index 31, committed up to 30, written 10 min ago, the newest"
-    assert lines[1] == "master-4: term 4, index 20, committed up to 19, written 10 min ago"
-    assert lines[2] == "not known to be committed: 31: put /last (20 bytes)"
+    written = "and was last written 10 min ago"
+    assert lines[0] == (
+        f"master-1: its log ends at index 31 (term 4), is committed up to index 30, {written}; this is the newest data"
+    )
+    assert lines[1] == f"master-4: its log ends at index 20 (term 4), is committed up to index 19, {written}"
+    assert lines[2] == "not known to be committed: index 31: put /last (20 bytes)"
 
 
 def test_the_report_warns_of_hosts_that_could_bring_the_lost_cluster_back() -> None:
@@ -153,7 +156,7 @@ def test_a_host_that_cannot_be_read_is_only_lost_if_the_operator_confirms_it() -
     (refusal,) = as_lines(planned(world, disks).refusals)
     assert refusal.startswith("master-2: no route to host; start the host, or pass lost master-2")
     assert not planned(world, disks, gone={"master-2"}).refusals
-    assert as_lines(planned(world, disks, gone={"master-2", "typo"}).refusals) == ("lost: typo: no member of example",)
+    assert as_lines(planned(world, disks, gone={"master-2", "typo"}).refusals) == ("lost: example has no member typo",)
 
 
 def test_a_log_of_an_unknown_owner_leaves_the_option_to_restore_its_database() -> None:
@@ -194,7 +197,7 @@ def test_the_database_is_used_if_all_logs_are_damaged(size: int) -> None:
     assert f"its log is damaged, so writes after index {30 + size} may be lost" in consent.text
     lines = list(disk_lines(cluster_state(world.cluster, seen(world, {**disks})), Recovery()))
     assert "its log is damaged (a wrong checksum), so only its database can be used, without later writes" in lines[0]
-    assert any(line.startswith("only in the damaged log: 31: put /last") for line in lines)
+    assert any(line.startswith("only in the damaged log: index 31: put /last") for line in lines)
 
 
 def rebuilt(world: World) -> Node:

@@ -165,10 +165,13 @@ def test_the_command_needs_healthy_members_and_leaves_a_load_balancer_alone() ->
     plan = world.plan(command=APISERVERS)
     assert changed(plan) == ["master-1"]
     assert plan.notes == (
-        f"master-2: the API server is left alone: it uses another etcd or a load balancer ({BALANCER})",
+        f"master-2: the API server is left unchanged: it uses another etcd or a load balancer ({BALANCER})",
     )
     world[3].up = False
-    assert "found master-3 not" in as_lines(with_apiservers(world, M1).plan(command=APISERVERS).refusals)[0]
+    assert (
+        "not all members are healthy: master-3;"
+        in as_lines(with_apiservers(world, M1).plan(command=APISERVERS).refusals)[0]
+    )
 
 
 CONFIG = "apiVersion: kubeadm.k8s.io/{version}\netcd:\n  local: {{}}  # stays\n"
@@ -197,7 +200,9 @@ def test_kubeadms_configuration_gets_the_members_and_keeps_all_else(
 
 @pytest.mark.parametrize("text", ["etcd: {external: {}}", "apiServer: 5", "apiServer: {extraArgs: [a]}", "{a: b}", "["])
 def test_a_configuration_that_cannot_take_them_is_refused_in_one_line(text: str) -> None:
-    with pytest.raises(ValueError, match=r"^expected [^\n]*$"):
+    with pytest.raises(
+        ValueError, match=r"^(ClusterConfiguration has|apiServer\.extraArgs in|cannot add|not valid YAML)[^\n]*$"
+    ):
         with_etcd_servers(text, [M1, M2])
 
 

@@ -121,7 +121,9 @@ def test_a_restore_does_not_go_back_to_an_older_release_by_itself() -> None:
     refusal = as_lines(
         planned(world, BACKUP._replace(manifest=MANIFEST.model_copy(update={"etcd_version": "3.5.30"})))[1].refusals
     )[0]
-    assert refusal.endswith("found 3.5.16-0; set etcd_version to 3.5.30-0 in the inventory")
+    assert refusal.endswith(
+        "3.5.16-0, but a member already has the newer 3.5.30; set etcd_version to 3.5.30-0 in the inventory"
+    )
     assert planned(world)[1].steps, "the backup was made before the upgrade"
 
 
@@ -156,7 +158,7 @@ def test_all_that_happens_is_in_the_plan_and_clients_come_last() -> None:
     assert (consent.kind, consent.subject) == ("restore", "example")
     assert "5 h old" in consent.text
     assert any("revision 100, number of keys: 50" in note for note in found.notes)
-    assert "/var/lib/etcd/member.removed-*: delete it when nobody needs it" in found.steps[-1].reason
+    assert "/var/lib/etcd/member.removed-*: delete it only when nobody needs it" in found.steps[-1].reason
 
 
 def test_new_hosts_get_certificates_and_images_first() -> None:
@@ -262,9 +264,9 @@ def test_what_does_not_fit_is_refused_before_anything_is_stopped() -> None:
     _, found = planned(world, BACKUP._replace(manifest=newer, size=3 * 2**30))
     assert len(found.refusals) == 3
     refused = "\n".join(as_lines(found.refusals))
-    assert "expected etcd_version 3.6, which wrote the data" in refused
+    assert "was written by etcd 3.6, but etcd_version is 3.5.16-0" in refused
     assert "fill etcd_quota_backend_bytes" in refused
-    assert "master-2: expected the manifest of the API server that runs" in refused
+    assert "master-2: an API server runs, and its manifest cannot be read" in refused
 
 
 def test_a_controller_that_has_lost_the_cas_gets_those_of_the_backup_and_makes_none() -> None:

@@ -135,7 +135,7 @@ def test_the_only_member_is_stopped_only_if_downtime_is_accepted() -> None:
     world = differing(1)
     said = world.refusals()
     assert (
-        said == "master-1: not stopped: the only member, stopping it stops etcd; pass accept_downtime=True to confirm"
+        said == "master-1: not stopped: it is the only member, so etcd would stop; pass accept_downtime=True to confirm"
     )
     planned = world.plan(accept_downtime=True)
     assert [step.id for step in planned.steps] == ["master-1/replace-manifest"]

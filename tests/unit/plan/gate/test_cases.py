@@ -75,7 +75,7 @@ def test_a_machine_stays_for_another_cluster_unless_its_member_there_is_down() -
 
     safe, reason = judged(FOLLOWER)
     assert safe is False
-    assert reason.startswith("it also carries master-1 of cluster example: quorum would be lost")
+    assert reason.startswith("it also runs master-1 of cluster example: quorum would be lost")
     assert judged(OTHER)[0] is True
 
 

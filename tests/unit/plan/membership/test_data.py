@@ -65,8 +65,8 @@ def test_a_live_member_without_a_name_is_identified_by_its_id() -> None:
 def test_members_are_matched_by_exact_peer_url_and_never_by_name() -> None:
     world = deployed()
     world.entries["master-3"] = replace(world.entry(world[3]), peer_urls=("https://192.0.2.130:2380",))
-    moved = "master-3: etcd_address: expected the address at which it is a member (https://192.0.2.130:2380)"
-    assert world.refusals().startswith(f"{moved}, found 192.0.2.13; run `nornir-etcd members apply`")
+    moved = "master-3: etcd_address is 192.0.2.13, but the member list has it at https://192.0.2.130:2380"
+    assert world.refusals().startswith(f"{moved}; run `nornir-etcd members apply`")
     world[3].data = EMPTY
     said = world.refusals()
     assert "https://192.0.2.13:2380 is not in the live member list" in said
@@ -131,7 +131,7 @@ def test_what_differs_on_the_members_comes_before_hosts_join_them() -> None:
     planned = world.plan()
     assert [step.id for step in planned.steps] == ["master-1/replace-manifest"]
     assert planned.again
-    assert planned.notes == ("master-4, master-5: joined after that",)
+    assert planned.notes == ("master-4, master-5 will join after that",)
 
 
 def test_a_member_that_is_down_without_a_manifest_is_started_before_hosts_join() -> None:
@@ -167,7 +167,8 @@ def test_no_host_joins_beside_a_learner_that_is_not_selected() -> None:
     world.entries["master-4"] = replace(world.entry(world[4]), name="", client_urls=(), is_learner=True)
     said = world.refusals({"master-5"})
     assert said == (
-        "master-5: not added while master-4, which is not selected, is a learner: etcd takes one at a time; select both"
+        "master-5: not added while master-4, which is not selected, is a learner: "
+        "etcd allows only one learner at a time; select both"
     )
 
 
@@ -180,7 +181,9 @@ def test_a_member_of_another_version_is_joined_by_nobody() -> None:
     for number in (1, 2, 3):
         world[number].version = "3.5.16"
     said = world.refusals()
-    assert "master-1: etcd_version: expected 3.5.30-0, found 3.5.16; run `nornir-etcd upgrade --to 3.5.30-0`" in said
+    assert (
+        "master-1: etcd_version is 3.5.30-0, but the member has 3.5.16; run `nornir-etcd upgrade --to 3.5.30-0`" in said
+    )
     assert "master-4" not in said
     assert as_lines(world.plan(command=MEMBERS).refusals) == tuple(said.splitlines())
 
@@ -205,7 +208,9 @@ def behind() -> World:
 
 def test_another_version_is_refused_with_the_runbook() -> None:
     said = behind().refusals()
-    assert said == "master-2: etcd_version: expected 3.5.30-0, found 3.5.16; run `nornir-etcd upgrade --to 3.5.30-0`"
+    assert (
+        said == "master-2: etcd_version is 3.5.30-0, but the member has 3.5.16; run `nornir-etcd upgrade --to 3.5.30-0`"
+    )
 
 
 def test_a_member_that_is_down_with_an_older_release_starts_with_that_of_the_others() -> None:
@@ -232,7 +237,7 @@ def test_no_member_starts_with_an_older_release_than_the_others_run(found: str) 
     for node in world.nodes.values():
         node.version = found
     remedy = f"set etcd_version to {found}-0 in the inventory"
-    said = f"example: etcd_version: expected {found} or later, which a member has, found 3.5.30-0; {remedy}"
+    said = f"example: etcd_version is 3.5.30-0, but a member already has the newer {found}; {remedy}"
     assert world.refusals() == said
     assert finding(world, "member.version").remedy == f"{remedy}, and run `nornir-etcd upgrade`"
     world[3].data = ABSENT
@@ -253,7 +258,9 @@ def test_a_cluster_that_is_down_starts_with_its_release_before_it_is_upgraded() 
     for node in world.nodes.values():
         node.up = False
     remedy = "set etcd_version to 3.5.16-0 in the inventory, and run `nornir-etcd upgrade` when the members run"
-    assert world.refusals().splitlines()[0] == f"master-1: etcd_version: expected 3.5.30-0, found 3.5.16-0; {remedy}"
+    assert (
+        world.refusals().splitlines()[0] == f"master-1: etcd_version is 3.5.30-0, but the member has 3.5.16-0; {remedy}"
+    )
 
 
 def test_a_version_that_cannot_be_determined_is_refused() -> None:
@@ -264,7 +271,7 @@ def test_a_version_that_cannot_be_determined_is_refused() -> None:
         node.up = False
         assert node.manifest is not None
         node.manifest = node.manifest.replace(node.member.settings.etcd_image, image)
-        assert f"master-2: etcd_version: expected 3.5.16-0, found the image {image}" in world.refusals()
+        assert f"master-2: etcd_version is 3.5.16-0, but the member has the image {image}" in world.refusals()
 
 
 def test_another_build_of_the_same_release_is_no_other_version() -> None:

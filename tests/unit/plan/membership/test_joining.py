@@ -146,7 +146,7 @@ def test_a_host_that_is_not_cleared_yet_is_reported_as_such() -> None:
             break
     step = world.planned(MEMBERS).steps[0]
     assert step.id == "master-4/clear-member"
-    assert step.reason.endswith("it is no longer a member, and its host still has files of it")
+    assert step.reason.endswith("it is no longer a member, and its host still has its files")
 
 
 @pytest.mark.costly

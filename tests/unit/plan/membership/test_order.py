@@ -262,13 +262,13 @@ def test_a_host_that_took_over_a_name_is_added_after_the_former_one_is_gone() ->
 def test_a_host_with_the_name_of_a_member_that_stays_is_refused() -> None:
     hosts = [host(1, name="one"), host(2, EMPTY, name="m1")]
     (said,) = map(str, differences(hosts, [entry(1)], CLUSTER).refusals)
-    assert said.startswith("m1: expected a name and an address of its own, found that member 1 has m1; ")
+    assert said.startswith("m1: member 1 already has m1; ")
 
 
 def test_an_address_of_a_member_that_stays_is_not_taken() -> None:
     hosts = [host(1), host(2), host(3, peer_url=url(4))]
     (said,) = map(str, differences(hosts, [entry(1), entry(2), entry(3), entry(4)], CLUSTER).refusals)
-    assert "found that member 4 has https://192.0.2.4:2380" in said
+    assert "member 4 already has https://192.0.2.4:2380" in said
 
 
 @pytest.mark.parametrize("others", [[], [host(5, EMPTY)], [host(2, EMPTY)], [host(2, peer_url=url(22))]])
@@ -383,13 +383,13 @@ def test_a_host_that_leaves_and_cannot_be_read_is_removed_and_not_cleared() -> N
 @pytest.mark.parametrize(
     ("holds", "said"),
     [
-        (DataDirectory("other", content=("lost+found", "photos")), "found lost+found, photos"),
-        (DataDirectory("member", 3, 0xBAD), "found member 3 of cluster bad"),
+        (DataDirectory("other", content=("lost+found", "photos")), ": lost+found, photos"),
+        (DataDirectory("member", 3, 0xBAD), ": member 3 of cluster bad"),
     ],
 )
 def test_data_of_another_kind_on_a_host_that_leaves_are_not_moved(holds: DataDirectory, said: str) -> None:
     (refusal,) = map(str, differences([host(1)], [entry(1)], CLUSTER, [host(3, holds, holds=True)]).refusals)
-    assert refusal.startswith("m3: data directory: expected data of this cluster")
+    assert refusal.startswith("m3: its data directory holds data that is not this cluster's")
     assert said in refusal
 
 
@@ -406,15 +406,15 @@ def test_a_foreign_learner_is_left_alone_and_blocks_additions_only() -> None:
     assert "member m9 (https://192.0.2.9:2380) is live and not in the inventory; it is left" in found.notes[-1]
     assert not found.refusals
     found = differences([host(1), host(2, EMPTY)], [entry(1), foreign], CLUSTER)
-    assert "etcd takes one at a time" in str(found.refusals[0])
+    assert "etcd allows only one learner at a time" in str(found.refusals[0])
 
 
 @pytest.mark.parametrize(
     ("holds", "said"),
     [
         (UNREAD, "could not be read: no route to host"),
-        (DataDirectory("member", 1, 0xBAD), "found member 1 of cluster bad"),
-        (DataDirectory("other", content=("lost+found",)), "found lost+found"),
+        (DataDirectory("member", 1, 0xBAD), "is not empty: member 1 of cluster bad"),
+        (DataDirectory("other", content=("lost+found",)), "is not empty: lost+found"),
     ],
 )
 def test_nobody_is_added_if_the_data_directory_is_not_known_to_be_free(
@@ -465,7 +465,7 @@ def test_a_bootstrap_that_is_not_finished_is_deploys() -> None:
 @pytest.mark.parametrize("holds", [UNREAD, data(3)])
 def test_a_dead_member_that_the_inventory_has_counts_as_lost_and_stays(holds: DataDirectory | Unknown) -> None:
     found = differences([host(1), host(2), host(3, holds)], [entry(1), entry(2), entry(3, healthy=False)], CLUSTER)
-    assert "counts as lost in every margin" in found.notes[0]
+    assert "counts as down for the quorum" in found.notes[0]
     assert not found.changes
 
 

@@ -96,8 +96,8 @@ def test_a_state_without_margin_is_named() -> None:
     world = grown(2, 3)
     (note,) = plan(world).notes
     assert note == (
-        "example: to be acknowledged: one more failure would stop it at master-2: add-learner, "
-        "master-2: promote-member, master-3: add-learner"
+        "example: needs confirmation: one more failure would stop the cluster during add-learner on master-2, "
+        "promote-member on master-2, add-learner on master-3"
     )
     (consent,) = plan(world).consents
     assert (consent.kind, consent.subject) == ("no-margin", "example")
@@ -143,14 +143,14 @@ def test_a_host_of_the_inventory_that_cannot_be_read_blocks_no_other() -> None:
     world[4].up = False
     planned = plan(world)
     assert told(planned) == join("master-5")
-    assert "counts as lost" in planned.notes[0]
+    assert "counts as down" in planned.notes[0]
 
 
 def test_a_new_host_that_cannot_be_read_is_refused() -> None:
     world = grown(4, 5, size=5)
     world[4].error = Unknown("no route to host")
     (said,) = as_lines(plan(world).refusals)
-    assert said.startswith("master-4: expected an empty data directory, found that it could not be read")
+    assert said.startswith("master-4: not added: its data directory could not be read")
 
 
 def test_a_member_that_has_moved_is_re_addressed_and_its_health_known_from_the_address_that_answers() -> None:
@@ -237,15 +237,13 @@ def test_a_member_that_answers_without_a_manifest_is_not_known_to_be_healthy() -
     assert not planned.steps
     _, ids = bootstrap_ids(world.cluster)
     (note,) = planned.notes
-    assert note.startswith(
-        f"example: member master-3 ({ids['master-3']:x}): whether it is healthy is not known; it counts"
-    )
+    assert note.startswith(f"example: member master-3 ({ids['master-3']:x}): its health is not known; it counts")
 
 
 def test_a_name_that_an_unlisted_member_has_is_not_taken() -> None:
     world = grown(3)
     world.more = (replace(OLD, name="master-3"),)
-    assert "found that member 77 has master-3" in str(
+    assert "member 77 already has master-3" in str(
         as_lines(plan(world, **{"master-3": answering(world, 0x77)}).refusals)
     )
 
@@ -256,15 +254,15 @@ def test_a_host_of_another_user_is_refused_if_it_is_to_be_changed() -> None:
     observation.hosts["master-4"] = replace(observation.hosts["master-4"], uid=1000)
     observation.hosts["master-1"] = replace(observation.hosts["master-1"], uid=1000)
     refused = as_lines(plan_members(expected(world), cluster_state(world.cluster, observation), world.store).refusals)
-    assert refused == ("master-4: expected root on the host, found uid 1000; log in as root, or as a user with sudo",)
+    assert refused == (
+        "master-4: changes need root, but commands run as user ID 1000; log in as root, or as a user with sudo",
+    )
 
 
 def test_without_a_quorum_nothing_is_planned() -> None:
     world = deployed()
     world[1].up = world[2].up = False
-    assert as_lines(plan(world).refusals)[0].startswith(
-        "example: expected a cluster that answers with a quorum, found none"
-    )
+    assert as_lines(plan(world).refusals)[0].startswith("example: the cluster does not answer with a quorum")
 
 
 def test_live_members_expected_members_and_differences_are_listed() -> None:
@@ -299,15 +297,15 @@ def test_a_member_with_other_data_than_a_majority_is_repaired_when_that_is_agree
     assert planned.steps[1].margin == "2 of 3 voters stay, quorum 2: survives 0 more failures"
     (narrow, repair) = planned.consents
     assert (narrow.kind, repair.kind, repair.subject) == ("no-margin", "repair", "master-3")
-    assert "are corrupt (its hash is 00000bad" in repair.text
-    assert "its data is corrupt (its hash is" in planned.steps[1].reason
+    assert "is corrupt (its hash (00000bad)" in repair.text
+    assert "its data is corrupt (its hash (" in planned.steps[1].reason
 
 
 def test_the_reason_for_a_repair_is_given_once() -> None:
     world = deployed()
     world[3].hash = HashKv(0xBAD, 7, 3)
     reasons = [step.reason for step in plan(world).steps]
-    assert len([reason for reason in reasons if "its hash is" in reason]) == 1
+    assert len([reason for reason in reasons if "its hash (" in reason]) == 1
     assert len(set(reasons)) == len(reasons)
 
 
@@ -330,7 +328,7 @@ def test_a_corrupt_alarm_alone_is_reported_and_repairs_nobody() -> None:
     assert "a CORRUPT alarm names member" in planned.notes[0]
 
 
-@pytest.mark.parametrize(("number", "whose"), [(0x77, "is of member 77, which was removed"), (0, "names no member")])
+@pytest.mark.parametrize(("number", "whose"), [(0x77, "is for member 77, which was removed"), (0, "names no member")])
 def test_an_alarm_of_nobody_in_the_list_is_disarmed(number: int, whose: str) -> None:
     world = deployed()
     world.alarms = (Alarm(number, "CORRUPT"),)

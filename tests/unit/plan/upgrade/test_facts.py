@@ -86,8 +86,8 @@ def test_a_version_that_is_not_reported_is_unknown_with_its_reason() -> None:
     observation.endpoints["master-1"] = observation.endpoints["master-1"]._replace(status=DARK)
     assert running_releases(cluster_state(world.cluster, observation)) == {
         "master-1": DARK,
-        "master-2": Unknown("master-2: version: expected one such as 3.5.16, found 'unheard of'"),
-        "master-3": Unknown("master-3: version: expected one such as 3.5.16, found ''"),
+        "master-2": Unknown("master-2: version: 'unheard of' is not a version such as 3.5.16"),
+        "master-3": Unknown("master-3: version: '' is not a version such as 3.5.16"),
     }
 
 
@@ -111,7 +111,7 @@ def test_members_that_differ_are_named() -> None:
 
 
 def test_a_cluster_that_has_not_decided_its_version_reports_none() -> None:
-    expected = Unknown("master-1: cluster version: expected one such as 3.5.16, found 'not_decided'")
+    expected = Unknown("master-1: cluster version: 'not_decided' is not a version such as 3.5.16")
     assert told(deployed(), cluster_version=3 * ("not_decided",)).cluster_version == expected
 
 
@@ -123,7 +123,7 @@ def test_a_cluster_that_has_not_decided_its_version_reports_none() -> None:
         ("3.6.14 3.6.14 3.5.33", ("3.5.0", "3.5.0", ""), Version(3, 5, 0)),
         ("3.6.14 3.7.1 3.7.1", ("", "3.6.0", "3.6.0"), "members differ: master-1 reports none, master-2 reports 3.6.0"),
         ("3.5.33 3.5.33 3.4.23", ("", "", ""), "master-1: '3.5.33' does not report downgrades; 3.6 and later do"),
-        ("3.6.14 3.6.14 3.6.14", ("x", "x", "x"), "master-1: downgrade: expected one such as 3.5.16, found 'x'"),
+        ("3.6.14 3.6.14 3.6.14", ("x", "x", "x"), "master-1: downgrade: 'x' is not a version such as 3.5.16"),
     ],
 )
 def test_a_downgrade_is_reported_by_members_of_3_6_and_later(
@@ -146,7 +146,7 @@ def test_the_storage_of_every_member_is_the_one_that_it_reports() -> None:
     assert told(deployed(), **changes).storage == {
         "master-1": Version(3, 5, 0),
         "master-2": Unknown("master-2: does not report its storage version; 3.6 and later do"),
-        "master-3": Unknown("master-3: storage version: expected one such as 3.5.16, found 'x'"),
+        "master-3": Unknown("master-3: storage version: 'x' is not a version such as 3.5.16"),
     }
     silent = told(deployed(), status=(DARK, DARK, LATER))
     assert silent.storage == {"master-1": DARK, "master-2": DARK, "master-3": LATER}
@@ -174,7 +174,7 @@ def test_a_manifest_that_cannot_be_read_leaves_the_flags_unknown() -> None:
     world[3].error = DARK
     path = layout(world[1].member.settings).definition
     assert told(world).present_flags == {
-        "master-1": Unknown(f"{path}: expected the manifest of a Pod, found something else"),
+        "master-1": Unknown(f"{path}: not the manifest of a Pod"),
         "master-2": Unknown(f"{path}: not there, or not readable"),
         "master-3": DARK,
     }
@@ -196,7 +196,7 @@ def test_the_gate_lets_a_healthy_cluster_through_that_was_seen_in_depth() -> Non
     (refused,) = as_lines(
         judge_change({**versions, "master-2": parse_version("3.4.35")}, parse_version("3.5.33"), unread).refusals
     )
-    assert "found none that could be read: not read; ask with etcdctl --user=nobody:x get x" in refused
+    assert "its state is not known: not read; run `etcdctl --user=nobody:x get x" in refused
 
 
 def test_what_was_found_in_the_v2_store_reaches_the_gate() -> None:

@@ -126,7 +126,7 @@ def test_the_only_member_is_stopped_only_if_downtime_is_accepted() -> None:
     world = upgrading(1)
     assert (
         refused(world)
-        == "master-1: not stopped: the only member, stopping it stops etcd; pass accept_downtime=True to confirm"
+        == "master-1: not stopped: it is the only member, so etcd would stop; pass accept_downtime=True to confirm"
     )
     assert ids(planned(world, accept_downtime=True)) == ["1/upgrade-member"]
 
@@ -139,7 +139,7 @@ def test_a_cluster_of_two_is_refused_whatever_is_accepted() -> None:
 def test_a_cluster_without_quorum_is_refused() -> None:
     world = upgrading()
     world[1].up = world[3].up = False
-    fault = "example: expected a cluster that answers with a quorum, found none"
+    fault = "example: the cluster does not answer with a quorum"
     assert refused(world) == f"{fault}; make its members healthy first, see `nornir-etcd verify`"
 
 
@@ -147,10 +147,7 @@ def test_a_member_that_was_down_before_is_named() -> None:
     world = upgrading()
     world[3].up = False
     said = refused(world).splitlines()
-    assert said[0] == (
-        "master-3: version: expected one that can be read, found none: the port refuses connections; "
-        "make the member answer first"
-    )
+    assert said[0] == ("master-3: its version is not known: the port refuses connections; make the member answer first")
     assert [line.partition(":")[0] for line in said[1:]] == ["master-1", "master-2"], "nor could those be stopped"
     assert "master-3: does not answer a linearizable read" in "\n".join(as_lines(planned(world).refusals))
 
@@ -256,7 +253,7 @@ def test_an_older_release_must_be_named(old: str, new: str, members: tuple[int, 
     world = done(*members, old=old, new=new)
     world.names_version = False
     assert refused(world) == (
-        f"example: etcd_version: expected {old[:-2]} or later, which a member has, found {new}; "
+        f"example: etcd_version is {new}, but a member already has the newer {old[:-2]}; "
         f"set etcd_version to {old} in the inventory or, to downgrade to {new}, pass it with to"
     )
     world.names_version = True
@@ -322,7 +319,7 @@ def test_a_member_that_crashes_and_is_left_out_stops_the_others_from_being_chang
     world.write(world[1])
     world.crash(world[1])
     found = planned(world, {"master-3"})
-    assert "master-1: version: expected one that can be read" in "\n".join(as_lines(found.refusals))
+    assert "master-1: its version is not known" in "\n".join(as_lines(found.refusals))
     assert "quorum would be lost (1 of 3 voters stay" in "\n".join(as_lines(found.refusals))
 
 
@@ -414,10 +411,7 @@ def test_a_member_without_a_manifest_is_refused() -> None:
     world = upgrading()
     world[1].manifest = None
     path = layout(world[1].member.settings).definition
-    assert (
-        f"master-1: {path}: expected the manifest of the member that runs, found none; run `nornir-etcd deploy` first"
-        in refused(world)
-    )
+    assert f"master-1: {path} is missing; run `nornir-etcd deploy` first" in refused(world)
 
 
 @pytest.mark.parametrize("torn", ["written", "replaced"])
@@ -429,7 +423,7 @@ def test_the_only_member_is_seen_through_although_nobody_answers(torn: str) -> N
     assert steps(world) == ["1/finish-upgrade"], "nothing is stopped that has not been"
     world.want(etcd_version="3.5.32-0")
     if torn == "replaced":
-        assert "expected a cluster that answers with a quorum" in refused(world)
+        assert "the cluster does not answer with a quorum" in refused(world)
 
 
 def test_an_only_member_that_lost_its_data_is_not_waited_for() -> None:
@@ -448,7 +442,8 @@ def test_every_refusal_and_every_warning_is_reported_once() -> None:
     world.auth = True
     found = world.plan(command=UPGRADE)
     assert len(found.refusals) == 1
-    assert "3.5.32 or later beside 3.6" in as_lines(found.refusals)[0]
+    assert "3.5.16 is too old to run beside 3.6" in as_lines(found.refusals)[0]
+    assert as_lines(found.refusals)[0].endswith("upgrade to 3.5.32 or later first")
     assert "master-1, master-2, master-3" in as_lines(found.refusals)[0]
     assert sum("the newest patch" in note for note in found.notes) == 2
     assert found.notes[0] == "upgrade path: 3.5.16 -> 3.5.36 -> 3.6.11"
@@ -458,34 +453,34 @@ def test_authentication_keeps_3_4_from_3_5() -> None:
     world = upgrading(3, "3.4.35-0", "3.5.36-0")
     assert not planned(world).refusals
     world.auth = True
-    assert refused(world).startswith("authentication: expected off")
+    assert refused(world).startswith("authentication must be off")
     world.auth = NOT_READ
-    assert "authentication: expected off" in refused(world)
+    assert "authentication must be off" in refused(world)
 
 
 def test_a_minor_follows_when_the_one_before_has_settled() -> None:
     world = upgrading(3, "3.5.36-0", "3.6.14-0")
     world.speaks = (3, 4)
-    assert refused(world).startswith("cluster version: expected 3.5, which every member runs at least, found 3.4.0")
+    assert refused(world).startswith("the cluster version is still 3.4.0, although every member runs 3.5")
 
 
 def test_certificates_that_are_due_are_refused_with_the_runbook() -> None:
     world = upgrading()
     world.store = world.store._replace(leaves={**world.store.leaves, "master-3": Pair()})
     assert refused(world) == (
-        "example: certificates: expected nothing to do, found master-3: its certificate: missing; "
-        "run `nornir-etcd certs` first"
+        "example: certificates must be up to date first (master-3: its certificate: missing); "
+        "run `nornir-etcd certs renew` first"
     )
     world.store = empty_store()._replace(ca=world.store.ca, leaves=world.store.leaves)
-    assert refused(world).startswith("example: certificates: expected nothing to do, found the controller: ")
+    assert refused(world).startswith("example: certificates must be up to date first (the controller: ")
 
 
 def test_files_that_differ_on_a_host_are_refused_with_the_runbook() -> None:
     world = upgrading()
     world[1].placed = None
     said = refused(world)
-    assert said.startswith("example: certificates: expected nothing to do, found master-1: ")
-    assert said.endswith("; run `nornir-etcd certs` first")
+    assert said.startswith("example: certificates must be up to date first (master-1: ")
+    assert said.endswith("; run `nornir-etcd certs renew` first")
     assert world.plan({"master-3"}, command=UPGRADE).steps, "what is not selected is not looked at"
 
 
@@ -503,7 +498,7 @@ def test_each_stage_of_a_long_path_is_judged_as_an_upgrade_of_its_own() -> None:
         desired_by(UPGRADE, world.cluster, world.expected, world.names, NOW), cluster_state(world.cluster, seen)
     ).stages
     assert way == (Version(3, 4, 35), Version(3, 5, 36), Version(3, 6, 14))
-    assert "go in stages, each a change of its own: 3.4.35 -> 3.5.36 -> 3.6.14" in refused(world)
+    assert "go in stages, one run each: 3.4.35 -> 3.5.36 -> 3.6.14" in refused(world)
     assert tag_of(cluster_state(world.cluster, seen), way[1]) == "3.5.36-0"
 
 
@@ -617,8 +612,8 @@ def test_over_a_minor_a_member_goes_back_while_the_cluster_speaks_the_former_one
     world.speaks = (3, 6)
     said = back(world)
     assert said == (
-        "not rolled back: going back to 3.5.36: expected a member that still runs 3.5, found a cluster that runs "
-        "3.6.14; use etcd's own downgrade (validate, then enable), one minor at a time, or restore a snapshot"
+        "not rolled back: cannot go back from 3.6.14 to 3.5.36: no member still runs 3.5; "
+        "use etcd's own downgrade (validate, then enable), one minor at a time, or restore a snapshot"
     )
 
 
@@ -626,7 +621,7 @@ def test_one_member_that_speaks_the_next_minor_already_is_believed() -> None:
     world = failed(old="3.5.36-0", new="3.6.14-0", done_before=(2, 3))
     world.seen = world.observe()
     world.seen.endpoints["master-3"] = world.seen.endpoints["master-3"]._replace(cluster_version="3.6.0")
-    assert "not rolled back: going back to 3.5.36" in str(back(world))
+    assert "not rolled back: cannot go back from 3.6.14 to 3.5.36" in str(back(world))
 
 
 @pytest.mark.parametrize(("done_before", "allowed"), [((), True), ((3,), True), ((2, 3), False)])
@@ -660,7 +655,7 @@ def test_no_rollback_is_shown_once_all_members_run_the_next_minor() -> None:
 
 
 def test_the_only_member_does_not_go_back_over_a_minor() -> None:
-    assert "expected a member that still runs 3.5" in str(back(failed(1, old="3.5.36-0", new="3.6.14-0")))
+    assert "no member still runs 3.5" in str(back(failed(1, old="3.5.36-0", new="3.6.14-0")))
     assert "restore the snapshot that was taken before" in str(back(failed(1, old="3.4.35-0", new="3.5.36-0")))
 
 
@@ -677,7 +672,7 @@ def test_a_member_whose_manifest_was_not_written_is_left_as_it_is() -> None:
     world = done(1, 2, 3)
     world.want(etcd_version="3.5.34-0")
     assert world[1].former is not None
-    assert back(world) == "nothing to roll back: /etc/kubernetes/manifests/etcd.yaml does not have the new image"
+    assert back(world) == "nothing to roll back: /etc/kubernetes/manifests/etcd.yaml does not have the new release"
 
 
 def test_a_member_that_has_come_up_meanwhile_is_left() -> None:
@@ -705,7 +700,7 @@ def test_a_former_manifest_that_is_unfit_for_a_rollback_is_left(former: str) -> 
         world.pass_by(node, 86401)
     assert back(world) == (
         "not rolled back, since /etc/kubernetes/etcd.yaml.former holds no usable manifest that was replaced within the "
-        "last day; see the container and its log"
+        "last day; see etcd's log"
     )
 
 
@@ -750,5 +745,5 @@ def test_a_cluster_that_only_the_controller_cannot_ask_is_not_called_unhealthy(c
         seen.endpoints[name] = endpoint._replace(**nothing)  # type: ignore[arg-type]  # by name
     world.seen = seen
     assert as_lines(world.plan(command=command).refusals) == (
-        f"example: expected members that answer, found that the controller cannot ask them: {why.reason}",
+        f"example: the controller cannot ask the members: {why.reason}",
     )

@@ -204,7 +204,7 @@ def test_the_only_member_is_put_back_within_its_minor_alone(killed: tuple[Kill, 
     world.broken = {("master-1", world[1].member.settings.etcd_image)}
     end = through(world, killed, accept_downtime=True)
     assert end.how == "failed"
-    assert "expected a member that still runs 3.5" in end.why
+    assert "no member still runs 3.5" in end.why
 
 
 @examples(8)

@@ -32,7 +32,7 @@ PATCHES = {
     7: (0, 3, 4, 5),
 }
 RELEASES = [Version(3, minor, patch) for minor, patches in PATCHES.items() for patch in patches]
-LINE = re.compile(r"[^\n]+: expected [^\n]+, found [^\n]+; [^\n]+")
+LINE = re.compile(r"[^\n]+ [^\n]+; [^\n]+")  # a problem and its remedy
 DARK = Unknown("it was dark")
 
 
@@ -144,21 +144,22 @@ def test_members_too_far_apart_for_one_cluster_are_refused() -> None:
     verdict = judge("3.4.23 3.5.36 3.6.17", "3.6.17")
     assert (verdict.kind, verdict.stages) == ("unclear", ())
     assert (
-        "neighbouring minors, found 3.4.23 on node-1; 3.5.36 on node-2; 3.6.17 on node-3"
+        "more than one minor version apart: 3.4.23 on node-1; 3.5.36 on node-2; 3.6.17 on node-3"
         in as_lines(verdict.refusals)[0]
     )
 
 
 def test_a_mix_may_not_continue_to_the_minor_after_next() -> None:
     verdict = judge("3.6.17 3.5.36 3.5.36", "3.7.4")
-    assert "one minor at a time" in as_lines(verdict.refusals)[0]
+    assert "is more than one minor version" in as_lines(verdict.refusals)[0]
     assert verdict.path == "3.5.36 -> 3.6.17 -> 3.7.4"
 
 
 def test_the_member_below_the_floor_is_named_and_the_others_are_not() -> None:
     refused = as_lines(judge("3.5.36 3.5.31 3.5.31", "3.6.17").refusals)
     assert len(refused) == 1
-    assert refused[0].startswith("node-2, node-3: expected 3.5.32 or later beside 3.6, found 3.5.31: ")
+    assert refused[0].startswith("node-2, node-3: 3.5.31 is too old to run beside 3.6: ")
+    assert refused[0].endswith("upgrade to 3.5.32 or later first")
 
 
 def test_a_floor_lists_every_reason_that_counts() -> None:
@@ -197,7 +198,7 @@ def test_a_member_whose_version_is_not_known_stops_everything() -> None:
     new = parse_version("3.6.17")
     for expected in (old, new):
         verdict = judge_change({"node-1": old, "node-2": old, "node-3": DARK}, expected, calm(expected))
-        assert [text for text in as_lines(verdict.refusals) if text.startswith("node-3: version: ")]
+        assert [text for text in as_lines(verdict.refusals) if text.startswith("node-3: its version is not known: ")]
 
 
 @pytest.mark.parametrize("running", [{}, dict.fromkeys(NAMES, DARK)])
@@ -211,7 +212,9 @@ def test_a_cluster_of_which_nothing_is_known_is_refused(running: Mapping[str, Un
 def test_a_release_whose_rules_are_not_known_is_refused(version: str) -> None:
     for running, expected in product((version, "3.4.23", "3.7.4"), repeat=2):
         if version in (running, expected):
-            assert any(f"found {version}" in text for text in as_lines(judge(running, expected).refusals)), (
+            assert any(
+                f"etcd {version} is not supported" in text for text in as_lines(judge(running, expected).refusals)
+            ), (
                 running,
                 expected,
             )
@@ -223,7 +226,7 @@ def test_no_step_between_3_4_and_3_5_with_authentication(auth: bool | Unknown, r
         found = [
             text
             for text in as_lines(judge(running, "3.5.36", auth=auth).refusals)
-            if text.startswith("authentication: ")
+            if text.startswith("authentication must be off")
         ]
         assert bool(found) == refused
     assert not judge("3.5.36", "3.6.17", auth=auth).refusals
@@ -233,7 +236,7 @@ def test_no_step_between_3_4_and_3_5_with_authentication(auth: bool | Unknown, r
 def test_a_step_to_3_5_is_taken_back_though_authentication_cannot_be_read() -> None:
     verdict = judge("3.5.36 3.4.23 3.4.23", "3.4.23", auth=DARK)
     assert not verdict.refusals
-    assert any(text.startswith("authentication: ") for text in verdict.warnings)
+    assert any(text.startswith("it is not known whether authentication is off: ") for text in verdict.warnings)
     assert judge("3.5.36 3.4.23 3.4.23", "3.4.23", auth=True).refusals
 
 
@@ -283,7 +286,9 @@ def test_a_downgrade_that_is_enabled_is_finished_or_cancelled_first(
     verdict = judge(running, expected, downgrade=parse_version(told) if told else None)
     assert verdict.kind == kind
     assert bool(verdict.refusals) == refused, verdict.refusals
-    assert all(text.startswith("downgrade: ") for text in as_lines(verdict.refusals))
+    assert all(
+        text.startswith(f"a downgrade to {told[:3] if told else ''} is enabled") for text in as_lines(verdict.refusals)
+    )
 
 
 def test_whether_a_downgrade_is_enabled_must_be_known_for_an_upgrade_and_is_warned_of_elsewhere() -> None:
@@ -292,7 +297,7 @@ def test_whether_a_downgrade_is_enabled_must_be_known_for_an_upgrade_and_is_warn
     for running, expected in (("3.6.11", "3.6.17"), ("3.6.17", "3.5.36"), ("3.6.17 3.5.36 3.5.36", "3.5.36")):
         verdict = judge(running, expected, downgrade=DARK)
         assert not verdict.refusals
-        assert any(text.startswith("downgrade: ") for text in verdict.warnings)
+        assert any(text.startswith("it is not known whether a downgrade is enabled: ") for text in verdict.warnings)
     assert not judge("3.5.16", "3.5.36", downgrade=DARK).warnings
     assert not judge("3.5.36", "3.6.17", downgrade=DARK).refusals  # 3.5 tells nothing of it
 
@@ -322,18 +327,17 @@ def test_an_older_patch_than_the_newest_known_is_a_warning() -> None:
     settled: dict[str, Any] = {"cluster_version": parse_version("3.5.0")}
     leaving, expected = (judge("3.5.32", "3.6.11", **settled).warnings[index] for index in (1, 0))
     assert leaving.startswith(
-        "node-1, node-2, node-3: expected the newest patch before the next minor, found 3.5.32; 3.5.36"
+        "node-1, node-2, node-3: 3.5.32 is not the newest patch release, which etcd recommends before a minor upgrade; "
+        "upgrade to 3.5.36"
     )
-    assert expected.startswith(
-        "etcd_version: expected the newest patch, found 3.6.11, in which a client can deny the service"
-    )
-    assert all("was not looked up" in text for text in (leaving, expected))
+    assert expected.startswith("3.6.11 is not the newest patch release, and is open to a denial of service")
+    assert all("does not check online" in text for text in (leaving, expected))
     assert judge("3.5.36", "3.6.17", **settled).warnings == ()
 
 
 def test_a_newer_release_that_can_be_had_is_named() -> None:
     (warned,) = judge("3.5.36", "3.5.37", known="3.4.99 3.5.36 3.5.37 3.5.39 3.6.99").warnings
-    assert "3.5.39 is the newest that is known here" in warned
+    assert "choose 3.5.39 or later" in warned
 
 
 @pytest.mark.parametrize("expected", ["3.4.21", "3.5.5"])
@@ -346,7 +350,7 @@ def test_a_release_that_etcd_advises_against_is_a_warning(expected: str) -> None
 def test_an_upgrade_away_from_a_release_that_loses_data_advises_comparing_the_members() -> None:
     verdict = judge("3.5.2", "3.5.36")
     assert not verdict.refusals
-    assert any("compare the hashes" in text for text in verdict.warnings)
+    assert any("compare the members' data" in text for text in verdict.warnings)
 
 
 # Flags.
@@ -368,7 +372,7 @@ def test_flags_of_which_nothing_is_known_are_a_warning() -> None:
     )
     assert not verdict.refusals
     (warned,) = verdict.warnings
-    assert warned.startswith("node-1: --max-txn-opps: ")
+    assert warned.startswith("node-1: nornir-etcd does not know the flag --max-txn-opps; ")
 
 
 def test_the_gate_shows_the_stages_of_what_it_refuses() -> None:

@@ -1,0 +1,24 @@
+"""A step's reason is true for the member that it is about."""
+
+import pytest
+
+from nornir_etcd.backups.manifest import File
+from nornir_etcd.plan.deployment.rolling_restart import plan_starts
+from tests.unit.builders import deployed, empty_store
+from tests.unit.plan.test_restore import BACKUP, MANIFEST, planned, running
+
+
+def test_a_restore_that_brings_the_old_ca_back_announces_no_new_one() -> None:
+    world = running()
+    world.store = empty_store()
+    manifest = MANIFEST.model_copy(update={"files": (File(name="controller/ca.pem", size=1, sha256=""),)})
+    _, plan = planned(world, BACKUP._replace(manifest=manifest))
+    assert {step.reason for step in plan.steps if step.action == "issue-certificate"} == {"its certificate: missing"}
+
+
+@pytest.mark.parametrize(("mode", "noun"), [("manifest", "manifest"), ("systemd", "service configuration")])
+def test_only_a_static_pod_has_a_manifest(mode: str, noun: str) -> None:
+    world = deployed(etcd_deploy_mode=mode)
+    world[1].up = False
+    waves, _ = plan_starts(world.state, {"master-1": "a diff"})
+    assert [step.reason for wave in waves for step in wave] == [f"the member is down and its {noun} differs"]
