@@ -108,7 +108,7 @@ def test_nothing_is_written_over_and_nothing_is_written_of_a_bad_inventory(tmp_p
 
 YAML_HOSTS = "etcd:\n  hosts:\n    m1: {ansible_password: hunter2}\n"
 BAD_FILES = {
-    "tab": ("hosts.yml", b"etcd:\n  hosts:\n\tm1:\n", "line 3: expected YAML, found a tab; indent with spaces"),
+    "tab": ("hosts.yml", b"etcd:\n  hosts:\n\tm1:\n", "line 3: YAML does not allow a tab here; indent with spaces"),
     "UTF-16": (
         "hosts.yml",
         YAML_HOSTS.encode("utf-16"),

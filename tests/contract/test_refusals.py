@@ -122,4 +122,4 @@ def test_a_certificate_of_another_ca_is_the_reason_why_nothing_is_saved(tmp_path
         words += ["--endpoints", ",".join(node.client_url for node in cluster.nodes)]
         done = run(PROGRAM, "backup", "create", "--dry-run", *words, cwd=tmp_path)
     assert done.code == 3
-    assert "the controller cannot ask them" in done.out, done.out
+    assert "the controller cannot ask the members" in done.out, done.out

@@ -190,7 +190,7 @@ def test_a_follower_is_read_and_without_a_quorum_any_member_that_answers(tmp_pat
         assert usage_in(live(cluster, overrides={"etcd_timeout": "1"})).total.key_count == 1
     report = live(cluster)
     assert (report.exit_code, len(report.members)) == (3, 3)
-    assert "expected a member that answers, found none" in report.headline
+    assert "no member answers (" in report.headline
 
 
 def test_the_command_shows_growth_and_the_name_of_a_secret_but_never_its_content(
@@ -243,7 +243,10 @@ def test_a_backup_is_counted_without_its_hosts(filled: EtcdCluster, tmp_path: Pa
     report = usage(nr, source=backup_id, events=events.append)
     assert (usage_in(report).source, report.members) == (f"backup {backup_id}", [])
     assert "observed" not in [event.event for event in events]
-    assert f"found none; the newest is {backup_id}" in usage(nr, source="20000101T000000Z").headline
+    assert (
+        f"has no backup 20000101T000000Z of example; the newest is {backup_id}"
+        in usage(nr, source="20000101T000000Z").headline
+    )
     archive.write_bytes(archive.read_bytes()[:100_000])
     report = usage(nr, source="newest")
     assert (report.exit_code, "a truncated archive" in report.headline) == (3, True)

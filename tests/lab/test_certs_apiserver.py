@@ -130,9 +130,9 @@ def test_an_api_server_that_cannot_see_our_files_makes_a_rotation_pause(fresh_la
     assert run.cluster["authority"]["phase"] == "trust-both"
     *left, pause = run.cluster["notes"]
     assert any(line.startswith("node-1: kube-apiserver: ") and "is not mounted" in line for line in left), left
-    assert pause.startswith("pause: give every client of etcd ")
+    assert pause.startswith("paused: make every client of etcd trust ")
     assert "--clients-trust-new" in pause
-    assert all(line in run.out for line in ("is not mounted", "pause: give"))
+    assert all(line in run.out for line in ("is not mounted", "paused: make"))
     assert manifest(workspace, "node-1") == before
     wait_for(lambda: apiserver.alive(workspace.lab, "node-1"), "it writes on: the former CA still signs")
     assert apiserver.restarts(workspace.lab, "node-1") == 1, "with its only member"

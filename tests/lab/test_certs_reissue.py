@@ -81,4 +81,4 @@ def test_a_name_or_an_address_that_changes_leads_to_a_new_certificate_and_restar
     assert workspace.containers() == containers
     is_whole(workspace)
     (refused,) = workspace.deploy(code=3).cluster["refusals"]
-    assert "run `nornir-etcd members apply` to move the member there" in refused
+    assert "run `nornir-etcd members apply` to move the member to " in refused

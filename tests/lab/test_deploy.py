@@ -184,7 +184,7 @@ def test_the_oldest_and_the_newest_version_of_the_lab_are_deployed(workspace: Wo
     other = next(one for one in DEBIAN if one != tag)
     refusals = workspace.deploy("--set", f"etcd_version={other}", code=3).cluster["refusals"]
     if which == 0:
-        assert [f"etcd_version: expected {other}" in line for line in refusals] == [True] * 3
+        assert [f"etcd_version is {other}, but the member has " in line for line in refusals] == [True] * 3
     else:  # the inventory may only be outdated
         assert [f"set etcd_version to {tag}" in line for line in refusals] == [True]
 

@@ -65,7 +65,7 @@ def test_the_leader_stays_while_its_followers_do_not_reach_each_other(
         if packets:
             fresh_lab.run("node-1", f"ss -K dst {fresh_lab.nodes[1].address}")
             wait_for(lambda: code_of(workspace, "node-3", "--no-ssh") == 1, "etcd has noticed it", seconds=60)
-        assert f"the voters that stay must reach each other, and {reason}; " in ask(workspace, "node-3", code=1)
+        assert f"the remaining voters must reach each other, but {reason}; " in ask(workspace, "node-3", code=1)
         moved = workspace.run("move-leader", "--to", "node-1")
         assert (moved.code, leader(workspace)) == (3, "node-3"), moved.out
         assert "node-1: not made the leader: a new leader must reach every voter" in moved.out
@@ -80,7 +80,7 @@ def test_a_service_that_does_not_start_at_boot(systemd_lab: Lab, tmp_path: Path)
     kubespray.run_playbook(Site(lab, DEFAULT_VERSION, tmp_path / "site", NODES), kubespray.Inventory(events=True))
     assert adopt(lab, tmp_path).code == 0
     workspace = Workspace(lab, tmp_path / "etcd")
-    assert "it also carries etcd-events.service (pid " in ask(workspace, "node-1", code=0)
+    assert "it also runs etcd-events.service (pid " in ask(workspace, "node-1", code=0)
 
     lab.run("node-2", "systemctl disable etcd")
     (finding,) = workspace.verify().findings("host.boot", "warning")
@@ -117,7 +117,7 @@ def test_answer_and_hold_are_about_the_machine(systemd_lab: Lab, tmp_path: Path)
         wait_for(lambda: code_of(workspace, "node-1") == 0, "both clusters are healthy", seconds=60)
         held = ask(workspace, "node-1", "--hold", "30m", code=0)
         assert "; in cluster events, 2 of 3 voters stay" in held
-        assert "it also carries" not in held
+        assert "it also runs" not in held
         assert "is held by " in ask(workspace, "events-node-2", "--hold", "30m", code=1)
         assert "; held by " in ask(workspace, "events-node-1", code=0)
         assert ask(workspace, "events-node-1", "--release", code=0).endswith(" is released")
@@ -126,7 +126,7 @@ def test_answer_and_hold_are_about_the_machine(systemd_lab: Lab, tmp_path: Path)
         systemd_lab.run("node-2", "systemctl kill -s KILL etcd-events; systemctl stop etcd-events")
         wait_for(lambda: code_of(workspace, "node-2") == 0, "the others have a leader")
         refused = ask(workspace, "node-1", "--hold", "30m", code=1)
-        assert "it also carries events-node-1 of cluster events: quorum would be lost" in refused
+        assert "it also runs events-node-1 of cluster events: quorum would be lost" in refused
         assert "held by" not in ask(workspace, "node-2", code=0)
 
 
@@ -150,7 +150,7 @@ def test_an_etcd_without_tls_under_another_name_is_found_and_its_script_is_not(
         )
     try:
         wait_for(lambda: code_of(workspace, "node-1") == 0, "it has a quorum")
-        assert ask(workspace, "node-1", code=0).count("it also carries the etcd node-1 (pid ") == 1
+        assert ask(workspace, "node-1", code=0).count("it also runs the etcd node-1 (pid ") == 1
         lab.run("node-2", "systemctl kill -s KILL dns.scope")
         assert "its quorum would be lost" in ask(workspace, "node-1", code=1)
     finally:

@@ -103,7 +103,7 @@ def test_members_are_defragmented_one_at_a_time_under_a_writer_and_only_while_al
     refused = workspace.run("maintain")
     assert (refused.code, refused.cluster["plan"]) == (3, [])
     assert f"example: not maintained: {down} is not healthy" in refused.cluster["refusals"][0]
-    assert "expected a healthy voter" in workspace.run("move-leader", "--to", down).cluster["refusals"][0]
+    assert "it is not a healthy voter" in workspace.run("move-leader", "--to", down).cluster["refusals"][0]
 
 
 @each_release_that_defragments()
@@ -120,7 +120,7 @@ def test_a_full_database_of_services_is_repaired_and_the_backup_has_the_former_r
     planned = workspace.run("maintain", "--dry-run")
     repair = ["save-backup", "compact", "defragment", "defragment", "move-leader", "defragment", "disarm-nospace"]
     assert actions(planned, "planned") == repair
-    assert "no present key is lost, but former revisions are, and watchers list again" in planned.out
+    assert "current keys stay, older revisions are dropped, and watchers must list again" in planned.out
     assert not is_repaired(systemd_lab)
 
     run = workspace.run("maintain")
@@ -142,7 +142,9 @@ def test_the_alarm_stays_while_present_keys_fill_the_database(fresh_lab: Lab, tm
     stays = workspace.run("maintain")
     assert stays.code == 3, stays.out
     (disarm,) = stays.steps("disarm-nospace")
-    assert "the alarm stays: expected a database below 28.8 MiB" in disarm["error"]
+    assert (
+        "the alarm NOSPACE stays, since the database is still too large: expected less than 28.8 MiB" in disarm["error"]
+    )
     assert "was filled by: events" in stays.out
     assert not workspace.run("maintain", "--dry-run").steps("compact"), "it is compacted up to this revision"
     fresh_lab.run("node-1", f"{ETCDCTL} del --prefix /registry/events/")

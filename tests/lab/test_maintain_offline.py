@@ -180,7 +180,7 @@ OBSTACLES = [
     (
         "mv /usr/local/bin/etcd?tl /root",
         "mv /root/etcd?tl /usr/local/bin",
-        "expected etcdutl of 3.5.16 on the host, found none",
+        "the host has no etcdutl of 3.5.16",
     ),
     (
         "cd /etc/etcd/pki; chown root ca.crt; chmod 600 ca.crt",

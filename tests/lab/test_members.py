@@ -84,7 +84,7 @@ def test_the_plan_grows_first_and_shrinks_at_the_end(workspace: Workspace) -> No
         ("node-3", "clear-member"),
     ]
     assert planned.cluster["plan"][-1]["margin"] == "4 of 4 voters stay, quorum 3: survives 1 more failure"
-    assert not any("acknowledged" in note for note in planned.cluster["notes"])
+    assert not any("needs confirmation" in note for note in planned.cluster["notes"])
     assert "node-4" in planned.out
 
     told = workspace.run("members", "status")
@@ -99,6 +99,6 @@ def test_the_plan_grows_first_and_shrinks_at_the_end(workspace: Workspace) -> No
     replaced = workspace.run("members", "plan")
     gone = [("node-3", "remove-member"), ("node-3", "clear-member")]
     assert of_membership(replaced) == [*gone, *joins("node-4"), *joins("node-5")]
-    assert any("to be acknowledged" in note for note in replaced.cluster["notes"])
+    assert any("needs confirmation" in note for note in replaced.cluster["notes"])
     after = state(workspace)
     assert {name: after[name] for name in ("node-1", "node-2")} == {name: before[name] for name in ("node-1", "node-2")}

@@ -135,7 +135,7 @@ def test_a_killed_member_is_replaced_and_neither_its_data_nor_those_of_another_c
         told = refused.cluster["refusals"]
         assert not refused.cluster["plan"]
         assert not any(line.startswith("node-3: ") for line in told), told  # alone, it could join again
-        assert any("node-5: expected an empty data directory, found member " in line for line in told), told
+        assert any("node-5: its data directory is not empty: member " in line for line in told), told
         assert (state(workspace, 1, 2, 4, 5), entries(workspace)) == (before, listed)
         assert at_rest(workspace, "node-3") == held
 
@@ -243,7 +243,7 @@ def test_lost_and_damaged_data_are_repaired_and_a_foreign_learner_is_left_alone(
         listed = entries(workspace)
         refused = apply(workspace, NARROW, code=3)
         told = refused.cluster["refusals"]
-        assert any("--yes" in line and "are corrupt (" in line and "invalid database" in line for line in told), told
+        assert any("--yes" in line and "is corrupt (" in line and "invalid database" in line for line in told), told
         assert (state(workspace, 1, 2), entries(workspace)) == (before, listed)
         mended = apply(workspace, NARROW, "--yes")
         assert steps(mended) == joined("node-3", "set-data-aside", "remove-member")

@@ -118,7 +118,7 @@ def test_a_lost_quorum_is_rebuilt_from_the_data_that_was_in_use(workspace: Works
 def test_data_that_was_moved_after_adopt_is_not_looked_for_at_its_former_path(workspace: Workspace) -> None:
     for node in FOLDERS:
         vary(workspace, node, etcd_data_dir=None)
-    expected = "node-3: etcd_data_dir: expected /data/ssd/etcd, the data directory of its etcd, found /var/lib/etcd"
+    expected = "node-3: etcd_data_dir is /var/lib/etcd, but etcd keeps its data in /data/ssd/etcd"
     running = workspace.containers()
     for words in (["deploy"], ["restore", "--confirm", "etcd"], ["members", "apply"], ["recover", "--confirm", "etcd"]):
         run = workspace.run(*words)

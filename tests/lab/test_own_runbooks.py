@@ -326,7 +326,7 @@ def test_the_other_cluster_on_a_machine_is_asked_locked_and_awaited(
 
         systemd_lab.run("node-2", "systemctl kill -s KILL etcd-events; systemctl stop etcd-events")
         (refusal,) = restart(nr, hosts="node-1").clusters[0].refusals
-        assert "it also carries events-node-1 of cluster events" in refusal
+        assert "it also runs events-node-1 of cluster events" in refusal
     assert answers == [Outcome.REFUSED]
 
 

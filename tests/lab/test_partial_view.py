@@ -106,7 +106,9 @@ def test_an_address_of_another_machine_is_refused_before_a_member_moves_there(wo
     workspace.inventory(hosts={"node-1": {"etcd_address": other}})
     for run in (workspace.deploy(code=3), apply(workspace, code=3)):
         (refused,) = run.cluster["refusals"]
-        assert refused == f"node-1: etcd_address: expected an address of this host, found {other}; correct it"
+        assert (
+            refused == f"node-1: etcd_address is {other}, which is not an address of this host; correct the inventory"
+        )
     assert workspace.containers() == before
 
 

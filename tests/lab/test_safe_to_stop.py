@@ -90,7 +90,7 @@ def test_the_answer_follows_members_and_api_servers(workspace: Workspace) -> Non
         wait_for(lambda node=node: apiserver.alive(lab, node), "it writes")  # type: ignore[misc]
     assert "no API server on another host is ready without it" in ask(workspace, "node-1", "--hold", "5m", code=1)
     assert ask(workspace, "node-1", "--no-ssh", code=0).endswith("API servers were not checked")
-    assert ask(workspace, "node-2", code=0).endswith("the API stays on node-1")
+    assert ask(workspace, "node-2", code=0).endswith("the Kubernetes API stays available on node-1")
     lab.run("node-3", f"mv {MANIFEST} /root/")
     workspace.await_stop("node-3")
     wait_for(lambda: not lab.run("node-1", f"{ETCDCTL} get x", check=False).returncode, "a leader")
@@ -105,7 +105,7 @@ def test_an_api_server_that_refuses_anonymous_requests_is_asked_with_a_certifica
     apiserver.place(lab, "node-3", more_flags=closed | {"client-ca-file": f"{apiserver.PKI}/ca.pem"})
     for node in NODES[1:]:
         wait_for(lambda node=node: apiserver.alive(lab, node), "it writes")  # type: ignore[misc]
-    assert ask(workspace, "node-1", code=0).endswith("the API stays on node-3")
+    assert ask(workspace, "node-1", code=0).endswith("the Kubernetes API stays available on node-3")
     unknown = ask(workspace, "node-3", code=4)
     assert "node-2: its readiness is not known: /readyz accepts no client certificate of the host: HTTP 401" in unknown
     assert unknown.endswith("pass --accept-unknown to accept that")

@@ -195,7 +195,8 @@ def test_an_unfit_cluster_is_refused_with_the_reason_and_upgrades_once_repaired(
     changed = workspace.deploy("--set", f"etcd_version={later}", code=3)
     for node, line in zip(NODES, changed.cluster["refusals"], strict=True):
         assert line.startswith(
-            f"{node}: etcd_version: expected {later}, found {parse_version(former)}; run `nornir-etcd upgrade --to "
+            f"{node}: etcd_version is {later}, but the member has {parse_version(former)}; "
+            "run `nornir-etcd upgrade --to "
         )
 
     stop(workspace, "node-1")
@@ -207,7 +208,7 @@ def test_an_unfit_cluster_is_refused_with_the_reason_and_upgrades_once_repaired(
     ), one.out
     stop(workspace, "node-2")
     none = upgrade(workspace, later, code=3)
-    start = "example: expected a cluster that answers with a quorum, found none; make its members healthy first, see "
+    start = "example: the cluster does not answer with a quorum; make its members healthy first, see "
     assert any(line.startswith(start) for line in none.cluster["refusals"]), none.out
 
     assert workspace.containers() == {"node-1": "", "node-2": "", "node-3": before["node-3"]}
@@ -266,7 +267,7 @@ def test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_
     workspace.lab.run("node-1", f"{ETCDCTL} put kept 'by the backup'")
     single = upgrade(workspace, later, code=3)
     (line,) = single.cluster["refusals"]
-    assert line == "node-1: not stopped: the only member, stopping it stops etcd; pass --accept-downtime to confirm"
+    assert line == "node-1: not stopped: it is the only member, so etcd would stop; pass --accept-downtime to confirm"
     assert not (tmp_path / "backups/single").exists()
     assert versions(upgrade(workspace, later, "--accept-downtime")) == {str(parse_version(later))}
 

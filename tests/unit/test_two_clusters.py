@@ -168,10 +168,7 @@ def test_a_recovered_cluster_that_does_not_run_is_started_and_never_the_lost_one
 
 def test_one_host_comes_home_while_another_is_still_without_power() -> None:
     world = returned(back=(2,), off=(3,))
-    assert (
-        "master-3: expected an empty data directory, found that it could"
-        in as_lines(world.plan(command=MEMBERS).refusals)[0]
-    )
+    assert "master-3: not added: its data directory could" in as_lines(world.plan(command=MEMBERS).refusals)[0]
     steps = world.plan({"master-2"}, command=MEMBERS).steps
     assert {step.host for step in steps} == {"master-2"}
     assert [step.action.value for step in steps][-1] == "await-member"

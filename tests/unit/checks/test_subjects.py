@@ -97,7 +97,7 @@ def test_foreign_data_are_critical_and_named() -> None:
     world[2].data = DataDirectory("member", 0xAAA, 0xBBB, ("member",))
     one = findings(world)["member.data", "master-2"]
     assert one.severity is CRITICAL
-    assert "found member aaa of cluster bbb" in one.message
+    assert "foreign data (member aaa of cluster bbb)" in one.message
     assert one.remedy.startswith("it is left untouched")
 
 

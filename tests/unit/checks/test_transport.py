@@ -129,11 +129,11 @@ def test_only_backups_and_maintenance_are_allowed(command: Command) -> None:
     cluster = make_cluster(etcd_preset="found", etcd_peer_tls="auto")
     assert not any(refusal_of(working, cluster) for working in (BACKUP, MAINTAIN, MOVE_LEADER))
     line = refusal_of(command, cluster)
-    assert line.startswith("example: it needs mutual TLS on all ports: found etcd_peer_tls: auto; ")
+    assert line.startswith("example: it needs mutual TLS on all ports, but the inventory has etcd_peer_tls: auto; ")
     assert "verify, backup, usage, maintain" in line
     assert not refusal_of(command, make_cluster())
 
 
 def test_no_cluster_is_deployed_without_tls() -> None:
-    with pytest.raises(InventoryError, match="etcd_preset: expected found, because etcd_client_tls"):
+    with pytest.raises(InventoryError, match="etcd_preset: 'cfssl' needs etcd_client_tls"):
         make_cluster(etcd_client_tls="none")

@@ -122,8 +122,8 @@ def closed_port() -> Iterator[int]:
 
 
 BAD_FILES = {
-    "empty hosts": ("hosts.yaml", b"", "inventory: expected at least one host in the group etcd, found none"),
-    "broken hosts": ("hosts.yaml", b"node-1: [\n", "hosts.yaml: line 2: expected YAML, "),
+    "empty hosts": ("hosts.yaml", b"", "inventory: the group etcd has no hosts"),
+    "broken hosts": ("hosts.yaml", b"node-1: [\n", "hosts.yaml: line 2: not valid YAML: "),
     "binary hosts": ("hosts.yaml", bytes(range(256)), "hosts.yaml: line 2: expected utf-8 text, found the byte 0x80"),
     "unknown group": ("hosts.yaml", b"a: {groups: [no]}\n", "host a: groups: expected a group of the inventory (etcd)"),
     "empty configuration": ("config.yaml", b"", "config.yaml: expected a mapping with "),

@@ -116,7 +116,7 @@ def bootstrap_steps(hosts: dict[str, str], **rest: Any) -> list[StepReport]:
     placed = (
         "a new certificate; /etc/kubernetes/pki/ca.pem is absent; /etc/kubernetes/pki/etcd/etcd.pem is absent; "
         "/etc/kubernetes/pki/etcd/etcd-key.pem is absent; /etc/kubernetes/pki/etcd/ca.pem is absent; "
-        "/var/lib/etcd/member is to be prepared for the first start"
+        "/var/lib/etcd/member is created for the first start"
     )
     never = "the member has never started"
     new = {

@@ -294,7 +294,7 @@ def test_a_deploy_shows_diffs_and_every_reason_only_on_request() -> None:
     assert "+kind: Pod" not in brief
     assert "a new certificate; and 5 more (-v)" in brief
     assert "+kind: Pod" in full
-    assert "/var/lib/etcd/member is to be prepared for the first start" in full
+    assert "/var/lib/etcd/member is created for the first start" in full
 
 
 def test_steps_that_are_the_same_on_all_members_are_one_row() -> None:

@@ -215,7 +215,7 @@ def test_the_nightly_job_covers_all_clusters_also_on_workers(nr: Nornir, cluster
 
 @pytest.mark.parametrize(
     ("without", "problem"),
-    [("defrag", "expected one of backup, prove, "), ("backup,prove, maintain,renew,verify", "a part is left")],
+    [("defrag", "expected one of backup, prove, "), ("backup,prove, maintain,renew,verify", "out every part")],
 )
 def test_only_its_parts_can_be_left_out(nr: Nornir, without: str, problem: str) -> None:
     with pytest.raises(InventoryError, match=problem):

@@ -46,7 +46,7 @@ def faults() -> tuple[str, ...]:
 BAD_FILES = {
     "list of hosts": ("hosts.yaml", b"- node-1\n", "hosts.yaml: expected a mapping, found a list"),
     "text for hosts": ("hosts.yaml", b"node-1\n", "hosts.yaml: expected a mapping, found text"),
-    "broken hosts": ("hosts.yaml", b"node-1: [\n", "hosts.yaml: line 2: expected YAML, "),
+    "broken hosts": ("hosts.yaml", b"node-1: [\n", "hosts.yaml: line 2: not valid YAML: "),
     "binary hosts": (
         "hosts.yaml",
         bytes(range(256)),
@@ -55,7 +55,7 @@ BAD_FILES = {
     "control character": (
         "hosts.yaml",
         b"a: {}\nnode-1: \x1b[2J\n",
-        "hosts.yaml: line 2: expected text, found the control character U+001B; remove it",
+        "hosts.yaml: line 2: the control character U+001B is not allowed; remove it",
     ),
     "UTF-16 hosts": (
         "hosts.yaml",
@@ -70,12 +70,12 @@ BAD_FILES = {
     "tab": (
         "hosts.yaml",
         b"node-1:\n\tgroups: []\n",
-        "hosts.yaml: line 2: expected YAML, found a tab; indent with spaces",
+        "hosts.yaml: line 2: YAML does not allow a tab here; indent with spaces",
     ),
     "no-break space": (
         "hosts.yaml",
         "a:\n  username:\xa0root\n  port: 22\n".encode(),
-        "hosts.yaml: line 2: expected YAML, found a no-break space; replace it with a space",
+        "hosts.yaml: line 2: YAML does not allow a no-break space here; replace it with a space",
     ),
     "password of digits": (
         "hosts.yaml",
@@ -92,8 +92,8 @@ BAD_FILES = {
         b"a: {username: -_}\n",
         "hosts.yaml: line 1: expected a number, found '-_'; put it in quotes if it is text",
     ),
-    "twice the same": ("hosts.yaml", b"a: {}\na: {}\n", 'hosts.yaml: line 2: expected YAML, found duplicate key "a"'),
-    "object": ("hosts.yaml", b"a: !!python/object/apply:os.system [x]\n", "hosts.yaml: line 1: expected YAML, "),
+    "twice the same": ("hosts.yaml", b"a: {}\na: {}\n", 'hosts.yaml: line 2: not valid YAML: found duplicate key "a"'),
+    "object": ("hosts.yaml", b"a: !!python/object/apply:os.system [x]\n", "hosts.yaml: line 1: not valid YAML: "),
     "host of text": ("hosts.yaml", b"node-1: x\n", "hosts.yaml: node-1: expected a mapping, found text"),
     "host of nothing": ("hosts.yaml", b"node-1:\n", "hosts.yaml: node-1: expected a mapping, found nothing"),
     "host with a number": ("hosts.yaml", b"1: {groups: [etcd]}\n", "hosts.yaml: 1: expected text, found a number"),
@@ -125,7 +125,7 @@ BAD_FILES = {
         "groups: expected no cycle, found etcd in b in etcd",
     ),
     "list of defaults": ("defaults.yaml", b"data: [a]\n", "defaults.yaml: data: expected a mapping, found a list"),
-    "broken configuration": ("config.yaml", b"a: [\n", "config.yaml: line 2: expected YAML, "),
+    "broken configuration": ("config.yaml", b"a: [\n", "config.yaml: line 2: not valid YAML: "),
     "binary configuration": ("config.yaml", bytes(range(256)), "config.yaml: line 2: expected utf-8 text, "),
     "empty configuration": ("config.yaml", b"", "config.yaml: expected a mapping with "),
     "list as configuration": ("config.yaml", b"- a\n", "config.yaml: expected a mapping with "),

@@ -197,7 +197,7 @@ def test_a_member_that_was_not_touched_is_not_put_back(ground: Ground) -> None:
     assert applied.steps[0].seconds > 0
     assert applied.steps[0].error == (
         "master-1: push failed: found no space; nothing to roll back: /etc/kubernetes/manifests/etcd.yaml does "
-        "not have the new image"
+        "not have the new release"
     )
     assert ground.world.running == ground.world.names
 

@@ -95,9 +95,7 @@ def test_one_that_runs_and_whose_manifest_lies_elsewhere_is_seen(host: ControlPl
 def test_a_manifest_that_makes_no_sense_is_unknown_with_the_reason(host: ControlPlane) -> None:
     host.write(host.paths.apiserver_manifest, b"kind: Pod\nspec: {}\n")
     state = known(host.state())
-    assert state.manifest == Unknown(
-        f"{host.paths.apiserver_manifest}: expected a container named kube-apiserver, found none"
-    )
+    assert state.manifest == Unknown(f"{host.paths.apiserver_manifest}: it has no container named kube-apiserver")
     assert state.container is not None
 
 
