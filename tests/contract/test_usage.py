@@ -244,7 +244,7 @@ def test_a_backup_is_counted_without_its_hosts(filled: EtcdCluster, tmp_path: Pa
     assert (usage_in(report).source, report.members) == (f"backup {backup_id}", [])
     assert "observed" not in [event.event for event in events]
     assert (
-        f"has no backup 20000101T000000Z of example; the newest is {backup_id}"
+        f"has no backup 20000101T000000Z of endpoints; the newest is {backup_id}"
         in usage(nr, source="20000101T000000Z").headline
     )
     archive.write_bytes(archive.read_bytes()[:100_000])
