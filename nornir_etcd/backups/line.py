@@ -226,7 +226,6 @@ def break_remedy(breaks: Iterable[Break], host: str = "") -> str:
     accept = "if the present data is right, run"
     if not host:
         return f"{accept} `nornir-etcd backup create --accept-new-line` with the same endpoints"
-    restore = (
-        f"to get the former data back, run `nornir-etcd restore --backup {next(iter(breaks)).after} --hosts {host}`"
-    )
+    command = f"`nornir-etcd restore --backup {next(iter(breaks)).after} --hosts {host}`"
+    restore = f"to get the former data back on all members, run {command} (--hosts only selects the cluster)"
     return f"{restore}; {accept} `nornir-etcd backup create --accept-new-line --hosts {host}`"
