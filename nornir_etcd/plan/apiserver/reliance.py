@@ -22,7 +22,7 @@ LEFT_RUNNING = 70
 order."""
 
 
-_NOT_KNOWN = "whether one runs is not known"
+_NOT_KNOWN = "it is not known whether one runs"
 
 
 def unknown_for_note(member: MemberState, apiserver: Unknown) -> str:
