@@ -30,13 +30,13 @@ from nornir_etcd.earlier_names import accepts_earlier_keywords
 
 
 class NornirEtcdError(Exception):
-    """An error in one line: host, thing, expected, found, remedy.
+    """An error in one line: "HOST: THING: expected X, found Y; REMEDY", or "HOST: THING: CAUSE; REMEDY".
 
     Args:
         thing: a short description of the problem.
         host: inventory name of the affected host; empty if there is none.
-        expected: what was expected.
-        found: what was found instead.
+        expected: the value that was expected, such as a version, a number, a mode or a path.
+        found: the value that was found instead; without `expected`, the cause, such as the error of a program.
         remedy: what the operator can do.
     """
 
@@ -54,8 +54,15 @@ class NornirEtcdError(Exception):
         """The earlier name of `expected`."""
         return self.expected
 
+    @property
+    def parts(self) -> tuple[str, str, str, str]:
+        """Problem, expected, found and remedy, for `problem_line`. A cause is the end of the problem."""
+        if self.expected:
+            return self.thing, self.expected, self.found, self.remedy
+        return ": ".join(filter(None, (self.thing, self.found))), "", "", self.remedy
+
     def __str__(self) -> str:
-        return " ".join(problem_line(self.host, self.thing, self.expected, self.found, self.remedy).split())
+        return " ".join(problem_line(self.host, *self.parts).split())
 
 
 class _Several(NornirEtcdError):

@@ -121,11 +121,11 @@ def errors_named(path: Path) -> Iterator[None]:
     try:
         yield
     except FileNotFoundError:
-        raise InventoryError(f"{path}: expected a file that can be read, found none{nearest(path)}") from None
+        raise InventoryError(f"{path}: no such file{nearest(path)}") from None
     except OSError as error:
-        raise InventoryError(f"{path}: expected a file that can be read, found: {error.strerror}") from error
+        raise InventoryError(f"{path}: cannot be read: {error.strerror}") from error
     except MemoryError:
-        raise InventoryError(f"{path}: expected enough memory to read it, found too little") from None
+        raise InventoryError(f"{path}: cannot be read: not enough memory") from None
 
 
 def read_bytes(path: Path, limit: int = MAX_BYTES) -> bytes:
