@@ -33,8 +33,7 @@ class Refusal:
         if isinstance(error, (InventoryError, LocksRefused)):
             refusals = cls.all_of(code, error)
             return refusals[0] if len(refusals) == 1 else cls(code, "", error.thing)
-        texts = (error.thing, error.expected, error.found, error.remedy)
-        return cls(code, error.host or host, *(" ".join(text.split()) for text in texts))
+        return cls(code, error.host or host, *(" ".join(text.split()) for text in error.parts))
 
     @classmethod
     def all_of(cls, code: str, error: InventoryError | LocksRefused) -> tuple[Refusal, ...]:
