@@ -45,7 +45,7 @@ def fetch_keys(host: Host, config: Config) -> list[HostKey]:
     options = merged_options(host)
     keys = [key for kind in KINDS if (key := _fetch_key(host.name, options, config, kind)) is not None]
     if not keys:
-        raise HostUnreachable("no host key", host=host.name, expected="one of type Ed25519, ECDSA or RSA", found="none")
+        raise HostUnreachable("the host offers no host key of type Ed25519, ECDSA or RSA", host=host.name)
     return keys
 
 

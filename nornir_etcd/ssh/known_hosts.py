@@ -162,9 +162,8 @@ def compare_host_keys(
     for key in offered:
         if entry := revoked.get(key.blob):
             raise HostKeyChanged(
-                "the host key is revoked",
+                f"the host key is revoked in line {entry.number} of {path}",
                 host=host,
-                expected=f"another than in line {entry.number} of {path}",
                 found=key.label,
                 remedy="do not connect before you know why; then create new keys on the host, and trust those",
             )
@@ -228,9 +227,8 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
             description += f"; line {damaged[0]} of the file is damaged and not used"
         raise HostKeyUnknown(
             "unknown host key",
-            expected=f"a key of {hostname} in {self.path}",
-            found=description,
-            remedy="compare it with the host's own (ssh-keygen -lf there), then add it with `nornir-etcd hosts trust`",
+            found=f"{self.path} has no key of {hostname}, which offers {description}",
+            remedy="compare it with `ssh-keygen -lf` on the host, then add it with `nornir-etcd hosts trust`",
         )
 
 
@@ -267,7 +265,7 @@ def add_host_keys(path: Path, keys: Iterable[HostKey]) -> None:
         try:
             textfile.write(path, content + lines, state.st_mode & 0o777 if state else MODE, owner)
         except OSError as cause:
-            raise InventoryError(f"{path}: expected a file that can be written, found: {cause.strerror}") from cause
+            raise InventoryError(f"{path}: cannot be written: {cause.strerror}") from cause
 
 
 def _read_with_state(path: Path) -> tuple[bytes, os.stat_result | None]:
@@ -281,6 +279,4 @@ def _read_with_state(path: Path) -> tuple[bytes, os.stat_result | None]:
     except FileNotFoundError:
         return b"", None
     except OSError as cause:
-        raise InventoryError(
-            f"{path}: expected a known_hosts file that can be read, found: {cause.strerror}"
-        ) from cause
+        raise InventoryError(f"{path}: this known_hosts file cannot be read: {cause.strerror}") from cause

@@ -161,7 +161,7 @@ def _host_key_problems(extras: dict[str, Any], path: str) -> Iterator[str]:
     if extras.get("alt_host_keys") and not known_hosts:
         yield f"{path}.alt_host_keys is set without alt_key_file"
     if known_hosts and not Path(known_hosts).expanduser().is_file():
-        remedy = "make it with `nornir-etcd hosts trust`, or correct the path"
+        remedy = "create it with `nornir-etcd hosts trust`, or correct the path"
         yield f"{path}.alt_key_file {known_hosts} does not exist; {remedy}"
 
 
@@ -253,11 +253,11 @@ def look_up_destination(host: str, port: int | None, user: str | None, config: s
         return _read_destination(host, completed, options)
     except FileNotFoundError:
         problem = (
-            "expected the program ssh, which reads this file, found none; install OpenSSH's client, "
+            "the program ssh is needed to read this file, but is not installed; install OpenSSH's client, "
             "or set ssh_config_file to null to connect without it"
         )
     except subprocess.TimeoutExpired:
-        problem = f"expected an answer of `ssh -G` within {_SECONDS} s, found none; check its `Match exec`"
+        problem = f"`ssh -G` did not finish within {_SECONDS} s; check the `Match exec` lines in this file"
     except ValueError as cause:
         problem = str(cause)
     raise InventoryError(f"{host}: {config}: {problem}")

@@ -322,7 +322,7 @@ def push_items(host: Host, config: Config, items: Sequence[Item], *, deadline: f
     token = f"{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}-{secrets.token_hex(4)}"
     script, payload = build_script(items, token)
     try:
-        run_script(host, config, script, payload=payload, deadline=deadline, purpose=f"push of {len(items)} items")
+        run_script(host, config, script, payload=payload, deadline=deadline, purpose="write files")
     except CommandFailed as error:
         error.remedy = remedy_for(error.found) or error.remedy
         raise

@@ -56,7 +56,7 @@ def script_error(completed: Completed, host: str, purpose: str) -> CommandFailed
     Args:
         completed: the script.
         host: inventory name of the host.
-        purpose: a short description of the script's purpose.
+        purpose: what the script does, as the end of "failed to ...".
 
     Returns:
         CommandMissing if the shell could not find a command, otherwise CommandFailed with the last lines of stderr.
@@ -67,17 +67,14 @@ def script_error(completed: Completed, host: str, purpose: str) -> CommandFailed
     if completed.exit_status == NOT_FOUND and (missing := re.search(_MISSING, lines)):
         return missing_command(missing["command"], host, purpose, lines)
     status = "killed by a signal" if completed.exit_status < 0 else f"exit status {completed.exit_status}"
-    return CommandFailed(
-        f"{purpose} failed", host=host, expected="exit status 0", found=f"{status}: {lines or 'nothing on stderr'}"
-    )
+    return CommandFailed(f"failed to {purpose}", host=host, found=f"{status}: {lines or 'nothing on stderr'}")
 
 
-def missing_command(command: str, host: str, purpose: str, stderr: str) -> CommandMissing:
+def missing_command(command: str, host: str, purpose: str, stderr: str = "") -> CommandMissing:
     """Return the error for a command that the host's shell cannot find."""
-    problem = f"{purpose}: {command} is not on the host"
-    expected = f"{command} in the PATH of a non-interactive shell"
+    problem = f"failed to {purpose}: {command} is not on the host, or not in the PATH of a non-interactive shell"
     remedy = f"install {command}" + (" (Debian, RHEL: util-linux)" if command == "flock" else "")
-    return CommandMissing(problem, host=host, expected=expected, found=stderr, remedy=remedy)
+    return CommandMissing(problem, host=host, found=stderr, remedy=remedy)
 
 
 @contextmanager

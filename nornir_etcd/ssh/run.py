@@ -81,10 +81,10 @@ class _Run:
         return self.started + self.limit - time.monotonic()
 
     def expired(self) -> CommandTimeout:
+        output = last_lines(re.sub(_MARK, b"", self.stderr))
         return CommandTimeout(
-            f"{self.purpose} ran past its deadline",
-            expected=f"an end within {self.limit:g} s",
-            found=last_lines(re.sub(_MARK, b"", self.stderr)) or "nothing on stderr",
+            f"timed out after {round(self.limit, 2):g} s while trying to {self.purpose}",
+            found=f"its last output was: {output}" if output else "",
             remedy=_SLOW_SUDO if self.launcher.seconds > 1 else "",
         )
 
@@ -118,7 +118,7 @@ def run_script(  # noqa: PLR0913 - all but the first three are keywords
         script: the script's text; never logged.
         deadline: time limit in seconds for the script and its streams. The time to open a new session does not count,
             nor does the time that sudo usually takes.
-        purpose: a short description, for errors.
+        purpose: what it does, as the end of "failed to ...", such as "list the images".
         payload: data for its stdin; never logged.
         reply: more data for its stdin, at a moment that the script chooses.
         check: raise an error if the exit status is not 0.
@@ -157,7 +157,7 @@ def start_script(
         config: Nornir's configuration.
         script: the script's text; never logged. It must print a line when it is ready.
         deadline: time limit in seconds until that line. The time to open a new session does not count.
-        purpose: a short description, for errors.
+        purpose: what it does, as the end of "failed to ...", such as "list the images".
 
     Returns:
         Its channel, which the caller must close, and the line without its newline.
@@ -177,7 +177,7 @@ def start_script(
             if not channel.status_event.wait(_KILL_SECONDS):
                 raise run.expired()
         raise script_error(_read_outcome(run, channel), host.name, purpose) or CommandFailed(
-            f"{purpose} failed", expected="a script that keeps running", found="it exited without output"
+            f"failed to {purpose}", found="the script exited without output, but must keep running"
         )
 
 
@@ -185,7 +185,7 @@ def _prepare_run(host: Host, config: Config, purpose: str, deadline: float, *, a
     """Return a run that starts now, on the host's session. The first run determines how scripts run as root there."""
     session = connect(host, config)
     if (transport := session.transport) is None:
-        raise _connection_lost(purpose, "it was closed in the meantime")
+        raise _connection_lost(purpose, "the session was already closed")
     if not as_root:
         return _Run(transport, sudo.AS_LOGIN, purpose, deadline)
     with session.launcher_lock:
@@ -228,7 +228,7 @@ def _watch_limit(run: _Run) -> Iterator[None]:
         yield
     except paramiko.ChannelException as cause:
         raise RemoteError(
-            f"{run.purpose}: the host refused another channel on the SSH session",
+            f"failed to {run.purpose}: the host refused another channel on the SSH session",
             found=cause.text,
             remedy="raise MaxSessions in the host's sshd_config, or run fewer commands at once",
         ) from cause
@@ -282,8 +282,7 @@ def _exchange(run: _Run, channel: paramiko.Channel, stream: bytes, reply: Reply 
         if err := channel.recv_stderr_ready():
             run.stderr.extend(channel.recv_stderr(_CHUNK))
         if len(run.stdout) + len(run.stderr) > OUTPUT_LIMIT:
-            expected = f"at most {OUTPUT_LIMIT} bytes"
-            return CommandFailed(f"{run.purpose}: too much output", expected=expected, found="more")
+            return CommandFailed(f"failed to {run.purpose}", found=f"too much output (more than {OUTPUT_LIMIT} bytes)")
         if closed and not out and not err:
             return None
         if (remaining := run.remaining) <= 0:
@@ -345,7 +344,7 @@ def _read_outcome(run: _Run, channel: paramiko.Channel) -> Completed:
     # If a signal ended the script, there is no exit status either. In that case sshd sends EOF, which a broken session
     # cannot do. Whether the transport is alive proves little: it closes its channels before it reports that it is dead.
     if status < 0 and not (channel.eof_received and run.transport.is_active()):
-        raise _connection_lost(run.purpose, "no exit status")
+        raise _connection_lost(run.purpose, "no exit status arrived")
     stdout, stderr = (re.split(_MARK, stream, maxsplit=1) for stream in (run.stdout, run.stderr))
     if len(stdout) > 1 and len(stderr) > 1:
         took = time.monotonic() - run.started
@@ -353,8 +352,7 @@ def _read_outcome(run: _Run, channel: paramiko.Channel) -> Completed:
     if run.launcher.by_sudo:
         raise sudo.explain_sudo_refusal(run.transport.get_username() or "the user", bytes(run.stderr))
     raise CommandFailed(
-        f"{run.purpose}: the host ran no shell script",
-        expected="a login shell that runs `sh -c`",
+        f"failed to {run.purpose}: the login shell did not run `sh -c`",
         found=f"exit status {status}: {last_lines(bytes(run.stdout + run.stderr)) or 'no output'}",
         remedy="check the user's login shell, ForceCommand and account",
     )
@@ -362,8 +360,7 @@ def _read_outcome(run: _Run, channel: paramiko.Channel) -> Completed:
 
 def _connection_lost(purpose: str, reason: str) -> ConnectionLost:
     return ConnectionLost(
-        f"{purpose}: the SSH session broke",
-        expected="an exit status",
+        f"the SSH session broke while trying to {purpose}",
         found=reason,
-        remedy="whether it finished is unknown: run the same command again, it checks the hosts first",
+        remedy="it is unknown whether that finished: run the same command again, which checks the hosts first",
     )

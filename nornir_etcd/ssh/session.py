@@ -289,7 +289,9 @@ def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
     Raises:
         AuthenticationFailed: it cannot be used.
     """
-    problem = f"no key of type Ed25519, ECDSA or RSA in it{', or one with another passphrase' if passphrase else ''}"
+    problem = (
+        f"it has no private key of type Ed25519, ECDSA or RSA{', or the passphrase is wrong' if passphrase else ''}"
+    )
     for kind in (paramiko.Ed25519Key, paramiko.ECDSAKey, paramiko.RSAKey):
         try:
             key = kind.from_private_key(io.StringIO(_key_text(path)), passphrase)
@@ -306,12 +308,11 @@ def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
             try:
                 key.load_certificate(_key_text(certificate))
             except (OSError, ValueError, InventoryError):
-                problem = f"one whose certificate {certificate} cannot be read"
+                problem = f"its certificate {certificate} cannot be read"
                 break
         return key
     raise AuthenticationFailed(
         f"key file {path} cannot be used",
-        expected="a private key",
         found=problem,
         remedy=f"correct key_file or passphrase in connection_options.{OPTIONS_NAME}.extras",
     )
@@ -332,8 +333,7 @@ def explain_session_error(cause: Exception, session: LeanLinux, proxy: Proxy | N
     ):
         error = ConnectionDropped(
             f"no SSH session with {session.host}:{session.port}",
-            expected="a connection",
-            found="it was closed at once",
+            found="the connection was closed at once",
             remedy="check whether sshd allows this address, and its MaxStartups",
         )
     else:
@@ -346,20 +346,18 @@ def _explain_connection(cause: Exception, session: LeanLinux, output: str) -> Re
     problem = f"no SSH session with {session.host}:{session.port}"
     if isinstance(cause, ConnectionRefusedError) or "connect failed: Connection refused" in output:
         remedy = "check that sshd runs there and that the port is right"
-        return HostRefused(problem, expected="an SSH server on that port", found="connection refused", remedy=remedy)
-    expected = f"an answer within {session.conn_timeout:g} s"
+        return HostRefused(problem, found="connection refused", remedy=remedy)
     remedy = "check address, port, routes and firewalls"
     if isinstance(cause, socket.gaierror):
-        expected = "a name that resolves"
-        remedy = "correct hostname in the inventory, or the resolver"
-        reason = f"{session.host}: {cause.strerror}"
+        remedy = "correct hostname in the inventory, or check DNS on this machine"
+        reason = f"the name does not resolve ({cause.strerror})"
     elif isinstance(cause, TimeoutError):
-        reason = "none"
+        reason = f"no answer within {session.conn_timeout:g} s"
     elif isinstance(cause, OSError):
         reason = (cause.strerror or str(cause)).lower()
     else:
         reason = str(cause) or "the connection was closed"
-    return HostUnreachable(problem, expected=expected, found=reason, remedy=remedy)
+    return HostUnreachable(problem, found=reason, remedy=remedy)
 
 
 def _explain_authentication(cause: Exception, session: LeanLinux) -> AuthenticationFailed:
@@ -375,9 +373,9 @@ def _explain_authentication(cause: Exception, session: LeanLinux) -> Authenticat
     }
     tried += [method for method, is_tried in methods.items() if is_tried]
     accepted = ", ".join(getattr(cause, "allowed_types", ()))
+    attempt = f" with {' or '.join(tried)}" if tried else ": no key or password is set"
     return AuthenticationFailed(
-        "authentication failed",
-        expected=f"user {session.username} to log in with {' or '.join(tried) or 'a key or password, but none is set'}",
-        found=f"the host refused{f' (it accepts: {accepted})' if accepted else ''}",
+        f"authentication failed for user {session.username}{attempt}",
+        found=f"the host accepts only these methods: {accepted}" if accepted else "",
         remedy="authorize the key on the host, or correct username, key_file or password in the inventory",
     )

@@ -67,32 +67,28 @@ _ASKED = r"a password is required|interactive authentication is required"
 # Messages of sudo in the C locale, and of sudo-rs (src/common/error.rs, src/pam/error.rs) if they differ. The first
 # match counts, because the message about a locked account also ends with "a password is required".
 _REFUSALS = (
-    (r"must have a tty", "sudo requires a terminal", "no requiretty for the user", "set `Defaults:{user} !requiretty`"),
+    (r"must have a tty", "sudo requires a terminal", "set `Defaults:{user} !requiretty`"),
     (
         r"is your account locked|account is locked|[Aa]ccount .*expired|validation failure|locked due to",
         "sudo reports that the account is locked or expired",
-        "an active account",
         "unlock or renew the account of {user} on the host",
     ),
     (
         r"not in the sudoers file|I'm afraid I can't do that",
-        "the user is not in sudoers",
-        "{user} in sudoers",
+        "the user {user} is not in sudoers",
         "allow {user} to run sh as root, in /etc/sudoers.d",
     ),
     (
         r"is not allowed to execute|may not run",
-        "sudo does not allow the user to run sh",
-        "{user} allowed to run sh as root",
+        "sudo does not allow the user {user} to run sh",
         "allow {user} to run sh as root, in /etc/sudoers.d",
     ),
     (
         r"incorrect (?:password|authentication) attempt|no password was provided|try again",
-        "sudo refused the password",
-        "the password of {user}",
-        "correct netmiko's secret, or what it was taken from; this was one failed attempt on the host",
+        "sudo refused the password of {user}",
+        "correct the password (netmiko's secret, or its source); the host has counted one failed attempt",
     ),
-    (_ASKED, "sudo requires a password and none is set", "a password, or NOPASSWD in sudoers", _SOURCES),
+    (_ASKED, "sudo requires a password and none is set", f"{_SOURCES}, or use NOPASSWD in sudoers"),
 )
 
 
@@ -109,7 +105,7 @@ def by_sudo(password: str | None, token: str) -> Launcher:
     if password is None:
         return Launcher(f"sudo -n {_SHELL}", by_sudo=True)
     if not set(password).isdisjoint("\r\n\0"):
-        raise ValueError("a password of one line is expected")
+        raise ValueError("it must be a single line")
     # -k: if sudo remembers a password, it would not always read ours.
     command = f"sudo -k -S -p '' {_SHELL_AFTER_LEAD.format(token=token)}"
     return Launcher(command, f"{password}\n{token}\n".encode(), by_sudo=True)
@@ -133,9 +129,8 @@ def read_probe(user: str, answer: bytes, password: str | None, variable: str | N
         return AS_LOGIN
     if first == b"missing":
         return CommandMissing(
-            "sudo is not on the host",
-            expected=f"root, or sudo for {user}",
-            found="no sudo in the PATH of a non-interactive shell",
+            "sudo is not on the host, or not in the PATH of a non-interactive shell",
+            found=f"the user {user} needs it to become root",
             remedy="install sudo, or log in as root",
         )
     if first == b"free" or with_password.startswith(b"taken\n"):
@@ -156,17 +151,11 @@ def explain_sudo_refusal(user: str, sudo_output: bytes, unset: str | None = None
     text = sudo_output.decode(errors="replace")
     if unset and re.search(_ASKED, text):
         return AuthenticationFailed(
-            "sudo requires a password and none is set",
-            expected=f"the password in the environment variable {unset} ({VARIABLE})",
-            found="a variable that is not set or empty",
+            f"sudo requires a password, but the environment variable {unset} ({VARIABLE}) is empty or not set",
             remedy="export it before the run",
         )
     last_output = last_lines(sudo_output) or "nothing on stderr"
-    for pattern, problem, expected, remedy in _REFUSALS:
+    for pattern, problem, remedy in _REFUSALS:
         if re.search(pattern, text):
-            return AuthenticationFailed(
-                problem, expected=expected.format(user=user), found=last_output, remedy=remedy.format(user=user)
-            )
-    return CommandFailed(
-        "sudo failed", expected=f"root for {user}", found=last_output, remedy="try `sudo -n id` on the host"
-    )
+            return AuthenticationFailed(problem.format(user=user), found=last_output, remedy=remedy.format(user=user))
+    return CommandFailed(f"sudo failed for the user {user}", found=last_output, remedy="try `sudo -n id` on the host")

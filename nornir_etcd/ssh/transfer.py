@@ -68,7 +68,9 @@ def download(host: Host, config: Config, file: RemoteFile, *, purpose: str) -> I
         RemoteError: see `run_script`.
     """
     read = partial(read_part, host, config, file.path, purpose=purpose)
-    changed = partial(CommandFailed, f"{purpose}: {file.path}", host=host.name, remedy="run again")
+    changed = partial(
+        CommandFailed, f"failed to {purpose}: {file.path} has changed", host=host.name, remedy="run again"
+    )
     digest = hashlib.sha256()
     done = 0
     while done < file.size:
@@ -76,7 +78,7 @@ def download(host: Host, config: Config, file: RemoteFile, *, purpose: str) -> I
         chunk = read(done, size)
         done += len(chunk)
         if len(chunk) != size:
-            raise changed(expected=f"{file.size} bytes", found=f"an end after {done}")
+            raise changed(expected=f"{file.size} bytes", found=f"{done} bytes")
         digest.update(chunk)
         yield chunk
     if file.sha256 and digest.hexdigest() != file.sha256:
@@ -198,16 +200,17 @@ def _prepare_upload(host: str, run: Callable[..., Completed], source: UploadSour
     """Return the number of bytes after which the upload can be resumed."""
     answer = run(_build_script(source.sha256, "prepare", STALE_DAYS), deadline=CHECKSUM_DEADLINE).stdout
     if (state := re.fullmatch(_PART_STATE, answer)) is None:
-        raise CommandFailed(f"{purpose}: state of {FOLDER}", host=host, expected="sizes", found=repr(answer[:80]))
+        problem = f"failed to {purpose}: unexpected output instead of the sizes in {FOLDER}"
+        raise CommandFailed(problem, host=host, found=repr(answer[:80]))
     size = int(state[1])
     free = int(state[2]) * 1024
     if free + size < room:
         raise CommandFailed(
-            f"{purpose}: space in {FOLDER}",
+            f"failed to {purpose}: not enough space in {FOLDER}",
             host=host,
             expected=f"{megabytes(room)} free, for the file and what is unpacked from it",
             found=megabytes(free + size),
-            remedy="make room on that file system",
+            remedy="free space on that file system",
         )
     return size if 0 < size <= source.size and source.sha256_to(size).encode() == state[3] else 0
 

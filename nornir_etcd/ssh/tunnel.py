@@ -189,11 +189,10 @@ def _channel_error(port: str, cause: paramiko.ChannelException, refusal: str) ->
     if cause.code == _PROHIBITED:
         return RemoteError(
             f"sshd forwards no connections to {port}",
-            expected="local port forwarding",
             found=cause.text.lower(),
-            remedy="allow it in the host's sshd_config (AllowTcpForwarding, DisableForwarding, PermitOpen) and for the "
-            "key in authorized_keys (restrict, no-port-forwarding), or let the controller reach the port and set "
-            "etcd_via: direct",
+            remedy="allow local port forwarding in the host's sshd_config (AllowTcpForwarding, DisableForwarding, "
+            "PermitOpen) and for the key in authorized_keys (restrict, no-port-forwarding), or let the controller "
+            "reach the port and set etcd_via: direct",
         )
     if "connection refused" in refusal.lower():
         return ConnectionRefusedError(refusal)
@@ -202,8 +201,7 @@ def _channel_error(port: str, cause: paramiko.ChannelException, refusal: str) ->
 
 def _unreachable(port: str, reason: str) -> RemoteError:
     return RemoteError(
-        f"port {port} could not be checked through SSH",
-        expected="a connection from the host itself",
+        f"port {port} could not be checked through SSH, because the host itself cannot connect to it",
         found=reason,
         remedy="if the host has another address, set etcd_address to it, and run `nornir-etcd members apply`",
     )
@@ -283,10 +281,9 @@ class TunnelSocket:
         except OSError as cause:
             self._remove()
             raise RemoteError(
-                "no socket for the tunnel",
-                expected="a folder for temporary files that can hold a Unix socket",
+                "cannot create the Unix socket for the SSH tunnel in the folder for temporary files",
                 found=cause.strerror or str(cause),
-                remedy="set TMPDIR to another one, with a short path",
+                remedy="set TMPDIR to another folder with a short path",
             ) from cause
         self.target = f"unix:{self._path}"
         """The socket as a gRPC target."""

@@ -5,7 +5,7 @@
 # prepare DAYS: removes files that have not grown for this many days. Prints the size of the part in bytes, the free KiB
 # in the folder, and the part's SHA-256 if there is one.
 prepare() {
-    [ ! -L "$folder" ] || fail "$folder" 'is a link, a directory of root is expected'
+    [ ! -L "$folder" ] || fail "$folder" 'is a link, but must be a directory that root owns'
     [ -d "$folder" ] || attempt "$folder" mkdir "$folder"
     [ "$(stat -c %u "$folder")" = 0 ] || fail "$folder" 'is not owned by root'
     attempt "$folder" chmod 700 "$folder"
@@ -21,7 +21,7 @@ prepare() {
 append() {
     [ "$1" -ne 0 ] || : >"$part"
     have=$(wc -c <"$part") || exit
-    [ "$have" -eq "$1" ] || fail "$part" "has $((have)) bytes, $1 are expected: is another load running?"
+    [ "$have" -eq "$1" ] || fail "$part" "has $((have)) bytes instead of $1: is another upload running?"
     why=$({ take "$2" >>"$part"; } 2>&1) || fail "$part" "cannot be written: ${why%%"$newline"*}"
     [ "$(wc -c <"$part")" -eq "$3" ] || fail "$part" 'arrived incomplete'
 }
@@ -29,7 +29,7 @@ append() {
 # use SCRIPT: runs a script that uses the complete file, and removes the file.
 use() {
     sum=$(sha256sum <"$part") || exit
-    [ "${sum%% *}" = "$sha256" ] || { rm -f "$part"; fail "$part" 'had another SHA-256 and was removed: run again'; }
+    [ "${sum%% *}" = "$sha256" ] || { rm -f "$part"; fail "$part" 'had the wrong SHA-256 and was removed: run again'; }
     eval "$1" || exit
     rm -f "$part"
     rmdir "$folder" 2>/dev/null || :

@@ -168,5 +168,5 @@ def test_a_configuration_that_cannot_be_read_is_one_line(
     with pytest.raises(InventoryError, match=r"Can't open user config file .*/missing: No such file or directory$"):
         look_up_destination("m1", None, None, str(folder / "missing"))
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(InventoryError, match=r"^m1: .*/config: expected the program ssh, .*; install OpenSSH's client"):
+    with pytest.raises(InventoryError, match=r"^m1: .*/config: the program ssh is needed .*; install OpenSSH's client"):
         look_up_destination("m1", None, None, str(config))

@@ -174,7 +174,7 @@ def test_a_private_key_is_no_known_hosts_file(tmp_path: Path) -> None:
 
 
 def test_a_file_that_is_none_is_named(tmp_path: Path) -> None:
-    with pytest.raises(InventoryError, match="expected a known_hosts file that can be read"):
+    with pytest.raises(InventoryError, match="this known_hosts file cannot be read"):
         read_known_hosts(tmp_path)
-    with pytest.raises(InventoryError, match="expected a file that can be written"):
+    with pytest.raises(InventoryError, match="known_hosts: cannot be written"):
         add_host_keys(tmp_path / "nowhere/known_hosts", [key()])

@@ -22,28 +22,28 @@ from nornir_etcd.ssh.result import Completed, last_lines, script_error
     ],
 )
 def test_the_missing_command_is_named_whatever_the_shell(line: str) -> None:
-    error = script_error(Completed(127, b"", f"{line}\n".encode(), 0.1), "node-1", "the survey")
+    error = script_error(Completed(127, b"", f"{line}\n".encode(), 0.1), "node-1", "inspect the host")
     assert isinstance(error, CommandMissing)
-    assert str(error).startswith("node-1: the survey: crictl is not on the host: expected crictl in the PATH")
+    assert str(error).startswith("node-1: failed to inspect the host: crictl is not on the host, or not in the PATH")
 
 
 @pytest.mark.parametrize(
     "line", ["sh: 2: eval: /opt/bin/crictl: not found", "bash: line 2: /opt/bin/crictl: No such file or directory"]
 )
 def test_a_missing_path_is_named_whole(line: str) -> None:
-    error = script_error(Completed(127, b"", line.encode(), 0.1), "node-1", "the survey")
+    error = script_error(Completed(127, b"", line.encode(), 0.1), "node-1", "inspect the host")
     assert isinstance(error, CommandMissing)
     assert error.remedy == "install /opt/bin/crictl"
 
 
 def test_status_127_of_something_else_is_a_plain_failure() -> None:
-    error = script_error(Completed(127, b"", b"own words", 0.1), "node-1", "the survey")
+    error = script_error(Completed(127, b"", b"own words", 0.1), "node-1", "inspect the host")
     assert type(error) is CommandFailed
     assert error.found == "exit status 127: own words"
 
 
 def test_success_is_no_error() -> None:
-    assert script_error(Completed(0, b"", b"a warning", 0.1), "node-1", "the survey") is None
+    assert script_error(Completed(0, b"", b"a warning", 0.1), "node-1", "inspect the host") is None
 
 
 def test_last_lines_are_few_printable_and_short() -> None:

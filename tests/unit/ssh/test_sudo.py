@@ -26,7 +26,7 @@ def test_without_a_password_nothing_goes_before_the_script() -> None:
 
 @pytest.mark.parametrize("password", ["two\nlines", "two\rlines", "nul\0"])
 def test_a_password_of_several_lines_is_refused_without_showing_it(password: str) -> None:
-    with pytest.raises(ValueError, match="of one line") as caught:
+    with pytest.raises(ValueError, match="a single line") as caught:
         by_sudo(password, TOKEN)
     assert password not in str(caught.value)
 
@@ -89,14 +89,14 @@ def test_a_refusal_is_reported_with_the_relevant_part_of_the_message(answer: byt
         ("sudo: interactive authentication is required", "sudo requires a password and none is set"),
         (
             "Sorry, try again.\n\nsudo: no password was provided\nsudo: 1 incorrect password attempt",
-            "sudo refused the password",
+            "sudo refused the password of eve",
         ),
-        ("sudo: Maximum 3 incorrect authentication attempts", "sudo refused the password"),
-        ("eve is not in the sudoers file.  This incident will be reported.", "the user is not in sudoers"),
-        ("sudo: I'm sorry eve. I'm afraid I can't do that", "the user is not in sudoers"),
+        ("sudo: Maximum 3 incorrect authentication attempts", "sudo refused the password of eve"),
+        ("eve is not in the sudoers file.  This incident will be reported.", "the user eve is not in sudoers"),
+        ("sudo: I'm sorry eve. I'm afraid I can't do that", "the user eve is not in sudoers"),
         (
             "Sorry, user eve is not allowed to execute '/bin/sh -c :' as root on node-1.",
-            "sudo does not allow the user to run sh",
+            "sudo does not allow the user eve to run sh",
         ),
         ("sudo: sorry, you must have a tty to run sudo", "sudo requires a terminal"),
         (
@@ -120,7 +120,7 @@ def test_sudos_refusals_are_distinguished(message: str, thing: str) -> None:
 
 def test_a_variable_that_is_not_set_is_named() -> None:
     error = explain_sudo_refusal("eve", b"sudo: a password is required", "SUDO_PASSWORD")
-    assert "expected the password in the environment variable SUDO_PASSWORD (etcd_sudo_password_env)" in str(error)
+    assert "the environment variable SUDO_PASSWORD (etcd_sudo_password_env) is empty or not set" in str(error)
 
 
 def test_anything_else_is_reported_with_sudos_own_message() -> None:
@@ -132,4 +132,4 @@ def test_anything_else_is_reported_with_sudos_own_message() -> None:
 
 def test_a_host_without_sudo_has_its_own_error() -> None:
     error = read_probe("eve", b"missing\n", None, None)
-    assert str(error).startswith("sudo is not on the host: expected root, or sudo for eve")
+    assert str(error).startswith("sudo is not on the host, or not in the PATH of a non-interactive shell: the user eve")

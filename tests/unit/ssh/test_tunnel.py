@@ -33,8 +33,8 @@ def test_what_else_keeps_a_channel_from_opening_proves_nothing_about_the_port(co
     assert isinstance(error, RemoteError)
     found = (said or "Connect failed").lower()
     assert str(error).startswith(
-        "port [2001:db8::1]:2379 could not be checked through SSH: "
-        f"expected a connection from the host itself, found {found}; "
+        "port [2001:db8::1]:2379 could not be checked through SSH, "
+        f"because the host itself cannot connect to it: {found}; "
     )
 
 
