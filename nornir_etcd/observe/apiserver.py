@@ -61,7 +61,7 @@ def readiness_on_host(task: Task, tunnel: Tunnel, server: apiserver.ApiServer) -
     etcd_client_files = (server.files["etcd-certfile"], server.files["etcd-keyfile"])
     credentials = [(KUBELET_CLIENT, KUBELET_CLIENT), server.kubelet_client, etcd_client_files]
     request = Request(f"https://{url_host(server.address)}:{server.port}{READY_PATH}", credentials)
-    (response,) = get_on_host(task, [request], "readiness of the API server")
+    (response,) = get_on_host(task, [request], "check whether the API server is ready")
     if isinstance(response, Unknown):
         return None, f"{answer}, and {response.reason}"
     if response.status in _NOT_ANONYMOUS:

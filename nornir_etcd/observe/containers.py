@@ -98,7 +98,7 @@ def read_container_log(
     if container is None or (manifest is not None and container.created_ns / 1e9 < manifest.mtime):
         return None
     script = member.form.runtime.last_lines(container.id, lines)
-    return run_script(host, config, script, deadline=DEADLINE, check=False, purpose="log of etcd")
+    return run_script(host, config, script, deadline=DEADLINE, check=False, purpose="read etcd's log")
 
 
 def observe_registry(

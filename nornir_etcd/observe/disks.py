@@ -140,7 +140,7 @@ def check_v2store(task: Task, cluster: Cluster) -> Maybe[bool]:
         Whether it is free of custom data; unknown, with the reason, if the check failed.
     """
     script = v2store_script(layout(cluster.member(task.host.name).settings).guard)
-    run = partial(run_script, deadline=V2_DEADLINE, check=False, purpose="check of the v2 store")
+    run = partial(run_script, deadline=V2_DEADLINE, check=False, purpose="check the v2 store")
     done = maybe(lambda: run(task.host, task.nornir.config, script))
     return done if isinstance(done, Unknown) else v2store_verdict(done)
 

@@ -54,7 +54,7 @@ def observe_host(task: Task, cluster: Cluster, *, host_details: bool = False, fu
     token = secrets.token_hex(8)
     survey = Survey(layout(member.settings), runtime, token, member.address, peers, host_details)
     try:
-        done = _survey(task, survey.script(), "look at the host")
+        done = _survey(task, survey.script(), "inspect the host")
     except NornirEtcdError as error:
         logger.warning("%s", harmless(str(error)))
         refusal = error if isinstance(error, (AuthenticationFailed, HostKeyUnknown)) else None

@@ -55,7 +55,9 @@ def read_last_lines(task: Task, cluster: Cluster) -> Maybe[list[str]]:
 
 def _lines(task: Task, script: str) -> Maybe[list[str]]:
     done = maybe(
-        lambda: run_script(task.host, task.nornir.config, script, deadline=DEADLINE, check=False, purpose="log of etcd")
+        lambda: run_script(
+            task.host, task.nornir.config, script, deadline=DEADLINE, check=False, purpose="read etcd's log"
+        )
     )
     if isinstance(done, Unknown):
         return done

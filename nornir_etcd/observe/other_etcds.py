@@ -23,7 +23,7 @@ from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.unknown import Maybe, Unknown
 
-PURPOSE = "look at the other etcds"
+PURPOSE = "inspect the other etcds on the host"
 HEALTH_PATH = "/health?exclude=NOSPACE"
 """A member with a full database still votes."""
 MOST = 15

@@ -23,6 +23,6 @@ def read_start(task: Task, state: ClusterState) -> Maybe[StartReading]:
     values = {"database": member.paths.database, "release": release, "tools": " ".join(tools_of(release))}
     functions = load_scripts("offline/database.sh", "offline/read.sh", **values)
     script = "\n".join([functions, offline_of(member).reading(member, release), "read_member"])
-    purpose = "look at how etcd starts"
+    purpose = "find out how etcd is started"
     done = maybe(lambda: run_script(task.host, task.nornir.config, script, deadline=DEADLINE, purpose=purpose))
     return done if isinstance(done, Unknown) else StartReading.parse(done.stdout.decode(errors="replace"))
