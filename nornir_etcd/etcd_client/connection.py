@@ -118,7 +118,9 @@ def _with_seconds(options: Mapping[str, Any]) -> dict[str, Any]:
 def _check_extras(host: str, options: dict[str, Any]) -> None:
     """Check the extras, and report all problems at once."""
     label = f"{host or 'host'}: connection_options.etcd.extras"
-    problems = [f"{label}.{key} is not known, only {', '.join(EXTRAS)}" for key in options if key not in EXTRAS]
+    problems = [
+        f"{label}.{key} is not an option; the options are {', '.join(EXTRAS)}" for key in options if key not in EXTRAS
+    ]
     problems += [
         f"{label}.{key}: expected a positive number, found {options[key]!r}"
         for key, kinds in (("port", int), ("timeout", (int, float)), ("connect_timeout", (int, float)))
@@ -132,7 +134,7 @@ def _check_extras(host: str, options: dict[str, Any]) -> None:
     elif tls not in WITH_FILES and (files := [name for name in FILE_EXTRAS if options.get(name)]):
         problems.append(f"{label}: expected no files with tls: {tls}, found {', '.join(files)}; remove either")
     if bool(options.get("cert")) != bool(options.get("key")):
-        problems.append(f"{label}: cert and key go together, found only one of them")
+        problems.append(f"{label}: only one of cert and key is set; set both or neither")
     if not host and not options.get("target"):
         problems.append(f"{label}: neither a hostname nor a target to connect to")
     if problems:
@@ -177,9 +179,8 @@ def channel_credentials(host: str, files: Mapping[str, str]) -> grpc.ChannelCred
     cert, public = load_pem_file(host, files["cert"], _read_certificates)
     key, private = load_pem_file(host, files["key"], lambda text: (usable_private_key(text), keys.load_key(text)))
     if private.public_key() != public:
-        expected = f"the key of {files['cert']}"
-        actual = "the key of another certificate"
-        raise PkiError(f"file {files['key']}", host=host, expected=expected, found=actual, remedy=FILES)
+        problem = f"file {files['key']} is not the key of the certificate {files['cert']}"
+        raise PkiError(problem, host=host, remedy=FILES)
     return grpc.ssl_channel_credentials(cacert, key, cert)
 
 
@@ -213,7 +214,7 @@ def load_pem_file(host: str, path: str, load: Callable[[bytes], T]) -> T:
         return load(pem.text(content, path))
     except OSError as error:
         reason = error.strerror or str(error)
-        raise PkiError(f"file {path}", host=host, expected="a readable PEM file", found=reason, remedy=FILES) from error
+        raise PkiError(f"file {path} cannot be read", host=host, found=reason, remedy=FILES) from error
     except PkiError as error:
         error.host = host
         error.thing = f"file {path}"

@@ -34,27 +34,27 @@ _REFUSALS: dict[str, Cause] = {
 }
 """The errors that are about the client or the load, and not about the member's health."""
 
-QUORUM = "check that a majority of members runs, and its load and disks"
+QUORUM = "check that a majority of the members is running, and check their load and disks"
 ADDRESS = "check that address and port are those of etcd's client URL"
 RUNNING = "check that etcd runs and listens there"
-_CREATE_USER = "create a user of etcd with the client certificate's common name and the role root"
-_NAME_USER = "give a client certificate whose common name is a user of etcd"
+_CREATE_USER = "create an etcd user with the client certificate's common name and the role root"
+_NAME_USER = "use a client certificate whose common name is an etcd user"
 
 REMEDIES = {
     LEARNER_NOT_READY: "see the learner's log: it must run, and leader and learner must reach each other's peer port",
     NOT_A_LEARNER: "it votes already; read the member list again",
-    TOO_MANY_LEARNERS: "promote or remove the learner that is there, then add this one",
+    TOO_MANY_LEARNERS: "promote or remove the existing learner, then add this one",
     MEMBER_NOT_FOUND: "read the member list again; an ID that was removed never comes back",
     PEER_URL_EXISTS: "give the new member another peer URL, or see whose this one is (etcdctl member list)",
     NOT_ENOUGH_STARTED: "start the members that have never started, or remove them, before a voter leaves",
     # mayAddMember and mayRemoveMember in server/etcdserver/server.go. A voter that is down can still be removed.
-    UNHEALTHY: "see why the member asked has not been connected to other voters for 5 s: whether they run, and "
-    "whether their peer ports are open to it; remove a voter only if it is lost for good",
+    UNHEALTHY: "this member must have been connected to the other voters for 5 s: check that they run, and "
+    "that their peer ports are open to it; remove a voter only if it is lost for good",
     LEADER_CHANGED: QUORUM,
     NOT_LEADER: QUORUM,
     NO_LEADER: QUORUM,
     STOPPED: "see etcd's log: it is stopping",
-    "etcdserver: given member URLs are invalid": "give a peer URL such as https://192.0.2.1:2380",
+    "etcdserver: given member URLs are invalid": "use a peer URL such as https://192.0.2.1:2380",
     "etcdserver: rpc not supported for learner": "ask a member that votes",
     "etcdserver: permission denied": "give the client certificate's user the role that it needs; for members, root",
     "auth: permission denied": "give the client certificate's user the role root",
@@ -121,12 +121,13 @@ class _Cause(NamedTuple):
 
 
 _CA = "check that cacert is the CA of the served certificate"
-_CLIENT_CERTIFICATE = "give a client certificate that is valid now and issued by a CA that etcd trusts"
-_RENEW = "renew the certificate, or set the clock"
+_CLIENT_CERTIFICATE = "use a client certificate that is valid now and issued by a CA that etcd trusts"
+_RENEW = "run `nornir-etcd certs renew`, or correct the clock"
+_CLIENT_REFUSED = "the client certificate was refused, or none was sent"
 _NAME = "issue the member's certificate again with this address among its SANs"
 _NETWORK = "check address, routes and firewall"
-_NO_HTTP2 = "a TLS server without HTTP/2, so not etcd"
-_NO_GRPC = "a server that does not speak gRPC, so not etcd"
+_NO_HTTP2 = "the server speaks TLS without HTTP/2, so it is not etcd"
+_NO_GRPC = "the server does not speak gRPC, so it is not etcd"
 
 # The first entry whose text occurs in the error applies. The texts are from gRPC's C core (observed with grpcio 1.85
 # and etcd 3.4.23, 3.5.1, 3.5.16 and 3.5.30) and from etcd's api/v3rpc/rpctypes/error.go, because etcd itself also sends
@@ -136,22 +137,20 @@ _CAUSES = (
     # gRPC also sends the deadline to the server. If etcd notices it first, its error has the code UNKNOWN.
     _Cause("context deadline exceeded", EtcdTimeout, "", QUORUM),
     _Cause("etcdserver: ", EtcdRefused, "", ""),
-    _Cause("certificate has expired", EtcdTlsError, "a served certificate, or a CA, that has expired", _RENEW),
-    _Cause("certificate is not yet valid", EtcdTlsError, "a served certificate that is not valid yet", _RENEW),
-    _Cause("CERTIFICATE_VERIFY_FAILED", EtcdTlsError, "a served certificate that cacert did not sign", _CA),
-    _Cause("Hostname Verification Check failed", EtcdTlsError, "a served certificate for other names", _NAME),
+    _Cause("certificate has expired", EtcdTlsError, "its certificate, or a CA, has expired", _RENEW),
+    _Cause("certificate is not yet valid", EtcdTlsError, "its certificate is not valid yet", _RENEW),
+    _Cause("CERTIFICATE_VERIFY_FAILED", EtcdTlsError, "its certificate is not signed by the CA in cacert", _CA),
+    _Cause("Hostname Verification Check failed", EtcdTlsError, "its certificate is for other names", _NAME),
     # TLS 1.2: etcd's alert ends the handshake. TLS 1.3: the alert comes after the handshake, and gRPC cannot read it.
-    _Cause("_ALERT_", EtcdTlsError, "the client certificate refused, or none given", _CLIENT_CERTIFICATE),
-    _Cause("TSI_DATA_CORRUPTED", EtcdTlsError, "the client certificate refused, or none given", _CLIENT_CERTIFICATE),
+    _Cause("_ALERT_", EtcdTlsError, _CLIENT_REFUSED, _CLIENT_CERTIFICATE),
+    _Cause("TSI_DATA_CORRUPTED", EtcdTlsError, _CLIENT_REFUSED, _CLIENT_CERTIFICATE),
     _Cause("missing selected ALPN", EtcdTlsError, _NO_HTTP2, ADDRESS, is_other_server=True),
-    _Cause("WRONG_VERSION_NUMBER", EtcdTlsError, "a server without TLS", ADDRESS),
+    _Cause("WRONG_VERSION_NUMBER", EtcdTlsError, "the server does not use TLS", ADDRESS),
     # The connection attempt timed out between TCP and TLS.
-    _Cause(
-        "Handshake read failed (Endpoint closing)", EtcdTimeout, "TCP connected, TLS handshake not answered", RUNNING
-    ),
-    _Cause("Handshake read failed", EtcdTlsError, "connection closed in the TLS handshake, so no TLS there", ADDRESS),
+    _Cause("Handshake read failed (Endpoint closing)", EtcdTimeout, "connected, but no TLS handshake", RUNNING),
+    _Cause("Handshake read failed", EtcdTlsError, "it closed the TLS handshake, so it serves no TLS", ADDRESS),
     _Cause("handshake failed", EtcdTlsError, "", ADDRESS),
-    _Cause("before receiving SETTINGS frame", EtcdTimeout, "TCP connected, gRPC not answered", RUNNING),
+    _Cause("before receiving SETTINGS frame", EtcdTimeout, "connected, but gRPC is silent", RUNNING),
     _Cause("Connection refused", EtcdUnreachable, "connection refused", RUNNING),
     _Cause("No such file or directory", EtcdUnreachable, "no such unix socket", "check that its tunnel is open"),
     _Cause("address lookup failed", EtcdUnreachable, "the name does not resolve", "check the address"),
@@ -162,7 +161,7 @@ _CAUSES = (
 )
 
 _OTHER_CAUSES = {
-    "DEADLINE_EXCEEDED": _Cause("", EtcdTimeout, "none", QUORUM),
+    "DEADLINE_EXCEEDED": _Cause("", EtcdTimeout, "", QUORUM),
     # In TLS 1.3, a reset may also mean that the client certificate was rejected: it discards the alert before it.
     "UNAVAILABLE": _Cause("", EtcdUnreachable, "", "see etcd's log: it is stopping, or refuses the client certificate"),
 }
@@ -182,9 +181,11 @@ def explain_rpc_error(code: str, details: str, *, endpoint: str, timeout: float)
     reason = cause.reason or _shorten(details)
     if cause.error is EtcdRefused:
         reason = f"{code} {reason}"
-    expected = f"an answer within {timeout:g} s" if cause.error is EtcdTimeout else ""
+    if cause.error is EtcdTimeout:
+        # gRPC's own text for a deadline adds nothing.
+        reason = f"no answer within {timeout:g} s" + (f" ({reason})" if cause.text else "")
     remedy = cause.remedy or REMEDIES.get(details, "")
-    error = cause.error(f"etcd at {endpoint}", expected=expected, found=reason, remedy=remedy)
+    error = cause.error(f"etcd at {endpoint}", found=reason, remedy=remedy)
     error.is_other_server = cause.is_other_server
     return error
 

@@ -70,10 +70,9 @@ class Session(NamedTuple):
             raise _timeout_error(url, self.timeout) from error
         except (OSError, HTTPException, ValueError, OverflowError, MemoryError) as error:
             # The last three: the size is not a number, in some versions of Python, or is larger than the memory.
-            reason = "more than is read of it" if bounded.spent else _one_line(error)
-            expected = f"an HTTP answer of at most {LIMIT} bytes"
-            remedy = errors.ADDRESS
-            raise EtcdRefused(url, expected=expected, found=reason, remedy=remedy) from error
+            too_large = f"the answer is larger than {LIMIT} bytes"
+            reason = too_large if bounded.spent else f"no valid HTTP answer: {_one_line(error)}"
+            raise EtcdRefused(url, found=reason, remedy=errors.ADDRESS) from error
         finally:
             response.close()
 
@@ -119,8 +118,8 @@ def session(  # noqa: PLR0913 - address, files, time and connection are separate
             raise _timeout_error(label, timeout) from error
         except (OSError, ValueError) as error:  # ValueError: an invalid server name
             reason = _one_line(error)
-            remedy = "check the served certificate, and that cacert is the CA of it"
-            raise EtcdTlsError(label, expected="a TLS handshake", found=reason, remedy=remedy) from error
+            remedy = "check the served certificate, and that cacert is its CA"
+            raise EtcdTlsError(label, found=f"the TLS handshake failed: {reason}", remedy=remedy) from error
         with connection:
             yield Session(connection, label, timeout, deadline)
 
@@ -140,7 +139,7 @@ def _connect(label: str, address: str, port: int, timeout: float, dial: tls.Dial
     except ConnectionRefusedError as error:
         reason = "connection refused"
         remedy = errors.RUNNING
-        raise EtcdUnreachable(label, expected="a connection", found=reason, remedy=remedy) from error
+        raise EtcdUnreachable(label, found=reason, remedy=remedy) from error
 
 
 def _tls_context(files: Mapping[str, str]) -> ssl.SSLContext:
@@ -154,8 +153,8 @@ def _tls_context(files: Mapping[str, str]) -> ssl.SSLContext:
         return _context_of(cacert, certificate, key)
     except OSError as error:  # includes ssl.SSLError
         names = ", ".join(filter(None, files.values()))
-        expected = "CAs, a certificate and its key"
-        raise PkiError(f"files {names}", expected=expected, found=_one_line(error), remedy=FILES) from error
+        problem = f"the files {names} cannot be used as CA, certificate and key"
+        raise PkiError(problem, found=_one_line(error), remedy=FILES) from error
 
 
 @lru_cache(maxsize=64)  # a context takes 2 ms, and all members of a cluster need the same
@@ -170,7 +169,7 @@ def _context_of(cacert: bytes, certificate: bytes, key: bytes) -> ssl.SSLContext
 
 
 def _timeout_error(url: str, timeout: float) -> EtcdTimeout:
-    return EtcdTimeout(url, expected=f"an answer within {timeout:g} s", found="none", remedy=errors.QUORUM)
+    return EtcdTimeout(url, found=f"no answer within {timeout:g} s", remedy=errors.QUORUM)
 
 
 def _one_line(error: Exception) -> str:

@@ -233,9 +233,8 @@ def downgrade(
             raise
         raise EtcdRefused(
             f"{error.thing}: downgrade {action}",
-            expected="a member that offers downgrades, as 3.6 and later do",
-            found="one that does not know the call",
-            remedy="restore a snapshot of the release that is expected",
+            found="this member does not support downgrades, which need etcd 3.6 or later",
+            remedy="restore a snapshot of the release that you want to go back to",
         ) from error
     return str(answer.version)
 
@@ -333,10 +332,10 @@ def snapshot(client: MultiEndpointEtcd3Client, *, timeout: float) -> Generator[A
 def _interrupted_snapshot(cause: EtcdError, remaining: int, timeout: float) -> EtcdError:
     """Return the error for a stream that ended early."""
     slow = isinstance(cause, EtcdTimeout)
+    outcome = f"timed out after {timeout:g} s" if slow else "broke off"
     return type(cause)(
         f"snapshot from {cause.thing}",
-        expected=f"all of it within {timeout:g} s" if slow else "all of it",
-        found=f"{remaining} bytes still to come" + ("" if slow else f" when it broke off ({cause.found})"),
+        found=f"{outcome} with {remaining} bytes still to come" + ("" if slow else f" ({cause.found})"),
         remedy="raise etcd_snapshot_timeout" if slow else cause.remedy,
     )
 

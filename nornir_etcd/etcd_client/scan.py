@@ -78,9 +78,8 @@ class Scan:
                 self._find_revisions()
         raise EtcdRefused(
             f"etcd at {self._client.endpoint_in_use.netloc}",
-            expected="no compaction while one page of keys is read",
-            found=f"one in each of {ATTEMPTS} attempts",
-            remedy="compact less often, or count a backup",
+            found=f"a compaction interrupted each of {ATTEMPTS} attempts to read a page of keys",
+            remedy="compact less often, or count the keys in a backup",
         )
 
     def _read(self, page: Page) -> tuple[Page, list[StoredKey], int]:

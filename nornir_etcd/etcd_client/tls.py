@@ -104,7 +104,7 @@ def certificate_on(plain: socket.socket, address: str, port: int, *, timeout: fl
     if not (chain := tls.get_peer_cert_chain()):
         name = f"port {url_host(address)}:{port}"
         remedy = "check that etcd serves TLS there"
-        raise EtcdTlsError(name, expected="a TLS server", found=failure, remedy=remedy)
+        raise EtcdTlsError(name, found=f"the TLS handshake failed: {failure}", remedy=remedy)
     return crypto.dump_certificate(crypto.FILETYPE_PEM, chain[0])
 
 
@@ -163,6 +163,4 @@ def use_certificate(context: ssl.SSLContext, certificate: bytes, key: bytes) -> 
 
 
 def _unreachable(address: str, port: int, reason: str) -> EtcdUnreachable:
-    return EtcdUnreachable(
-        f"port {url_host(address)}:{port}", expected="a connection", found=reason, remedy="check address and firewall"
-    )
+    return EtcdUnreachable(f"port {url_host(address)}:{port}", found=reason, remedy="check address and firewall")

@@ -50,7 +50,7 @@ def repeat_writes(
     own_revisions: dict[bytes, int] = {}
     outcomes = []
     for write in writes:
-        reason = "etcd does not allow to repeat it"
+        reason = "etcd does not allow repeating it"
         if write.operation:
             try:
                 reason = _repeat_write(client, write, since, own_revisions, timeout)

@@ -104,11 +104,11 @@ def test_everything_wrong_in_the_extras_is_reported_at_once() -> None:
     with pytest.raises(InventoryError) as caught:
         netloc("m1", {"cert": "x", "ca_cert": "y", "port": "2379", "timeout": 0})
     assert str(caught.value).splitlines() == [
-        "m1: connection_options.etcd.extras.ca_cert is not known, only " + ", ".join(EXTRAS),
+        "m1: connection_options.etcd.extras.ca_cert is not an option; the options are " + ", ".join(EXTRAS),
         "m1: connection_options.etcd.extras.port: expected a positive number, found '2379'",
         "m1: connection_options.etcd.extras.timeout: expected a positive number, found 0",
         "m1: connection_options.etcd.extras.cacert is missing: the path of the CA certificate of etcd",
-        "m1: connection_options.etcd.extras: cert and key go together, found only one of them",
+        "m1: connection_options.etcd.extras: only one of cert and key is set; set both or neither",
     ]
 
 
@@ -122,7 +122,7 @@ def test_a_missing_file_is_named(extras: dict[str, Any], which: str) -> None:
     with pytest.raises(PkiError) as caught:
         netloc("m1", {**extras, which: "/nonexistent/file.pem"})
     assert str(caught.value) == (
-        "m1: file /nonexistent/file.pem: expected a readable PEM file, found No such file or directory; "
+        "m1: file /nonexistent/file.pem cannot be read: No such file or directory; "
         "run `nornir-etcd certs`, or correct connection_options.etcd.extras"
     )
 
@@ -139,13 +139,13 @@ def test_a_garbage_file_is_named(extras: dict[str, Any], tmp_path: Path, which: 
 
 
 def test_a_directory_is_no_file(extras: dict[str, Any], tmp_path: Path) -> None:
-    with pytest.raises(PkiError, match="found Is a directory"):
+    with pytest.raises(PkiError, match="cannot be read: Is a directory"):
         netloc("m1", {**extras, "cacert": str(tmp_path)})
 
 
 def test_a_key_of_another_certificate_is_reported(extras: dict[str, Any], tmp_path: Path) -> None:
     other = TestCa(tmp_path, "other").leaf("other")
-    with pytest.raises(PkiError, match=r"expected the key of .*client\.pem, found the key of another certificate"):
+    with pytest.raises(PkiError, match=r"other-key\.pem is not the key of the certificate .*client\.pem"):
         netloc("m1", {**extras, "key": str(other.key)})
 
 

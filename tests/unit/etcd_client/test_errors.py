@@ -24,7 +24,7 @@ def test_a_text_that_is_a_prefix_of_another_is_distinguished_from_it() -> None:
 def test_every_refusal_has_its_remedy_in_one_line(text: str) -> None:
     error = refused(text)
     assert isinstance(error, EtcdRefused)
-    assert str(error) == f"etcd at 192.0.2.1:2379: found FAILED_PRECONDITION {text}; {errors.REMEDIES[text]}"
+    assert str(error) == f"etcd at 192.0.2.1:2379: FAILED_PRECONDITION {text}; {errors.REMEDIES[text]}"
 
 
 @pytest.mark.parametrize(

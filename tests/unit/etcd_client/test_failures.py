@@ -18,8 +18,8 @@ UNCONNECTED = "failed to connect to all addresses; last error: "
             UNCONNECTED + "UNAVAILABLE: ipv4:192.0.2.1:2379: Unwrap failed (TSI_DATA_CORRUPTED)",
             EtcdTlsError,
             (
-                "found the client certificate refused, or none given; "
-                "give a client certificate that is valid now and issued by a CA that etcd trusts"
+                "the client certificate was refused, or none was sent; "
+                "use a client certificate that is valid now and issued by a CA that etcd trusts"
             ),
         ),
         (
@@ -28,8 +28,8 @@ UNCONNECTED = "failed to connect to all addresses; last error: "
             "error:10000412:SSL routines:OPENSSL_internal:SSLV3_ALERT_BAD_CERTIFICATE: OK",
             EtcdTlsError,
             (
-                "found the client certificate refused, or none given; "
-                "give a client certificate that is valid now and issued by a CA that etcd trusts"
+                "the client certificate was refused, or none was sent; "
+                "use a client certificate that is valid now and issued by a CA that etcd trusts"
             ),
         ),
         (
@@ -38,7 +38,7 @@ UNCONNECTED = "failed to connect to all addresses; last error: "
             + "UNKNOWN: ipv6:%5B::1%5D:2379: Tls handshake failed (TSI_PROTOCOL_FAILURE): something new: OK",
             EtcdTlsError,
             (
-                "found Tls handshake failed (TSI_PROTOCOL_FAILURE): something new; "
+                "Tls handshake failed (TSI_PROTOCOL_FAILURE): something new; "
                 "check that address and port are those of etcd's client URL"
             ),
         ),
@@ -46,26 +46,26 @@ UNCONNECTED = "failed to connect to all addresses; last error: "
             "UNAVAILABLE",
             UNCONNECTED + "UNKNOWN: ipv4:192.0.2.1:2379: tcp handshaker shutdown",
             EtcdUnreachable,
-            "found no answer to the TCP connection; check address, routes and firewall",
+            "no answer to the TCP connection; check address, routes and firewall",
         ),
         (
             "UNAVAILABLE",
             UNCONNECTED + "UNKNOWN: ipv4:192.0.2.1:2379: Failed to connect to remote host: connect() timed out",
             EtcdUnreachable,
-            "found no answer to the TCP connection; check address, routes and firewall",
+            "no answer to the TCP connection; check address, routes and firewall",
         ),
         (
             "UNAVAILABLE",
             UNCONNECTED + "UNKNOWN: ipv4:192.0.2.1:2379: Failed to connect to remote host: No route to host",
             EtcdUnreachable,
-            "found Failed to connect to remote host: No route to host; check address, routes and firewall",
+            "Failed to connect to remote host: No route to host; check address, routes and firewall",
         ),
         (
             "UNAVAILABLE",
             "Stream removed (recvmsg:Connection reset by peer (104))",
             EtcdUnreachable,
             (
-                "found Stream removed (recvmsg:Connection reset by peer (104)); "
+                "Stream removed (recvmsg:Connection reset by peer (104)); "
                 "see etcd's log: it is stopping, or refuses the client certificate"
             ),
         ),
@@ -74,8 +74,8 @@ UNCONNECTED = "failed to connect to all addresses; last error: "
             "etcdserver: request timed out, possibly due to previous leader failure",
             EtcdTimeout,
             (
-                "expected an answer within 2 s, found etcdserver: request timed out, possibly due to previous leader "
-                "failure; check that a majority of members runs, and its load and disks"
+                "no answer within 2 s (etcdserver: request timed out, possibly due to previous leader "
+                "failure); check that a majority of the members is running, and check their load and disks"
             ),
         ),
         (
@@ -83,32 +83,35 @@ UNCONNECTED = "failed to connect to all addresses; last error: "
             "context deadline exceeded",
             EtcdTimeout,
             (
-                "expected an answer within 2 s, found context deadline exceeded; "
-                "check that a majority of members runs, and its load and disks"
+                "no answer within 2 s (context deadline exceeded); "
+                "check that a majority of the members is running, and check their load and disks"
             ),
         ),
         (
             "DEADLINE_EXCEEDED",
             "Deadline Exceeded",
             EtcdTimeout,
-            "expected an answer within 2 s, found none; check that a majority of members runs, and its load and disks",
+            "no answer within 2 s; check that a majority of the members is running, and check their load and disks",
         ),
         (
             "UNAVAILABLE",
             "etcdserver: no leader",
             EtcdRefused,
-            ("found UNAVAILABLE etcdserver: no leader; check that a majority of members runs, and its load and disks"),
+            (
+                "UNAVAILABLE etcdserver: no leader; "
+                "check that a majority of the members is running, and check their load and disks"
+            ),
         ),
         (
             "FAILED_PRECONDITION",
             "etcdserver: can only promote a learner member which is in sync with leader",
             EtcdRefused,
             (
-                "found FAILED_PRECONDITION etcdserver: can only promote a learner member which is in sync with leader; "
+                "FAILED_PRECONDITION etcdserver: can only promote a learner member which is in sync with leader; "
                 "see the learner's log: it must run, and leader and learner must reach each other's peer port"
             ),
         ),
-        ("UNIMPLEMENTED", "unknown service", EtcdRefused, "found UNIMPLEMENTED unknown service"),
+        ("UNIMPLEMENTED", "unknown service", EtcdRefused, "UNIMPLEMENTED unknown service"),
     ],
 )
 def test_an_error_text_is_translated_to_its_meaning(
