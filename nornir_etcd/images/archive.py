@@ -92,11 +92,10 @@ def archives_in(directory: Path) -> list[Path]:
     try:
         archives = sorted(path for path in directory.iterdir() if path.suffix == SUFFIX and path.is_file())
     except OSError as error:
-        raise ImageError(str(directory), expected="a folder of archives", found=error.strerror or "none") from error
+        raise ImageError(str(directory), found=f"cannot be read as a folder of archives: {error.strerror}") from error
     if not archives:
-        expected = f"archives of images (*{SUFFIX})"
         remedy = f"`docker save -o etcd{SUFFIX} IMAGE` or `ctr images export etcd{SUFFIX} IMAGE` writes one"
-        raise ImageError(str(directory), expected=expected, found="none", remedy=remedy)
+        raise ImageError(str(directory), found=f"it has no image archives (*{SUFFIX})", remedy=remedy)
     return archives
 
 

@@ -119,7 +119,7 @@ def local_file(path: Path, name: str = "the file") -> Blob:
 
 def unreadable_file(path: Path, error: OSError) -> ImageError:
     """Return the error for a file that cannot be read."""
-    return ImageError(str(path), expected="a file that can be read", found=error.strerror or type(error).__name__)
+    return ImageError(str(path), found=f"cannot be read: {error.strerror or type(error).__name__}")
 
 
 def blobs(path: Path) -> dict[str, Blob]:
@@ -172,7 +172,7 @@ def _files_and_links(path: Path) -> tuple[dict[str, Blob], dict[str, str]]:
     with tarfile.open(path, "r:") as tar:
         for count, member in enumerate(tar):
             if count >= MEMBERS:
-                raise ImageError(str(path), expected=f"at most {MEMBERS} files", found="more", remedy="it is no image")
+                raise ImageError(str(path), found=f"it has more than {MEMBERS} files, so it is not an image")
             name = posixpath.normpath(member.name)
             if member.issym():
                 links[name] = posixpath.normpath(posixpath.join(posixpath.dirname(name), member.linkname))

@@ -60,8 +60,8 @@ def needed(clusters: Iterable[Cluster]) -> dict[Reference, list[str]]:
     for cluster in clusters:
         for member in cluster.members:
             if member.settings.etcd_preset != "cfssl" and "etcd_version" not in member.set_variables:
-                remedy = "pass the one to distribute, such as --set etcd_version=v3.5.36"
-                raise ImageError(cluster.name, expected="etcd_version in the inventory", found="none", remedy=remedy)
+                remedy = "pass the version to distribute, such as --set etcd_version=v3.5.36"
+                raise ImageError(cluster.name, found="the inventory does not set etcd_version", remedy=remedy)
             hosts.setdefault(parse_reference(member.settings.etcd_image), []).append(member.name)
     return dict(sorted(hosts.items(), key=lambda pair: str(pair[0])))
 

@@ -204,8 +204,7 @@ def _unpack_layer(layer: Blob, folder: Path) -> dict[str, Path]:
 def _pack(programs: Mapping[str, Path], source: str, platform: str, archive: Path) -> None:
     """Write the archive. The same programs always give the same bytes, so that an interrupted upload can continue."""
     if "etcd" not in programs:
-        expected = "the program etcd, in a release's archive, in a directory or in an image"
-        raise ImageError(source, expected=expected, found="none")
+        raise ImageError(source, found="it does not contain the program etcd")
     with programs["etcd"].open("rb") as program:
         header = program.read(20)
     machine = _MACHINES.get(int.from_bytes(header[18:], "little")) or _MACHINES.get(int.from_bytes(header[18:], "big"))

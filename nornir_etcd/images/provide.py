@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable
 from functools import partial
@@ -19,6 +20,7 @@ from nornir_etcd.images.bundle import Bundle
 from nornir_etcd.images.reference import parse_reference
 from nornir_etcd.runtimes import Runtime, runtime
 from nornir_etcd.runtimes.systemd import PROGRAMS, Systemd
+from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.transfer import upload, use_upload
@@ -38,6 +40,8 @@ LISTED_WITHIN = 10.0
 LISTED_PAUSE = 0.2
 RELEASES = Systemd("etcd.service", runtime("containerd"))
 """Lists the releases on a host."""
+_UNREACHABLE = r"dial tcp|no such host|connection refused|timeout exceeded|cannot connect:|no answer within"
+"""A failed connection, as Go reports it in containerd and Docker, and as `images.registry` does."""
 _MACHINES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "i686": "386"}
 """The GOARCH names that images use, by `uname -m`, if they differ (normalizeArch,
 https://github.com/containerd/platforms)."""
@@ -69,11 +73,11 @@ def load_image(
     reference = chosen.reference
     error = partial(ImageError, str(chosen.reference), host=host.name)
     if reference.digest:
-        expected = "a reference without a digest: a runtime only knows digests of images that it has pulled"
+        cause = "it cannot be loaded from an archive: a runtime only knows the digests of images that it has pulled"
         remedy = "remove the digest from etcd_image, or push the image to a registry"
-        raise error(expected=expected, found=reference.digest, remedy=remedy)
+        raise error(found=cause, remedy=remedy)
     host_runtime = runtime(container_runtime)
-    purpose = f"load of {reference}"
+    purpose = f"load {reference}"
     build = chosen.build_for(host.name, platform_of(host, config))
     is_listed = partial(_is_listed, host, config, host_runtime, reference.tagged, {build.config, build.digest})
     if is_listed():
@@ -84,34 +88,48 @@ def load_image(
     ends = time.monotonic() + LISTED_WITHIN
     while not is_listed():
         if time.monotonic() >= ends:
-            expected = f"an image with the ID {build.config[:19]} in the runtime"
+            cause = f"the runtime does not list the image (ID {build.config[:19]}) after importing it"
             remedy = "check the runtime's images and log on the host"
-            raise error(expected=expected, found="none after the import", remedy=remedy)
+            raise error(found=cause, remedy=remedy)
         time.sleep(LISTED_PAUSE)
     return True
 
 
 def _is_listed(host: Host, config: Config, host_runtime: Runtime, name: str, digests: set[str]) -> bool:
     """Return whether a runtime lists an image under a name, by its ID or, as in newer Dockers, by its manifest."""
-    answer = run_script(host, config, host_runtime.list_images(), deadline=ASK_DEADLINE, purpose="list of images")
+    answer = run_script(host, config, host_runtime.list_images(), deadline=ASK_DEADLINE, purpose="list the images")
     try:
         listed = host_runtime.parse_digests(answer.stdout.decode(errors="replace"))
     except ValueError as error:
-        problem = "the images of the runtime"
+        problem = "the runtime's list of images cannot be read"
         remedy = "check that it answers"
-        raise ImageError(problem, host=host.name, expected="a list", found=str(error), remedy=remedy) from error
+        raise ImageError(problem, host=host.name, found=str(error), remedy=remedy) from error
     return not digests.isdisjoint(listed.get(name, ()))
 
 
 def platform_of(host: Host, config: Config) -> str:
     """Return the platform of a host, such as linux/amd64."""
-    machine = run_script(host, config, "uname -m", deadline=ASK_DEADLINE, purpose="architecture of the host").stdout
+    machine = run_script(host, config, "uname -m", deadline=ASK_DEADLINE, purpose="read the host's architecture").stdout
     return of_machine(machine.decode(errors="replace").strip())
 
 
 def of_machine(machine: str) -> str:
     """Return the platform of a Linux host from its `uname -m`. Unknown machine names are kept."""
     return f"linux/{_MACHINES.get(machine, machine)}"
+
+
+def public_registry_advice(image: str, cause: str) -> str:
+    """Return how to use the public registry if the default one cannot be reached; empty in all other cases.
+
+    Args:
+        image: the image's full reference.
+        cause: the error of the runtime, or of this machine's connection to the registry.
+    """
+    default = Settings.model_fields["registry"].default
+    if parse_reference(image).registry != default or not re.search(_UNREACHABLE, cause, re.IGNORECASE):
+        return ""
+    public = '`registry: registry.k8s.io` and `registry_project: ""`'
+    return f"{default} is only the default, a private registry: to use the public one, set {public}"
 
 
 def provide(
@@ -150,7 +168,9 @@ def load_programs(
 ) -> bool:
     """Upload the programs of an image from archives: like `load_image`, for hosts that run etcd as a service."""
     image = str(chosen.reference)
-    listed = run_script(host, config, RELEASES.list_images(), deadline=ASK_DEADLINE, purpose="list of releases").stdout
+    listed = run_script(
+        host, config, RELEASES.list_images(), deadline=ASK_DEADLINE, purpose="list the installed releases"
+    ).stdout
     if image in RELEASES.parse_images(listed.decode(errors="replace")):
         return False
     build = chosen.build_for(host.name, platform_of(host, config))
@@ -165,7 +185,7 @@ def _install(  # noqa: PLR0913, PLR0917 - host, image and its programs
 ) -> None:
     """Upload an archive with programs (`nornir_etcd.images.programs`), and unpack it into its release's folder."""
     content = local_file(archive)
-    purpose = f"upload of {image}"
+    purpose = f"upload the programs of {image}"
     tag = parse_reference(image).tag
     upload(host, config, content, room=ROOM * content.size, purpose=purpose, tell=tell)
     release = parse_version(tag)
@@ -174,4 +194,6 @@ def _install(  # noqa: PLR0913, PLR0917 - host, image and its programs
     done = use_upload(host, config, content.sha256, script, deadline=UNPACK_DEADLINE, purpose=purpose)
     if actual := done.stdout.decode(errors="replace").strip():
         remedy = "correct etcd_programs, etcd_version or etcd_image"
-        raise ImageError("programs", host=host.name, expected=f"etcd {release}", found=actual, remedy=remedy)
+        raise ImageError(
+            "the uploaded programs", host=host.name, expected=f"etcd {release}", found=actual, remedy=remedy
+        )

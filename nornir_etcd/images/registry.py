@@ -235,22 +235,21 @@ class Registry:
     def _error_of_connection(self, error: Exception) -> ImageError:
         """Return the error for a connection that failed or broke."""
         if isinstance(error, ssl.SSLCertVerificationError):
-            expected = "a certificate that is trusted"
-            actual = error.verify_message
+            cause = f"its certificate is not trusted: {error.verify_message}"
             remedy = "pass its CA with --ca, and use a name of the registry that is in its certificate"
-            return ImageError(self.base, expected=expected, found=actual, remedy=remedy)
+            return ImageError(self.base, found=cause, remedy=remedy)
         if isinstance(error, ssl.SSLError) and not isinstance(error, (ssl.SSLEOFError, ssl.SSLZeroReturnError)):
-            actual = "an answer without TLS" if "WRONG_VERSION" in (error.reason or "") else str(error.reason or error)
+            actual = "it answers without TLS" if "WRONG_VERSION" in (error.reason or "") else str(error.reason or error)
             remedy = "check the port; --plain-http connects without TLS"
-            return ImageError(self.base, expected="a TLS handshake", found=actual, remedy=remedy)
+            return ImageError(self.base, found=f"the TLS handshake failed: {actual}", remedy=remedy)
         if isinstance(error, TimeoutError):
-            return Interrupted(self.base, expected=f"an answer within {TIMEOUT:g} s", found="none")
+            return Interrupted(self.base, found=f"no answer within {TIMEOUT:g} s")
         message = " ".join(str(getattr(error, "strerror", None) or error).split())[:200].lower()
         message = message or type(error).__name__.lower()
         if isinstance(error, (ConnectionError, ssl.SSLError)) or not isinstance(error, OSError):
-            return Interrupted(self.base, expected="an answer of a registry", found=message)
-        remedy = "check its name and address; without DNS the name goes into /etc/hosts"
-        return ImageError(self.base, expected="a connection", found=message, remedy=remedy)
+            return Interrupted(self.base, found=f"no answer from a registry: {message}")
+        remedy = "check its name and address; without DNS, add the name to /etc/hosts"
+        return ImageError(self.base, found=f"cannot connect: {message}", remedy=remedy)
 
     def local(self, target: str, location: str) -> str:
         """Return path and query from a Location header.

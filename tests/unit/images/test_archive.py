@@ -35,7 +35,7 @@ def refused(path: Path) -> str:
     with pytest.raises(ImageError) as caught:
         images_in(path)
     line = str(caught.value)
-    assert line.startswith(f"{path}: expected ")
+    assert line.startswith((f"{path}: expected ", f"{path}: cannot be read: ", f"{path}: it has more than "))
     assert "\n" not in line
     assert len(line) < 600
     return line
@@ -216,7 +216,7 @@ def test_the_archives_of_a_folder_are_its_tars(tmp_path: Path) -> None:
         (tmp_path / name).touch()
     (tmp_path / "folder.tar").mkdir()
     assert [path.name for path in archives_in(tmp_path)] == ["a.tar", "b.tar"]
-    with pytest.raises(ImageError, match=r"expected archives of images \(\*.tar\), found none"):
+    with pytest.raises(ImageError, match=r"it has no image archives \(\*.tar\)"):
         archives_in(tmp_path / "folder.tar")
     with pytest.raises(ImageError, match="No such file"):
         archives_in(tmp_path / "none")

@@ -61,7 +61,7 @@ def test_a_directory_and_an_archive_with_the_same_programs_give_the_same_bytes(t
     [
         ({"etcd": program(183)}, "expected etcd for linux/amd64, the host's platform, found one for arm64"),
         ({"etcd": b"#!/bin/sh\n"}, "found a file that is no program for Linux"),
-        ({"etcdctl": program()}, "expected the program etcd, in a release's archive, in a directory or in an image"),
+        ({"etcdctl": program()}, "it does not contain the program etcd"),
     ],
 )
 def test_what_is_no_etcd_for_the_host_is_refused_in_one_line(
@@ -76,6 +76,6 @@ def test_what_is_no_etcd_for_the_host_is_refused_in_one_line(
 
 def test_a_path_without_an_archive_is_refused(tmp_path: Path) -> None:
     (tmp_path / "page").write_text("<html>")
-    for name, line in (("page", "expected a tar"), ("none", "found No such file or directory")):
+    for name, line in (("page", "expected a tar"), ("none", "cannot be read: No such file or directory")):
         with pytest.raises(ImageError, match=line):
             from_path(tmp_path / name, PLATFORM)

@@ -119,7 +119,7 @@ def test_docker_io_is_reached_at_its_own_host() -> None:
 def test_what_is_no_answer_of_a_registry_is_refused_in_a_line(registry: Registry) -> None:
     with pytest.raises(ImageError, match="expected the API of a registry, found HTML with status 200, 'Sign in'"):
         registry.ask("GET", "/page")
-    with pytest.raises(Interrupted, match=r"expected an answer"):
+    with pytest.raises(Interrupted, match=r"no answer from a registry"):
         registry.ask("GET", "/cut")
     with pytest.raises(ImageError, match="/v2/: expected status 200, found 404: NAME_UNKNOWN no such name"):
         registry.check()
