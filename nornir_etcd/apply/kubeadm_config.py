@@ -85,5 +85,5 @@ def _kubectl(task: Task, cluster: Cluster, verb: str, *options: str, payload: by
     config = f"{cluster.member(task.host.name).settings.kube_base_dir}/admin.conf"
     script = shell_call("kubectl", f"--kubeconfig={config}", "--request-timeout=10s", verb, f"--raw={_URL}", *options)
     script = f"take {len(payload)} 2>/dev/null | {script}" if payload else script
-    purpose = f"access to the ConfigMap {NAME}"
+    purpose = f"access the ConfigMap {NAME}"
     return run_script(task.host, task.nornir.config, script, deadline=DEADLINE, purpose=purpose, payload=payload).stdout

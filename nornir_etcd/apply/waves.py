@@ -199,10 +199,8 @@ def _apiserver_away(context: Context, step: Step) -> Refusal | None:
         return Refusal(
             "apiserver.last",
             step.host,
-            "the API server was not changed",
-            expected="the other API servers to be ready",
-            found=f"the one on {', '.join(away)} not",
-            remedy=f"read its log there, and {_AGAIN}",
+            f"the API server was not changed: no API server is ready on {', '.join(away)}",
+            remedy=f"read the API server's log there, and {_AGAIN}",
         )
     doubt = "" if context.desired.accept_downtime else unproven_api(observation, step.host)
     return (
@@ -257,7 +255,10 @@ def _outdated(restarts: Sequence[Step], state: ClusterState, desired: Desired) -
     diffs = definition_diffs(state, desired.definitions, hosts)
     if edited := [step.host for step in restarts if step.diff and diffs.get(step.host, step.diff) != step.diff]:
         return Refusal(
-            "plan.outdated", edited[0], "not changed: its manifest was edited after it was planned", remedy=_AGAIN
+            "plan.outdated",
+            edited[0],
+            "not changed: the file that starts etcd was edited after planning",
+            remedy=_AGAIN,
         )
     # A member that was changed earlier may have crashed since. The next one could crash too.
     return next(iter(restart_refusals(state, hosts) if hosts & state.healthy else ()), None)

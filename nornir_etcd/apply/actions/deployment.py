@@ -27,7 +27,7 @@ def _pull_image(task: Task, work: Work) -> Result:
     Action.START_MEMBER,
     needs="its data directory is this member's or prepared for its first start, and it serves no clients",
     proof="a new container runs, and the member answers a linearizable read",
-    undo="put the former manifest back; after a first start, remove it: the data stay as they are",
+    undo="put the former manifest or unit back; after a first start, remove it: the data stays as it is",
 )
 def start_member(task: Task, work: Work, first_start: FirstStart | None = None, *, take_out: bool = False) -> Result:
     """Write the manifest if it differs, and wait until the member answers, then in a new container.
@@ -45,9 +45,9 @@ def start_member(task: Task, work: Work, first_start: FirstStart | None = None, 
 
 @carries_out(
     Action.REPLACE_MANIFEST,
-    needs="a fresh observation shows that the voters that stay are a quorum",
+    needs="a new check shows that the other voters are a quorum",
     proof="a new container runs, and the member answers a linearizable read",
-    undo="write the former manifest again (its text is the diff's other side)",
+    undo="write the former manifest or unit again; the diff shows its text",
 )
 def _replace_manifest(task: Task, work: Work) -> Result:
     """Restart the member with another manifest."""
@@ -68,7 +68,7 @@ def _put_manifest_back(task: Task, work: Work) -> Result:
 
 @carries_out(
     Action.MOVE_MEMBER,
-    needs="a fresh observation shows that the voters that stay are a quorum",
+    needs="a new check shows that the other voters are a quorum",
     proof="the former form is stopped, a run of the new one has started, and the member answers a linearizable read",
     undo="`move-back` does it: the file that started the member is kept in the folder above until it answers",
 )
@@ -90,7 +90,7 @@ def _move_back(task: Task, work: Work) -> Result:
 
 @carries_out(
     Action.AWAIT_MEMBER,
-    needs="the manifest is there",
+    needs="the manifest or unit is there",
     proof="the member answers a linearizable read",
     undo="none needed: nothing is changed",
 )
@@ -101,7 +101,7 @@ def _await_member(task: Task, work: Work) -> Result:
 
 @carries_out(
     Action.AWAIT_RESTART,
-    needs="the manifest is there",
+    needs="the manifest or unit is there",
     proof="a new container runs, and the member answers a linearizable read",
     undo="none needed: nothing is changed",
 )

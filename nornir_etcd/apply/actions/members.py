@@ -30,8 +30,8 @@ def _move_leader(task: Task, work: Work) -> Result:
 
 @carries_out(
     Action.ADD_LEARNER,
-    needs="the live list has no learner, and the host's data directory is absent or empty",
-    proof="the live list has it as a learner",
+    needs="the member list has no learner, and the host's data directory is absent or empty",
+    proof="the member list has it as a learner",
     undo="remove the learner; it has no vote",
 )
 def _add_learner(task: Task, work: Work) -> Result:
@@ -41,7 +41,7 @@ def _add_learner(task: Task, work: Work) -> Result:
 
 @carries_out(
     Action.START_LEARNER,
-    needs="the live list has it as a learner, and its data directory is its own or prepared for it",
+    needs="the member list has it as a learner, and its data directory is its own or prepared for it",
     proof="a container runs, and the learner answers and knows the leader",
     undo="remove the learner; it has no vote",
 )
@@ -70,7 +70,7 @@ def _start_learner(task: Task, work: Work) -> Result:
 @carries_out(
     Action.PROMOTE_MEMBER,
     needs="the learner has started and has caught up with the leader",
-    proof="the live list has it as a voter",
+    proof="the member list has it as a voter",
     undo="remove the member",
 )
 def _promote_member(task: Task, work: Work) -> Result:
@@ -81,7 +81,7 @@ def _promote_member(task: Task, work: Work) -> Result:
 @carries_out(
     Action.REMOVE_MEMBER,
     needs="the members that stay are a quorum; leadership is elsewhere",
-    proof="its ID is not in the live list",
+    proof="its ID is not in the member list",
     undo="add a member on an empty data directory; the removed ID never comes back",
 )
 def _remove_member(task: Task, work: Work) -> Result:
@@ -91,8 +91,8 @@ def _remove_member(task: Task, work: Work) -> Result:
 
 @carries_out(
     Action.CLEAR_MEMBER,
-    needs="the live list does not have it",
-    proof="no container of etcd runs; manifest, certificates and data directory are gone from their places",
+    needs="the member list does not have it",
+    proof="no container of etcd runs; its manifest or unit, certificates and data directory are gone",
     undo="the data directory is kept beside it under another name; the rest is written again",
 )
 def _clear_member(task: Task, work: Work) -> Result:
@@ -115,7 +115,7 @@ def _set_data_aside(task: Task, work: Work) -> Result:
 @carries_out(
     Action.UPDATE_PEER_URL,
     needs="the other members are a quorum; leadership is elsewhere",
-    proof="the live list has the new peer URL",
+    proof="the member list has the new peer URL",
     undo="update it to the former peer URL",
 )
 def _update_peer_url(task: Task, work: Work) -> Result:
@@ -125,9 +125,9 @@ def _update_peer_url(task: Task, work: Work) -> Result:
 
 @carries_out(
     Action.READDRESS_MEMBER,
-    needs="the live list has the new peer URL",
+    needs="the member list has the new peer URL",
     proof="a new container runs, and the member answers a linearizable read",
-    undo="write the former manifest again",
+    undo="write the former manifest or unit again",
 )
 def _readdress_member(task: Task, work: Work) -> Result:
     """Write files and manifest for the address in the member list, and wait until the member answers."""
@@ -137,7 +137,7 @@ def _readdress_member(task: Task, work: Work) -> Result:
 
 @carries_out(
     Action.DISARM_ALARM,
-    needs="no member of the live list is known to be corrupt",
+    needs="no member of the member list is known to be corrupt",
     proof="etcd no longer reports the alarm",
     undo="none needed: a member that is corrupt raises its own",
 )

@@ -79,7 +79,7 @@ def _stop_apiserver(task: Task, work: Work) -> Result:
     Action.STOP_MEMBER,
     needs="the API servers on all hosts are stopped",
     proof="no container of etcd runs",
-    undo="move its manifest back, which is kept in the folder above",
+    undo="move its manifest or unit back, which is kept in the folder above",
 )
 def _stop_member(task: Task, work: Work) -> Result:
     """Stop the host's member."""
@@ -180,7 +180,7 @@ def _write_again(task: Task, work: Work) -> Result:
 @carries_out(
     Action.PUT_BACK,
     needs="no member of the cluster runs",
-    proof="data and manifests are those from before the restore",
+    proof="data, manifests and units are those from before the restore",
     undo="run the same command again",
 )
 def _put_back(task: Task, work: Work) -> Result:

@@ -24,9 +24,9 @@ def _rehearse_upgrade(task: Task, work: Work) -> Result:
 
 @carries_out(
     Action.UPGRADE_MEMBER,
-    needs="a fresh observation shows that the voters that stay are a quorum",
+    needs="a new check shows that the other voters are a quorum",
     proof="a container of the expected image runs, and the member answers a linearizable read as that release",
-    undo="write the former manifest again (its text is the diff's other side)",
+    undo="write the former manifest or unit again; the diff shows its text",
 )
 def _upgrade_member(task: Task, work: Work) -> Result:
     """Restart the member with another release."""
@@ -35,9 +35,9 @@ def _upgrade_member(task: Task, work: Work) -> Result:
 
 @carries_out(
     Action.FINISH_UPGRADE,
-    needs="the manifest is the expected one",
+    needs="the manifest or unit is the expected one",
     proof="a container of the expected image runs, and the member answers a linearizable read as that release",
-    undo="write the former manifest again, which is kept beside it",
+    undo="write the former manifest or unit again, which is kept beside it",
 )
 def _finish_upgrade(task: Task, work: Work) -> Result:
     """Wait for the new release of a member whose manifest was already changed."""
@@ -47,7 +47,7 @@ def _finish_upgrade(task: Task, work: Work) -> Result:
 @carries_out(
     Action.ROLL_BACK_MEMBER,
     needs="the cluster still speaks the former release's protocol, and has the member where it was",
-    proof="a container of the former manifest runs, and the member answers a linearizable read",
+    proof="etcd runs with the former manifest or unit, and the member answers a linearizable read",
     undo="run the same command again",
 )
 def _roll_back_member(task: Task, work: Work) -> Result:

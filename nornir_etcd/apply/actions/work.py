@@ -51,7 +51,7 @@ class Work(NamedTuple):
         """The data to restore, for steps that need it."""
         restoration = self.desired.find(Restoration)
         if restoration is None:
-            raise StepFailed("the restore", expected="a backup", found="none")
+            raise StepFailed("there is no backup to restore")
         return restoration
 
 

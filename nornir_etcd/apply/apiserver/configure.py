@@ -149,9 +149,8 @@ def _live_members(pod: ApiServerPod) -> MemberList:
     if live is None:
         answers = (endpoint.blind, endpoint.status, endpoint.read_seconds, endpoint.members)
         reasons = (answer.reason for answer in answers if isinstance(answer, Unknown))
-        expected = "the member list from a member that answers a linearizable read"
-        remedy = "bring the host's member up first (see verify)"
-        raise _not_changed(pod.member, expected, next(reasons, "one that knows no leader"), remedy)
+        cause = f"the member list cannot be read: {next(reasons, 'the member has no leader')}"
+        raise _not_changed(pod.member, cause, "get this host's member running first; see `nornir-etcd verify`")
     return live
 
 
@@ -159,9 +158,8 @@ def _require_voters(cluster: Cluster, member: Member, live: MemberList) -> None:
     """Refuse endpoints that are not voters yet: they may belong to another etcd, and a learner accepts no writes."""
     voters = {url for info in live.members if info.client_urls and not info.is_learner for url in info.peer_urls}
     if missing := [peer.name for peer in cluster.members if peer.peer_url not in voters]:
-        actual = f"none for {', '.join(missing)}"
-        remedy = "change membership first (see members)"
-        raise _not_changed(member, "every member of the inventory as a live voter", actual, remedy)
+        cause = f"the cluster has no voting member for {', '.join(missing)}"
+        raise _not_changed(member, cause, "change the membership first; see `nornir-etcd members plan`")
 
 
 def _require_connections(pod: ApiServerPod, peers: Sequence[Member]) -> None:
@@ -170,17 +168,17 @@ def _require_connections(pod: ApiServerPod, peers: Sequence[Member]) -> None:
     script = "\n".join([load_scripts("apply/apiserver/connect.sh", seconds=pod.member.settings.etcd_timeout), *calls])
     deadline = PUSH_DEADLINE + len(peers) * pod.member.settings.etcd_timeout
     tried = run_script(
-        pod.task.host, pod.task.nornir.config, script, deadline=deadline, purpose="test of the endpoints"
+        pod.task.host, pod.task.nornir.config, script, deadline=deadline, purpose="connect to the members"
     )
     if closed := tried.stdout.decode(errors="replace").split():
-        actual = f"none to {', '.join(closed)}"
+        cause = f"the host cannot connect to {', '.join(closed)}"
         remedy = "open the firewall between the hosts for this port"
-        raise _not_changed(pod.member, "connections from the host to all members", actual, remedy)
+        raise _not_changed(pod.member, cause, remedy)
 
 
-def _not_changed(member: Member, expected: str, actual: str, remedy: str) -> StepFailed:
-    problem = f"the API server's --{FLAG} is not changed"
-    return StepFailed(problem, host=member.name, expected=expected, found=actual, remedy=remedy)
+def _not_changed(member: Member, cause: str, remedy: str) -> StepFailed:
+    problem = f"the API server's --{FLAG} was not changed"
+    return StepFailed(problem, host=member.name, found=cause, remedy=remedy)
 
 
 def _not_editable(pod: ApiServerPod, error: ValueError, flags: str) -> StepFailed:

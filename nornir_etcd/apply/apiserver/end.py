@@ -60,7 +60,7 @@ def restarting(task: Task, cluster: Cluster, observation: ClusterObservation | N
         # the next one would open its port without etcd, and the kubelet's call would hang again.
         with suppress(NornirEtcdError):
             kill = runtime(pod.member.settings.container_runtime).kill(pod.containers[0].id)
-            run_script(task.host, task.nornir.config, kill, deadline=PUSH_DEADLINE, purpose="end of the API server")
+            run_script(task.host, task.nornir.config, kill, deadline=PUSH_DEADLINE, purpose="stop the API server")
     await_ready(pod, parse_apiserver(pod.text), pod.containers, "the restarted member")
 
 
@@ -72,7 +72,7 @@ def _end_apiserver(pod: ApiServerPod) -> bool:
     script = load_scripts("apply/apiserver/end.sh", terminate=terminate, port=f"{port:04X}", seconds=DRAIN_SECONDS)
     try:
         deadline = DRAIN_SECONDS + PUSH_DEADLINE
-        run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="end of the API server")
+        run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="stop the API server")
     except (CommandFailed, CommandMissing) as error:  # the restart only takes longer
         logger.warning("%s", error)
         return False

@@ -62,8 +62,8 @@ def read_pod(task: Task, cluster: Cluster) -> ApiServerPod:
     text = member.host.texts.get(path)
     # Text that is not UTF-8 was not read byte for byte, so writing it back would change it.
     if state is None or text is None or state.sha256 != hashlib.sha256(text.encode()).hexdigest():
-        actual = "none" if state and state.kind == "absent" else "one that could not be read whole"
-        raise StepFailed(path, host=member.name, expected="the manifest of an API server", found=actual)
+        actual = "does not exist" if state and state.kind == "absent" else "could not be read completely"
+        raise StepFailed(f"the API server's manifest {path} {actual}", host=member.name)
     return ApiServerPod(task, cluster, member, state, text, _containers(member))
 
 
@@ -193,20 +193,19 @@ def _containers(member: MemberState) -> tuple[Container, ...]:
 def _not_ready(pod: ApiServerPod, change: str, container: Container | None, answer: str) -> StepFailed:
     """Return an error with the state of the API server and the last line of its log."""
     settings = pod.member.settings
-    actual = "no new container"
+    actual = "no new container appeared"
     if container is not None:
         script = runtime(settings.container_runtime).last_lines(container.id, 1)
-        purpose = "log of kube-apiserver"
+        purpose = "read the API server's log"
         host = pod.task.host
         config = pod.task.nornir.config
         log = run_script(host, config, script, deadline=LOG_DEADLINE, check=False, purpose=purpose)
         line = log.stdout.decode(errors="replace").strip()
-        actual = f"{container.state} after {container.attempt} restarts, {answer}"
+        actual = f"its container is {container.state} after {container.attempt} restarts, {answer}"
         actual += f", last line of its log: {line}" if line else ""
     return StepFailed(
-        f"the API server does not start with {change}",
+        f"the API server does not start with {change} (it has {settings.etcd_health_timeout} s to get ready)",
         host=pod.member.name,
-        expected=f"one that runs and is ready within {settings.etcd_health_timeout} s",
         found=actual,
         remedy=f"read the rest of its log; previous manifests are kept in {pod.member.paths.staging}",
     )

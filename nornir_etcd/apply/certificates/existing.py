@@ -122,8 +122,8 @@ def _renewed_files(certificate: ExistingCertificate, copy: Copy) -> Iterator[Wri
     ):
         file = model.member.host.files.get(model_path) or FileState("absent")
         if file.kind == "link":
-            remedy = "renew it with the tool that has made the link"
-            raise PkiError(model_path, host=member.name, expected="a file", found="a link", remedy=remedy)
+            remedy = "renew it with the tool that created the link"
+            raise PkiError(f"{model_path} is a link, not a file", host=member.name, remedy=remedy)
         # The IDs of users may differ between hosts, except for root's.
         new_owner = "" if file.owner in {"", "0:0"} else member.paths.user
         # The Ansible role's Pods mount each file by itself.

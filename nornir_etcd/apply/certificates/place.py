@@ -86,9 +86,9 @@ def await_served(task: Task, member: Member, expected: Mapping[int, bytes]) -> N
         raise StepFailed(
             "the new certificate is not served",
             host=member.name,
-            expected=f"{' and '.join(serials)} on every port that answers",
+            expected=f"serial number {' and '.join(serials)} on every port that answers",
             found=problem,
-            remedy="check which certificate file the container was started with",
+            remedy="check which certificate file etcd was started with",
         )
 
 
@@ -106,18 +106,25 @@ def _other_certificates(task: Task, member: Member, expected: Mapping[int, Certi
     )
 
 
+def _has_expired(certificate: bytes, now: datetime) -> bool:
+    try:
+        return describe(certificate).not_after <= now
+    except PkiError:
+        return False
+
+
 def _certificate_files(member: MemberState, content: StoreContent) -> list[Item]:
     paths = member.paths
     owner = member.key_owner
     certificate, key, trusted = content.placeable(content.leaves, member.name)
     now = datetime.now(tz=timezone.utc)
     if problems := faults(certificate, key, trusted_pem=trusted, request=leaf_request(member), now=now):
+        command = "`nornir-etcd certs renew`" if _has_expired(certificate, now) else "`nornir-etcd certs`"
         raise PkiError(
-            f"{content.directory}: the certificate",
+            f"{content.directory}: peers and clients would refuse the certificate",
             host=member.name,
-            expected="one that peers and clients accept",
-            found=f"one that {'; '.join(problems)}",
-            remedy="nothing was placed; run `nornir-etcd certs`, which issues another one",
+            found="; ".join(problems),
+            remedy=f"nothing was placed; run {command}, which issues another one",
         )
     files = ((CERTIFICATE, certificate, CERTIFICATE_MODE), (KEY, key, KEY_MODE), (CA, trusted, CERTIFICATE_MODE))
     items: list[Item] = [MakeUser(owner), MakeDirectory(paths.etcd, DIRECTORY_MODE, owner)]

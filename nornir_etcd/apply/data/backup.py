@@ -89,7 +89,9 @@ class SavedBackup(NamedTuple):
         older = ", ".join(sorted({PurePosixPath(path).name.partition(".")[0] for path in self.removed}))
         archive = f"{self.path} ({size(self.size)})"
         restore = f"`nornir-etcd restore --hosts {saved.member} --backup {self.id}`"
-        advice = f"to restore it on all members, and lose all later writes, run {restore}"
+        advice = (
+            f"to restore it, run {restore}; that resets every member, not only {saved.member}, and loses later writes"
+        )
         if not self.has_mutual_tls:
             advice = "`nornir-etcd restore` needs a cluster with mutual TLS; for this one, use etcd's own tools"
         return (
@@ -186,9 +188,11 @@ def _history(store: Store, cluster: Cluster) -> Maybe[History]:
 
 def _break_note(cluster: Cluster, breaks: tuple[Break, ...], *, is_accepted: bool) -> str:
     if is_accepted:
-        return f"{cluster.name}: the new line is accepted: the backups up to {breaks[-1].after} expire like any other"
+        return (
+            f"{cluster.name}: the new line of backups is accepted: those up to {breaks[-1].after} now expire as usual"
+        )
     remedy = break_remedy(breaks, cluster.members[0].name if cluster.declared else "")
-    return f"{cluster.name}: this backup is of a new line: it does not continue {break_text(breaks)}; {remedy}"
+    return f"{cluster.name}: this backup starts a new line: its data does not continue {break_text(breaks)}; {remedy}"
 
 
 def check_store(settings: Settings, cluster: str, database: int) -> None:
@@ -247,7 +251,7 @@ def _private_files(task: Task, cluster: Cluster, hosts: Mapping[str, Host]) -> t
     if settings.etcd_backup_content == "database" or not cluster.declared:
         return [], []
     if not settings.etcd_backup_recipients:
-        reason = "without encryption, it has no CAs, manifests and encryption keys"
+        reason = "CAs, the hosts' files and encryption keys are only saved in encrypted backups"
         return [], [f"{cluster.name}: the backup has only the database: {reason}; set etcd_backup_recipients"]
     files, notes = files_of_hosts(hosts, task.nornir.config, cluster)
     files += files_of_controller(cluster)

@@ -103,8 +103,7 @@ def streamed(
             return
     raise BackupError(
         f"the database of etcd at {client.endpoint_in_use.netloc}",
-        expected="no compaction while its hash is computed",
-        found=f"one in each of {ATTEMPTS} attempts",
+        found=f"a compaction interrupted each of {ATTEMPTS} attempts to compute its hash",
         remedy="compact less often, or run again",
     )
 
@@ -117,8 +116,7 @@ def _chunks(answers: Iterator[Any], size: int, endpoint: str, tell: Callable[[in
         if not answer.blob:
             raise BackupError(
                 f"the database of etcd at {endpoint}",
-                expected=f"{size} bytes",
-                found=f"that the member can read only {arrived}",
+                found=f"the member can read only {arrived} of its {size} bytes",
                 remedy=f"check its disk, and save the backup from another member with {argument('hosts')}",
             )
         arrived += len(answer.blob)

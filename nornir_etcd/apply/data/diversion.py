@@ -19,7 +19,7 @@ from nornir_etcd.ssh.script import load_scripts
 TABLE = "nornir_etcd_diversion"
 DEADLINE = 30.0
 """Seconds for the host to list connections, and to add or remove the rules."""
-PURPOSE = "diversion of etcd's clients"
+PURPOSE = "divert etcd's clients"
 
 
 def client_addresses(member: MemberState) -> list[str]:

@@ -48,7 +48,7 @@ def explained(member: Member, work: str) -> Iterator[None]:
         remedy = error.remedy or "see the member's log"
         if isinstance(error, EtcdTimeout):
             remedy = "etcd may still finish it; when the member is healthy, run the same command again"
-        thing = f"{work}: {error.thing}"
+        thing = f"{work} failed: {error.thing}"
         raise StepFailed(thing, host=member.name, expected=error.expected, found=error.found, remedy=remedy) from error
 
 
@@ -97,9 +97,9 @@ def defragment(task: Task, member: MemberState, compacted: int, *, divert: bool)
             problem = remaining_problem(silence, settings.etcd_health_timeout, PAUSE)
             seconds = time.monotonic() - start
         if problem:
-            expected = "a member that answers again"
+            silent = "the member does not answer after its defragmentation"
             remedy = "see its log; no other member was defragmented after it"
-            raise StepFailed("defragmentation", host=member.name, expected=expected, found=problem, remedy=remedy)
+            raise StepFailed(silent, host=member.name, found=problem, remedy=remedy)
         after = rpc.member_status(client(), timeout=patience).db_size
     return Result(task.host, changed=True, result=Defragmented(member.name, seconds, before, after, not_diverted))
 
@@ -109,7 +109,7 @@ def disarm_nospace(task: Task, member: Member, member_ids: Collection[int]) -> R
     from nornir_etcd.etcd_client import membership_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     client = etcd_client(task.host, task.nornir.config, member)
-    with explained(member, "alarm NOSPACE"):
+    with explained(member, "disarming the alarm NOSPACE"):
         for member_id in member_ids:
             membership_rpc.disarm_alarm(
                 client, member_id=member_id, kind="NOSPACE", timeout=member.settings.etcd_timeout

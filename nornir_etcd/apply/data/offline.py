@@ -23,7 +23,7 @@ from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.unknown import Unknown
 
-PURPOSE = "defragmentation"
+WORK = "defragmentation"
 
 
 def defragment_offline(task: Task, state: ClusterState, compacted: int) -> Result:
@@ -54,7 +54,7 @@ def defragment_offline(task: Task, state: ClusterState, compacted: int) -> Resul
         _run(task, member, shell_call("defragment", offline.stop(member), tool))
     except CommandFailed as error:
         finish_defragmentation(task, state)
-        error.remedy = "the member runs again; remove the cause, and run the same command again"
+        error.remedy = "the member is running again; fix the cause, and run the same command again"
         raise
     _await_answer(task, state, restarted=True)
     seconds = time.monotonic() - start
@@ -77,9 +77,9 @@ def _run(task: Task, member: MemberState, call: str) -> None:
     finish = f"{clean}\n{offline_of(member).start(member)}"
     parts = ("ssh/failing.sh", "ssh/finally.sh", "offline/database.sh", "apply/data/offline.sh")
     seconds = settings.etcd_maintenance_timeout
-    script = f"{load_scripts(*parts, work=PURPOSE, finish=finish, seconds=seconds, **paths)}\n{call}"
+    script = f"{load_scripts(*parts, work=WORK, finish=finish, seconds=seconds, **paths)}\n{call}"
     deadline = settings.etcd_start_timeout + seconds + 3 * PUSH_DEADLINE
-    run_script(task.host, task.nornir.config, script, deadline=deadline, purpose=PURPOSE)
+    run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="defragment the database")
 
 
 def _await_answer(task: Task, state: ClusterState, *, restarted: bool) -> None:
@@ -87,13 +87,13 @@ def _await_answer(task: Task, state: ClusterState, *, restarted: bool) -> None:
     disconnect(task.host)  # gRPC would wait longer and longer before it connects again
     task.run(task=await_member, cluster=state.cluster, observation=state.observation, restarted=restarted)
     remove = shell_call("rm", "-rf", state.member(task.host.name).paths.defragmenting)
-    run_script(task.host, task.nornir.config, remove, deadline=PUSH_DEADLINE, purpose=PURPOSE)
+    run_script(task.host, task.nornir.config, remove, deadline=PUSH_DEADLINE, purpose="defragment the database")
 
 
 def _size(task: Task, member: MemberState) -> int:
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
-    with explained(member, PURPOSE):
+    with explained(member, WORK):
         client = etcd_client(task.host, task.nornir.config, member)
         return rpc.member_status(client, timeout=member.settings.etcd_timeout).db_size
 
@@ -103,6 +103,6 @@ def _await_compaction(task: Task, state: ClusterState, compacted: int) -> None:
     from nornir_etcd.etcd_client import maintenance_rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
 
     member = state.member(task.host.name)
-    with explained(member, PURPOSE):
+    with explained(member, WORK):
         client = etcd_client(task.host, task.nornir.config, member)
         maintenance_rpc.compact(client, revision=compacted, timeout=member.settings.etcd_maintenance_timeout)

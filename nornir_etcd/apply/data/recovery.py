@@ -64,8 +64,8 @@ def rebuild_data(task: Task, cluster: Cluster, observation: ClusterObservation) 
     _copy_data(task, state, copy)
     database = _replay_log(task, member, copy, disk.log.written)
     new = NewData(database, token, initial_cluster([state]), checksum=False)
-    run(restore_script(member, new), deadline=RESTORE_DEADLINE, purpose="restore of a snapshot")
-    run(shell_call("rm", "-rf", copy), deadline=PUSH_DEADLINE, purpose="replay of the log")
+    run(restore_script(member, new), deadline=RESTORE_DEADLINE, purpose="restore the snapshot")
+    run(shell_call("rm", "-rf", copy), deadline=PUSH_DEADLINE, purpose="remove the copy of the data")
     return Result(task.host, changed=True, result=restored_folder(member, token))
 
 
@@ -77,7 +77,7 @@ def _functions(member: Member, copy: str) -> str:
 def _copy_data(task: Task, member: MemberState, copy: str) -> None:
     """Copy the data of the host's member, which must be stopped."""
     script = f"{_functions(member, copy)}\ncopy_data"
-    purpose = "replay of the log"
+    purpose = "copy the data to replay its WAL"
     copied = run_script(task.host, task.nornir.config, script, deadline=COPY_DEADLINE, purpose=purpose, check=False)
     if error := script_error(copied, member.name, purpose):
         if copied.exit_status == NO_SPACE:
@@ -101,10 +101,10 @@ def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
         StepFailed: etcd did not apply the entries in time.
         RemoteError: etcd cannot use the data.
     """
-    run = partial(run_script, task.host, task.nornir.config, purpose="replay of the log")
+    run = partial(run_script, task.host, task.nornir.config, purpose="replay the WAL")
     functions = _functions(member, copy)
     database = f"{copy}/member/snap/db"
-    read = partial(read_part, task.host, task.nornir.config, database, purpose="replay of the log")
+    read = partial(read_part, task.host, task.nornir.config, database, purpose="replay the WAL")
     _, before = last_applied_entry(read)
     if before >= written:
         return database
@@ -117,10 +117,9 @@ def _replay_log(task: Task, member: Member, copy: str, written: int) -> str:
             return database
         before = reached
     raise StepFailed(
-        "the replay of its log",
+        f"replaying its WAL did not finish within {sum(REPLAY_SECONDS)} s",
         host=member.name,
-        expected=f"all entries up to {written} applied within {sum(REPLAY_SECONDS)} s",
-        found=f"those up to {before}",
+        found=f"it reached entry {before} of {written}",
         remedy="run the same command again to continue",
     )
 
@@ -171,5 +170,5 @@ def _known_disk(task: Task, observation: ClusterObservation) -> Disk:
     disk = observation.disks.get(task.host.name)
     if disk is None or isinstance(disk, Unknown):
         reason = disk.reason if disk else "not read"
-        raise StepFailed("the end of its log", host=task.host.name, expected="known", found=reason)
+        raise StepFailed("it is unknown where its WAL ends", host=task.host.name, found=reason)
     return disk

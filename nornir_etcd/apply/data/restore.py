@@ -8,7 +8,7 @@ import time
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.apiserver.pod import await_ready, read_pod
-from nornir_etcd.apply.deployment.await_member import await_stop
+from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
 from nornir_etcd.apply.members.change import RETRY_PAUSE, RPC_TIMEOUT
 from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
@@ -48,7 +48,7 @@ def replace_data(task: Task, cluster: Cluster, token: str) -> Result:
     """Put the restored data in place of the present data, which stays beside it. No member may run."""
     member, paths = _member_and_paths(task, cluster)
     stopped = member.form.runtime.await_stop(0)
-    refuse = shell_call("fail", paths.guard, "an etcd may run on it: nothing was changed")
+    refuse = shell_call("fail", paths.guard, "an etcd may be using it: nothing was changed")
     return _run_functions(task, member, f"(\n{stopped}\n) >/dev/null 2>&1 || {refuse}", shell_call("exchange", token))
 
 
@@ -136,7 +136,7 @@ def compare_data(task: Task, cluster: Cluster, restoration: Restoration) -> Resu
     bump = restoration.bump if has_feature(parse_version(member.settings.etcd_version), BUMP_REVISION) else 0
     if manifest is None:
         if not count_keys(client, revision=0, timeout=COUNT_TIMEOUT):
-            raise _not_as_saved(member, "keys", "at least one", "none")
+            raise StepFailed("the restored database has no keys", host=member.name, remedy="use another backup")
         return Result(task.host)
     hashed = hash_kv(client, revision=0, timeout=COUNT_TIMEOUT)
     last = manifest.last_revision
@@ -176,7 +176,9 @@ def _run_functions(task: Task, member: Member, *lines: str) -> Result:
         "ssh/failing.sh", "ssh/rename.sh", "apply/data/restore.sh", work="restore", stamp=stamp, **values
     )
     script = "\n".join((functions, *lines))
-    completed = run_script(task.host, task.nornir.config, script, deadline=MOVE_DEADLINE, purpose="restore")
+    completed = run_script(
+        task.host, task.nornir.config, script, deadline=MOVE_DEADLINE, purpose="move files for the restore"
+    )
     diff = completed.stdout.decode(errors="replace")
     return Result(task.host, changed=bool(diff), diff=diff)
 
@@ -192,9 +194,8 @@ def _require_stop(task: Task, member: Member, name: str) -> None:
     seconds = member.settings.etcd_start_timeout
     if waited.exit_status:
         raise StepFailed(
-            f"{name} did not stop",
+            f"{name} did not stop within {seconds} s",
             host=member.name,
-            expected=f"no container of it within {seconds} s after its manifest was moved away",
             found=last_lines(waited.stderr) or f"no answer from {member.settings.container_runtime}",
-            remedy="check that the kubelet runs and that no other manifest starts it; then run again",
+            remedy=stop_remedy(member, name),
         )

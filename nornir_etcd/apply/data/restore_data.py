@@ -74,7 +74,7 @@ def restore_cas(cluster: Cluster) -> None:
         paths = [path for path in sorted(source.rglob("*")) if path.is_file()]
         files = {directory / path.relative_to(source): path.read_bytes() for path in paths}
     except OSError as error:
-        raise BackupError(str(source), expected="the CAs of the backup", found=error.strerror or "none") from error
+        raise BackupError(f"the backup's CAs in {source} cannot be read", found=error.strerror or "") from error
     with private_files.writing(*dict.fromkeys((directory, *(path.parent for path in files)))):
         private_files.write_private_files(*files.items())
 
@@ -106,10 +106,10 @@ def restore_snapshot(
         RemoteError: the host has too little free space, or the tool cannot restore the snapshot.
     """
     member = cluster.member(task.host.name)
-    purpose = "restore of a snapshot"
+    purpose = "restore the snapshot"
     path = _fetched_backup(cluster) / DATABASE if restoration.manifest is not None else Path(restoration.file)
     if not path.is_file():
-        raise BackupError(str(path), expected="the fetched snapshot", found="none", remedy="run the same command again")
+        raise BackupError(f"the fetched snapshot {path} is missing", remedy="run the same command again")
     source = local_file(path)
     config = task.nornir.config
     token = restoration.token
@@ -142,9 +142,8 @@ def check_byte_order(host: str, platform: str, name: str, *, is_big_endian: bool
     writer = "a big-endian host (s390x)" if is_big_endian else "a little-endian host (such as amd64)"
     raise BackupError(
         name,
-        expected=f"a database in the byte order of {host} ({platform})",
-        found=f"one of {writer}",
-        remedy="etcd cannot read it there: restore it on such a host, and copy its keys with `etcdctl make-mirror`",
+        found=f"it was written on {writer}, so etcd cannot read it on {host} ({platform})",
+        remedy="restore it on a host with its byte order, and copy its keys with `etcdctl make-mirror`",
     )
 
 

@@ -13,10 +13,10 @@ from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state
 from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.log import unnamed_addresses
 from nornir_etcd.etcd.urls import CLIENT_PORT
-from nornir_etcd.exceptions import CommandFailed, EtcdUnreachable, NornirEtcdError, StepFailed
+from nornir_etcd.exceptions import CommandFailed, EtcdUnreachable, ImageError, NornirEtcdError, StepFailed
 from nornir_etcd.forms import form_of
 from nornir_etcd.forms.static_pod import StaticPod
-from nornir_etcd.images.provide import provide
+from nornir_etcd.images.provide import provide, public_registry_advice
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import STAYS, MemberState
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
@@ -84,10 +84,11 @@ def pull_image(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> 
     try:
         if form.has_programs:
             provide(host, config, image, settings.etcd_programs)
-        pulled = run_script(host, config, runtime.pull(image), deadline=PULL_DEADLINE, purpose=f"pull of {image}")
-    except CommandFailed as error:
+        pulled = run_script(host, config, runtime.pull(image), deadline=PULL_DEADLINE, purpose=f"pull {image}")
+    except (CommandFailed, ImageError) as error:
         if not form.has_programs:
             error.remedy = "check that the registry has the image and that the host can reach it"
+        error.remedy = "; ".join(filter(None, (error.remedy, public_registry_advice(image, error.found))))
         raise
     try:
         images = runtime.parse_digests(pulled.stdout.decode(errors="replace"))
@@ -158,16 +159,17 @@ def _require_own_port(task: Task, member: Member, earlier_containers: Sequence[s
         StepFailed: an earlier container uses the port, or a process outside of any container does.
         RemoteError: the host could not be read or changed.
     """
-    ports = run_script(task.host, task.nornir.config, ask_ports(), deadline=LOG_DEADLINE, check=False, purpose="ports")
+    ports = run_script(
+        task.host, task.nornir.config, ask_ports(), deadline=LOG_DEADLINE, check=False, purpose="list the open ports"
+    )
     for listener in conflicts(parse_listeners(ports.stdout.decode(errors="replace")), member):
         is_earlier = any(container in listener.cgroup for container in earlier_containers)
         if listener.port == CLIENT_PORT and (is_earlier or is_of_a_unit(listener, member)):
             raise StepFailed(
                 "another etcd answers in place of the member",
                 host=member.name,
-                expected=f"port {CLIENT_PORT} held by the new container",
-                found=listening_process(listener),
-                remedy="find out what starts it; the replaced manifest is kept",
+                found=f"port {CLIENT_PORT} is held by {listening_process(listener)}",
+                remedy=f"find out what starts it; the previous version of {member.form.file} is kept",
             )
 
 
@@ -196,9 +198,7 @@ def await_learner(
         if not MemberState.of(member, observe_host(task, cluster).result).has_just_crashed:
             return Result(task.host)
         time.sleep(STAYS)
-    expected = f"a container that runs for {STAYS:g} s"
-    actual = f"restarts in each of {CRASHES} looks"
-    raise _keeps_crashing("learner", member, expected, actual)
+    raise _keeps_crashing("learner", member, f"it had just restarted at each of {CRASHES} checks, {STAYS:g} s apart")
 
 
 def _await_answers(
@@ -218,11 +218,10 @@ def _await_answers(
     next_look = time.monotonic() + CONTAINER_PAUSE
     while error := _no_answer(client, min(3.0, max(0.1, end - time.monotonic())), learner=learner):
         if time.monotonic() >= end:
-            expected = "a learner that knows the leader" if learner else "a linearizable read"
+            silence = "does not answer or has no leader" if learner else "does not answer a linearizable read"
             raise StepFailed(
-                "the member does not answer",
+                f"the member {silence} after {seconds} s",
                 host=member.name,
-                expected=f"{expected} within {seconds} s",
                 found=str((tunnel.trouble() if tunnel else None) or error),
                 remedy="check its log and the state of the other members",
             ) from error
@@ -231,8 +230,8 @@ def _await_answers(
             if container is not None:
                 earlier_attempts = container.attempt if earlier_attempts is None else earlier_attempts
                 if not container.running and container.attempt - earlier_attempts >= CRASHES:
-                    actual = f"{container.state} after {container.attempt} restarts"
-                    raise _keeps_crashing("container", member, "a container that runs", actual)
+                    cause = f"{container.state} after {container.attempt} restarts"
+                    raise _keeps_crashing("container" if member.form.is_watched else "service", member, cause)
             next_look = time.monotonic() + CONTAINER_PAUSE
         time.sleep(HEALTH_PAUSE)
     return earlier
@@ -246,7 +245,7 @@ def _no_answer(client: MultiEndpointEtcd3Client, timeout: float, *, learner: boo
         if not learner:
             rpc.linearizable_read(client, timeout=timeout)
         elif rpc.member_status(client, timeout=timeout).leader == 0:
-            return EtcdUnreachable("the learner", expected="a leader", found="none")
+            return EtcdUnreachable("the learner does not know the leader")
     except NornirEtcdError as error:
         return error
     return None
@@ -270,11 +269,10 @@ def await_container(task: Task, member: Member, earlier: Sequence[str], name: st
     if_none = "exit 1" if not member.form.is_watched and name == ETCD else _REQUIRE_KUBELET
     script = f"(\n{runtime.await_container(earlier, seconds, name)}\n) || {if_none}"
     deadline = seconds + LOG_DEADLINE
-    purpose = f"wait for {name}"
+    purpose = f"start {name}"
     waited = run_script(task.host, task.nornir.config, script, deadline=deadline, check=False, purpose=purpose)
     if waited.exit_status:
-        actual = waited.stderr.decode(errors="replace").strip() or "none"
-        raise not_started(member, f"a new container within {seconds} s", actual, name)
+        raise not_started(member, waited.stderr.decode(errors="replace").strip(), name)
 
 
 def await_stop(task: Task, member: Member, name: str = "etcd") -> Completed:
@@ -286,22 +284,30 @@ def await_stop(task: Task, member: Member, name: str = "etcd") -> Completed:
     seconds = member.settings.etcd_start_timeout
     script = member.form.runtime.await_stop(seconds, name)
     deadline = seconds + LOG_DEADLINE + PUSH_DEADLINE
-    return run_script(task.host, task.nornir.config, script, deadline=deadline, check=False, purpose="wait for a stop")
+    return run_script(task.host, task.nornir.config, script, deadline=deadline, check=False, purpose=f"stop {name}")
 
 
-def not_started(member: Member, expected: str, actual: str, name: str = "etcd") -> StepFailed:
-    """Return the error for a container that the kubelet did not start."""
+def stop_remedy(member: Member, name: str = "etcd") -> str:
+    """Return what to do about a container or service that has not stopped."""
+    if name == ETCD and not member.form.is_watched:
+        return f"find out why with `systemctl status {member.form.unit}`; then run again"
+    return "check that the kubelet runs and that no other manifest starts it; then run again"
+
+
+def not_started(member: Member, cause: str, name: str = "etcd") -> StepFailed:
+    """Return the error for a container or service that was not started."""
     remedy = member.form.start_remedy if name == ETCD else StaticPod.start_remedy
-    if actual.endswith(NO_KUBELET):
+    if cause.endswith(NO_KUBELET):
         remedy = "find out why it stopped (systemctl status kubelet), and start it"
-    problem = f"the container {name} did not start"
-    return StepFailed(problem, host=member.name, expected=expected, found=actual, remedy=remedy)
+    kind = "service" if name == ETCD and not member.form.is_watched else "container"
+    problem = f"the {kind} {name} did not start within {member.settings.etcd_start_timeout} s"
+    return StepFailed(problem, host=member.name, found=cause, remedy=remedy)
 
 
-def _keeps_crashing(subject: str, member: Member, expected: str, actual: str) -> StepFailed:
+def _keeps_crashing(subject: str, member: Member, cause: str) -> StepFailed:
     problem = f"the {subject} keeps crashing"
     remedy = "read the last lines of its log below"
-    return StepFailed(problem, host=member.name, expected=expected, found=actual, remedy=remedy)
+    return StepFailed(problem, host=member.name, found=cause, remedy=remedy)
 
 
 def container_log(task: Task, cluster: Cluster) -> Result:

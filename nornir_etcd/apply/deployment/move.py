@@ -97,8 +97,8 @@ def move_back(task: Task, cluster: Cluster) -> Result:
     paths = member.paths
     failed = in_other_form(member).paths
     if not host.has(paths.moving):
-        expected = f"{paths.moving}, the file that started it"
-        raise StepFailed("there is nothing to move back to", host=member.name, expected=expected, found="none")
+        cause = f"{paths.moving}, the file that started the member before, does not exist"
+        raise StepFailed("there is nothing to move back to", host=member.name, found=cause)
     if not task.is_dry_run():
         items = [*_condition(paths), _move_function("keep", failed.definition, path_aside(failed))]
         _switch_form(task, member, items, [_move_function("put_back", paths.moving, paths.definition)])
@@ -148,4 +148,6 @@ def _finish_move(task: Task, member: MemberState) -> None:
     stop = f"(\n{former.stop()}\n) || exit" if former.stop() else ""
     unit = [] if former.is_watched else [former.file]  # a watched file was removed to stop its etcd
     finish = _move_function("finish", paths.condition, paths.moving, paths.other.moving, *unit).script
-    run_script(task.host, task.nornir.config, f"{stop}\n{finish}", deadline=PUSH_DEADLINE, purpose="end of a move")
+    run_script(
+        task.host, task.nornir.config, f"{stop}\n{finish}", deadline=PUSH_DEADLINE, purpose="finish moving the member"
+    )

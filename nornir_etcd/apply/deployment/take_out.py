@@ -38,15 +38,13 @@ def restart_taken_out(task: Task, member: Member) -> None:
     parts = ("ssh/failing.sh", "ssh/finally.sh", "offline/end_watches.sh", "apply/deployment/take_out.sh")
     script = load_scripts(*parts, work="restart", pause=f"{pause:g}", port=member.client_port, **files, **scripts)
     deadline = seconds + pause + PUSH_DEADLINE
-    run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="restart of etcd")
+    run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="restart etcd")
 
 
 def put_manifest_back(task: Task, cluster: Cluster, observation: ClusterObservation) -> Result:
     """Put back a manifest that is still out, and wait for the member; without a quorum, only for its container."""
     member = cluster.member(task.host.name)
-    run_script(
-        task.host, task.nornir.config, _put_back_script(member), deadline=PUSH_DEADLINE, purpose="restart of etcd"
-    )
+    run_script(task.host, task.nornir.config, _put_back_script(member), deadline=PUSH_DEADLINE, purpose="restart etcd")
     if live_list(observation):
         task.run(task=await_member, cluster=cluster)
     else:

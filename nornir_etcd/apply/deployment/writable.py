@@ -92,5 +92,5 @@ def _questions(member: MemberState, action: Action, text: str) -> Iterator[str]:
 def _ask(task: Task, scripts: Mapping[str, str]) -> Maybe[list[str]]:
     script = f"{load_scripts('ssh/obstacles.sh')}\n{scripts[task.host.name]}"
     run = partial(run_script, task.host, task.nornir.config, script, deadline=PUSH_DEADLINE)
-    done = maybe(lambda: run(purpose="look at etcd's files"))
+    done = maybe(lambda: run(purpose="check that etcd's files can be written"))
     return done if isinstance(done, Unknown) else done.stdout.decode(errors="replace").splitlines()

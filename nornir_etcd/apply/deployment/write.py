@@ -125,7 +125,7 @@ def rewritten_files(member: MemberState, text: str) -> list[RewriteFile]:
 def _restart(task: Task, member: MemberState, text: str) -> None:
     """Restart the member with its new files, unless its host does it by itself."""
     if script := member.form.restart(text):
-        run_script(task.host, task.nornir.config, script, deadline=RESTART_DEADLINE, purpose="start of etcd")
+        run_script(task.host, task.nornir.config, script, deadline=RESTART_DEADLINE, purpose="start etcd")
 
 
 def completed(
@@ -218,9 +218,8 @@ def roll_back_member(
         raise StepFailed(
             "nothing to roll back to",
             host=member.name,
-            expected=f"a previous manifest at {paths.former}",
-            found="none",
-            remedy="write the manifest by hand; the data directory was not touched",
+            found=f"{paths.former} is missing or names no image",
+            remedy=f"write {paths.definition} by hand; the data directory was not touched",
         )
     diff = definitions.restart_diff(member.definition, former, paths.definition)
     if diff and not task.is_dry_run(dry_run):
@@ -231,7 +230,7 @@ def roll_back_member(
         image = definitions.image_of(former)
         seconds = member.settings.etcd_start_timeout
         if actual := remaining_problem(lambda: _other_container(task, cluster, image), seconds, IMAGE_PAUSE):
-            raise not_started(member, f"a new container of {image} within {seconds} s", actual)
+            raise not_started(member, f"it should run {image}, but {actual}")
         task.run(task=await_member, cluster=cluster)
     return Result(task.host, changed=bool(diff), diff=diff)
 
@@ -250,4 +249,4 @@ def _other_container(task: Task, cluster: Cluster, image: str) -> str:
         new = (container for container in host.containers if container.created_ns / 1e9 >= member.written)
         if any(container.image_id == host.images.get(image) for container in new):
             return ""
-    return "none" if newest is None else f"one of {newest.image or newest.image_id}"
+    return "nothing runs" if newest is None else f"its last start was with {newest.image or newest.image_id}"

@@ -72,7 +72,7 @@ def reboot_host(task: Task, *, timeout: float = 600, command: str = REBOOT_COMMA
 
 def _read_boot(task: Task) -> _Boot:
     script = load_scripts("apply/hosts/boot.sh")
-    completed = run_script(task.host, task.nornir.config, script, deadline=_SCRIPT_SECONDS, purpose="identify the boot")
+    completed = run_script(task.host, task.nornir.config, script, deadline=_SCRIPT_SECONDS, purpose="read the boot ID")
     boot_id, _, state = completed.stdout.decode(errors="replace").strip().partition(" ")
     return _Boot(boot_id, state)
 
@@ -91,7 +91,7 @@ def _request_reboot(task: Task, command: str, before: _Boot) -> None:
     """Run the command. The shutdown may end it or its session, so a failure only counts if the host stays up."""
     try:
         completed = run_script(
-            task.host, task.nornir.config, command, deadline=_SCRIPT_SECONDS, purpose="reboot", check=False
+            task.host, task.nornir.config, command, deadline=_SCRIPT_SECONDS, purpose="reboot the host", check=False
         )
     except (ConnectionLost, CommandTimeout):
         return
@@ -103,7 +103,6 @@ def _request_reboot(task: Task, command: str, before: _Boot) -> None:
         raise CommandFailed(
             "the reboot was refused",
             host=task.host.name,
-            expected="exit code 0",
             found=f"exit code {completed.exit_status}: {last_lines(completed.stderr) or 'nothing on stderr'}",
             remedy="check what prevents it on the host, for example with `systemd-inhibit --list`",
         )
@@ -120,24 +119,21 @@ def _late(host: str, before: _Boot, latest: _Boot | RemoteError, timeout: float)
     """Return the error for a host that is not back in time, from the last attempt to log in."""
     if isinstance(latest, RemoteError):
         return StepFailed(
-            "the host did not come back after the reboot",
+            f"the host did not come back within {timeout:g} s after the reboot",
             host=host,
-            expected=f"an SSH login within {timeout:g} s",
             found=": ".join(filter(None, (latest.thing, latest.found))),
             remedy="look at its console",
         )
     if latest.id == before.id:
         return StepFailed(
-            "the host did not go down for the reboot",
+            f"the host did not go down for the reboot within {timeout:g} s",
             host=host,
-            expected=f"another boot within {timeout:g} s",
-            found="that it is still shutting down" if latest.state == "stopping" else "the same boot",
+            found="it is still shutting down" if latest.state == "stopping" else "it has the same boot ID",
             remedy="it may still reboot; check `systemctl list-jobs` on it before you stop another member",
         )
     return StepFailed(
-        "the host has rebooted, but has not finished starting",
+        f"the host has rebooted, but has not finished starting within {timeout:g} s",
         host=host,
-        expected=f"systemd to be running within {timeout:g} s",
-        found=f"the state {latest.state}",
+        found=f"systemd's state is {latest.state}",
         remedy="check `systemctl list-jobs` on it",
     )

@@ -61,7 +61,7 @@ def shell(  # noqa: PLR0913 - all but the first two are keywords
     deadline = timeout + GRACE_SECONDS + _MARGIN_SECONDS
     try:
         completed = run_script(
-            task.host, task.nornir.config, script, deadline=deadline, purpose="the command", as_root=sudo
+            task.host, task.nornir.config, script, deadline=deadline, purpose="run the command", as_root=sudo
         )
     except RemoteError as problem:
         may_have_run = isinstance(problem, ConnectionLost | CommandTimeout | CommandFailed)
@@ -93,9 +93,8 @@ def _error(host: str, exit_code: int | None, accept: Collection[int], timeout: f
     """Return why a command has failed, without its text or its output: both may be secret."""
     if exit_code is None:
         return CommandTimeout(
-            "the command ran past its deadline and was ended",
+            f"the command timed out after {timeout:g} s and was stopped",
             host=host,
-            expected=f"an end within {timeout:g} s",
             remedy="check what it has left undone, and raise its timeout if it needs longer",
         )
     if exit_code in accept:

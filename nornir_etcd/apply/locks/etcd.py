@@ -208,7 +208,7 @@ def _write_key(connect: Open, holder: Holder, lease: int, seconds: int, timeout:
 
 
 def _no_member_error() -> NornirEtcdError:
-    return NornirEtcdError("the lock in etcd", expected="a member that answers", found="none")
+    return NornirEtcdError("the lock in etcd", found="no member answers")
 
 
 def _is_stale(key: LeasedKey) -> bool:

@@ -84,7 +84,7 @@ def read_holder(text: str) -> Holder | str:
     """
     shown = "".join(c if c.isprintable() else " " for c in text).strip()[:_LONGEST]
     if not shown:
-        return "someone who has not written a note yet"
+        return "a run that has not written its name into the lock yet"
     try:
         note = json.loads(text)
         since = datetime.fromisoformat(note["since"]).astimezone(timezone.utc)

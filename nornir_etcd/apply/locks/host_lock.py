@@ -103,7 +103,7 @@ def take_host_lock(host: Host, config: Config, note: str, *, seconds: int, folde
     """
     sent = now()
     script = load_scripts("apply/locks/host_lock.sh", folder=folder, seconds=seconds, note=note)
-    channel, line = start_script(host, config, script, deadline=DEADLINE, purpose="lock of the host")
+    channel, line = start_script(host, config, script, deadline=DEADLINE, purpose="lock the host")
     state, _, details = line.decode(errors="replace").partition(" ")
     if state == "taken":
         return HostLock(channel, Hold(f"{host.name}: the lock of the host", seconds, sent))
@@ -111,11 +111,10 @@ def take_host_lock(host: Host, config: Config, note: str, *, seconds: int, folde
     if state == "held":
         return details
     if state == "missing":
-        raise missing_command(details, host.name, "lock of the host", "no such command")
+        raise missing_command(details, host.name, "lock the host")
     raise CommandFailed(
-        f"lock of the host: {folder} cannot be used",
+        f"failed to lock the host: {folder} must be a folder for root only (mode 0700) on a file system with locks",
         host=host.name,
-        expected="a folder for root only (mode 0700), on a file system with locks",
         found=details,
         remedy=f"check what {folder} is, and remove it",
     )

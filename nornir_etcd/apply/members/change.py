@@ -55,13 +55,12 @@ def add_learner(task: Task, cluster: Cluster, *, peer_url: str, dry_run: bool | 
         raise StepFailed(
             f"the peer URL {peer_url} is taken",
             host=task.host.name,
-            expected="no member, or a learner that has it alone",
-            found=f"{_described(info)}, {role} at {', '.join(info.peer_urls)}",
+            found=f"it belongs to {_described(info)}, {role} at {', '.join(info.peer_urls)}",
             remedy="give the new member another peer URL, or check who uses this one (etcdctl member list)",
         )
 
     write = partial(member_add, peer_url=peer_url)
-    return _Change(f"learner {peer_url}", f"+ learner {peer_url}\n", find, write).make(task, cluster, dry_run)
+    return _Change(f"add the learner {peer_url}", f"+ learner {peer_url}\n", find, write).make(task, cluster, dry_run)
 
 
 def promote_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: bool | None = None) -> Result:
@@ -87,7 +86,7 @@ def promote_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: boo
 
     number = hexadecimal(member_id)
     write = partial(member_promote, member_id=member_id)
-    change = _Change(f"promotion of learner {number}", f"- learner {number}\n+ voter {number}\n", find, write)
+    change = _Change(f"promote learner {number}", f"- learner {number}\n+ voter {number}\n", find, write)
     return change.make(task, cluster, dry_run)
 
 
@@ -114,7 +113,7 @@ def remove_member(task: Task, cluster: Cluster, *, member_id: int, dry_run: bool
 
     number = hexadecimal(member_id)
     write = partial(member_remove, member_id=member_id)
-    return _Change(f"removal of member {number}", f"- member {number}\n", find, write).make(task, cluster, dry_run)
+    return _Change(f"remove member {number}", f"- member {number}\n", find, write).make(task, cluster, dry_run)
 
 
 def update_peer_url(
@@ -149,25 +148,23 @@ def update_peer_url(
         for other in live.members:
             if other.id != member_id and urls & set(other.peer_urls):
                 problem = f"the peer URL {peer_url} is taken"
-                actual = f"used by {_described(other)}"
-                expected = f"free for {_described(info)}"
+                cause = f"it belongs to {_described(other)}, so {_described(info)} cannot have it"
                 remedy = "give one of the two another address"
-                raise StepFailed(problem, host=task.host.name, expected=expected, found=actual, remedy=remedy)
+                raise StepFailed(problem, host=task.host.name, found=cause, remedy=remedy)
         if set(info.peer_urls) == urls:
             return member_id
         if info.is_learner:
             raise StepFailed(
-                f"the peer URL of {_described(info)}",
+                f"the peer URL of {_described(info)} was not changed, because it is a learner",
                 host=task.host.name,
-                expected="a voter: etcd before 3.5.31 and 3.6.12 lists a learner with a changed peer URL as a voter",
-                found="a learner",
+                found="etcd before 3.5.31 and 3.6.12 would then list it as a voter",
                 remedy=f"promote it first, or remove it and add a learner at {peer_url}",
             )
         return None
 
     number = hexadecimal(member_id)
     write = partial(member_update, member_id=member_id, peer_url=peer_url)
-    change = _Change(f"peer URL {peer_url} of member {number}", f"+ member {number} at {peer_url}\n", find, write)
+    change = _Change(f"give member {number} the peer URL {peer_url}", f"+ member {number} at {peer_url}\n", find, write)
     return change.make(task, cluster, dry_run)
 
 
@@ -199,17 +196,16 @@ def disarm_corrupt_alarm(task: Task, cluster: Cluster, *, member_id: int, dry_ru
             return member_id
         if info := _find(live, member_id):
             raise StepFailed(
-                f"the alarm CORRUPT of {_described(info)}",
+                f"the alarm CORRUPT of {_described(info)} was not disarmed",
                 host=task.host.name,
-                expected="a member that has been removed",
-                found="one that is in the member list",
+                found="the member is still in the member list",
                 remedy="run `nornir-etcd members apply`: it repairs a member whose data is corrupt",
             )
         return None
 
     number = hexadecimal(member_id)
     write = partial(disarm_alarm, member_id=member_id, kind="CORRUPT")
-    change = _Change(f"alarm CORRUPT of member {number}", f"- alarm CORRUPT of {number}\n", find, write)
+    change = _Change(f"disarm the alarm CORRUPT of member {number}", f"- alarm CORRUPT of {number}\n", find, write)
     return change.make(task, cluster, dry_run)
 
 
@@ -217,14 +213,14 @@ class _Change(NamedTuple):
     """A membership change, and how to check whether it is already made.
 
     Attributes:
-        subject: what it changes, for messages.
+        purpose: what it does, as the end of "could not ...".
         diff: the change as a diff.
         find: checks whether the member list already shows the change: returns a member's ID, or None if the change is
             still to be made.
         write: makes the change, and may return a member's ID.
     """
 
-    subject: str
+    purpose: str
     diff: str
     find: Callable[[MemberList], int | None]
     write: Callable[..., int | None]
@@ -278,15 +274,12 @@ class _Change(NamedTuple):
                     ):
                         raise
             if time.monotonic() + RETRY_PAUSE >= end:
-                problem = self.subject
+                problem = f"could not {self.purpose} within {seconds} s"
                 remedy = failure.remedy
                 if is_doubtful:
-                    problem += ": it is unknown whether the change was made"
+                    problem = f"tried to {self.purpose} for {seconds} s, and it is unknown whether the change was made"
                     remedy += "; then run the same command again"
-                expected = f"made within {seconds} s"
-                raise StepFailed(
-                    problem, host=member.name, expected=expected, found=failure.found, remedy=remedy
-                ) from failure
+                raise StepFailed(problem, host=member.name, found=failure.found, remedy=remedy) from failure
             time.sleep(RETRY_PAUSE)
 
 
@@ -307,10 +300,9 @@ def _entry(task: Task, live: MemberList, member_id: int) -> MemberInfo:
     """
     if (info := _find(live, member_id)) is None:
         raise StepFailed(
-            f"member {hexadecimal(member_id)}",
+            f"member {hexadecimal(member_id)} is not in the member list",
             host=task.host.name,
-            expected="an entry in the member list",
-            found=f"those of {', '.join(_described(info) for info in live.members)}",
+            found=f"it has {', '.join(_described(info) for info in live.members)}",
             remedy="run the same command again; a removed member only comes back with another ID",
         )
     return info

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.deployment.await_member import await_stop
+from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state, write_to_host
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster, Member
@@ -137,10 +137,9 @@ def _removable_files(member: MemberState) -> tuple[str, ...]:
     manifest = apiserver if isinstance(apiserver, Unknown) else apiserver.manifest
     if manifest is None or isinstance(manifest, Unknown):
         raise StepFailed(
-            "etcd's certificate files were not removed, nor anything else",
+            "nothing was removed, because it is unknown which of etcd's certificate files the host's API server uses",
             host=member.name,
-            expected="a manifest that shows which of them the host's API server uses",
-            found=manifest.reason if manifest else f"a running one without a manifest at {paths.apiserver_manifest}",
+            found=manifest.reason if manifest else f"it runs, but has no manifest at {paths.apiserver_manifest}",
             remedy="set etcd_apiserver_manifest, or keep the certificates",
         )
     used = [path for path in manifest.files.values() if path in paths.links or path.startswith(f"{paths.etcd}/")]
@@ -148,7 +147,7 @@ def _removable_files(member: MemberState) -> tuple[str, ...]:
 
 
 def _run_removal(task: Task, script: str, deadline: float) -> str:
-    purpose = "removal of etcd from the host"
+    purpose = "remove etcd from the host"
     completed = run_script(task.host, task.nornir.config, script, deadline=deadline, purpose=purpose)
     return completed.stdout.decode(errors="replace")
 
@@ -163,18 +162,17 @@ def _require_stop(task: Task, member: Member) -> None:
     seconds = member.settings.etcd_start_timeout
     if waited.exit_status == _NOT_IN_TIME:
         raise StepFailed(
-            "etcd did not stop, so its data was not touched",
+            f"etcd did not stop within {seconds} s, so its data was not touched",
             host=member.name,
-            expected=f"no container of it within {seconds} s after its manifest was removed",
             found=last_lines(waited.stderr),
-            remedy="check that the kubelet runs and that no other manifest starts an etcd; then run again",
+            remedy=stop_remedy(member),
         )
-    if error := script_error(waited, member.name, "wait for a stop"):
+    if error := script_error(waited, member.name, "stop etcd"):
+        runtime = member.settings.container_runtime if member.form.is_watched else "systemd"
         raise StepFailed(
             "it is unknown whether etcd runs, so its data was not touched",
             host=member.name,
-            expected=f"an answer from {member.settings.container_runtime}",
-            found=last_lines(waited.stderr) or error.found,
+            found=f"{runtime} does not answer: {last_lines(waited.stderr) or error.found}",
             remedy="start the runtime and run again",
         )
 

@@ -64,5 +64,5 @@ clear_data() {
 # runs.
 refuse_running() {
     ! is_there "$1" || fail "$1" 'is there again: nothing was removed'
-    (eval "$3") >/dev/null 2>&1 || fail "$2" 'an etcd may run on it again: nothing was removed'
+    (eval "$3") >/dev/null 2>&1 || fail "$2" 'an etcd may be using it again: nothing was removed'
 }

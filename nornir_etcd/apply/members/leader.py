@@ -77,14 +77,14 @@ def make_leader(task: Task, state: ClusterState, hosts: Mapping[str, Host]) -> R
         if status.leader == status.member_id:
             return ""
         if (leader := state.by_id.get(status.leader)) is None:
-            return "no leader in the inventory"
+            return "no member of the inventory is the leader"
         client = etcd_client(hosts[leader.name], config, leader)
         rpc.transfer_leadership(client, to=status.member_id, timeout=MOVE_TIMEOUT)
-        return f"{leader.name} as the leader"
+        return f"{leader.name} is the leader"
 
     if found := remaining_problem(other_leader, 2 * MOVE_TIMEOUT, rpc.ELECTION_PAUSE):
         remedy = "see its log, and `nornir-etcd verify`"
-        raise StepFailed("leadership", host=member.name, expected="that it leads", found=found, remedy=remedy)
+        raise StepFailed("the member did not become the leader", host=member.name, found=found, remedy=remedy)
     return Result(task.host, changed=True)
 
 

@@ -92,9 +92,8 @@ def _require_version(task: Task, cluster: Cluster) -> None:
     seconds = member.settings.etcd_health_timeout
     if problem := remaining_problem(lambda: _difference(task, cluster), seconds, HEALTH_PAUSE):
         raise StepFailed(
-            "the member is not what was expected",
+            f"the member is not ready with {member.settings.etcd_image} after {seconds} s",
             host=member.name,
-            expected=f"{member.settings.etcd_image}, ready, within {seconds} s",
             found=problem,
             remedy="check its log, and which image the container runs",
         )
@@ -107,23 +106,23 @@ def _difference(task: Task, cluster: Cluster) -> str:
     container = member.host.container
     images = member.host.images
     if container is None or not container.running:
-        return "no running container"
+        return "etcd is not running"
     if not isinstance(images, Unknown) and expected in images and images[expected] != container.image_id:
-        return f"a container of {container.image or container.image_id}"
+        return f"it runs {container.image or container.image_id}"
     endpoint = observe_endpoint(task, cluster, deep=True).result
     status = known_status(endpoint)
     version = parse_version(member.settings.etcd_version)
     if status is None or not is_healthy(endpoint):
-        return "no healthy answer"
+        return "it is not healthy"
     if version_or_none(status.version) != version:
-        return f"etcd {status.version}"
+        return f"it reports etcd {status.version}"
     path = ready_path(version)
     if isinstance(endpoint.probes, Unknown):
         return f"no answer at {path}: {endpoint.probes.reason}"
     answer = endpoint.probes.answers.get(path)
     # With the v2 API on, 3.5 serves only /health there (see the check member.probes).
     accepted = (None, 200, 404) if member.has_switch("enable-v2") else (None, 200)
-    return "" if answer in accepted else f"{answer} at {path}"
+    return "" if answer in accepted else f"{path} answers with status {answer}"
 
 
 def enable_downgrade(task: Task, cluster: Cluster, *, dry_run: bool | None = None) -> Result:

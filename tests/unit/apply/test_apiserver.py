@@ -34,5 +34,5 @@ def test_live_voters_are_what_an_api_server_may_ask() -> None:
     ids=["to be added", "a learner", "never started", "elsewhere"],
 )
 def test_nobody_is_pointed_at_what_is_no_voter_yet(last: tuple[MemberInfo, ...]) -> None:
-    with pytest.raises(StepFailed, match=r"as a live voter, found none for master-3; change membership first"):
+    with pytest.raises(StepFailed, match=r"has no voting member for master-3; change the membership first"):
         _require_voters(CLUSTER, CLUSTER.members[0], MemberList(1, 1, (*ENTRIES[:2], *last)))

@@ -252,7 +252,7 @@ def test_nothing_is_touched_if_an_etcd_may_run(node: Node, ended: str) -> None:
     if "kill" in ended:
         assert node.run(node.script(stopped=ended)).returncode
     else:
-        node.clear(stopped=ended, says="ROOT/var/etcd: an etcd may run on it again: nothing was removed")
+        node.clear(stopped=ended, says="ROOT/var/etcd: an etcd may be using it again: nothing was removed")
     assert node.everything() == before
 
 

@@ -50,7 +50,7 @@ def test_the_error_of_the_innermost_subtask_is_reported(depth: int) -> None:
     nr = Nornir(Inventory(Hosts({"node-1": Host("node-1")}), Groups(), Defaults()), runner=SerialRunner())
     error = CommandFailed("push failed", host="node-1", found="no space")
     results = nr.run(task=nested, depth=depth, error=error)
-    assert error_line("node-1", results["node-1"]) == "node-1: push failed: found no space"
+    assert error_line("node-1", results["node-1"]) == "node-1: push failed: no space"
 
 
 def test_an_error_that_is_not_ours_is_one_line_with_its_host_and_kind() -> None:

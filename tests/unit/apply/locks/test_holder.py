@@ -75,7 +75,7 @@ def test_a_note_that_is_none_is_shown_cut_and_printable(note: str) -> None:
 
 @pytest.mark.parametrize("note", ["", " \n", "\0"])
 def test_a_missing_note_is_reported_as_missing(note: str) -> None:
-    assert read_holder(note) == "someone who has not written a note yet"
+    assert read_holder(note) == "a run that has not written its name into the lock yet"
 
 
 @given(st.text())
