@@ -148,7 +148,7 @@ def _stored_chunks(store: Store, manifest: BackupManifest, tell: Callable[[int],
     """Yield an archive, and compare it with the manifest at the end."""
     archive = manifest.archive
     if archive is None:
-        raise BackupError(store.place, expected="a stored manifest", found="one without an archive")
+        raise BackupError(store.place, found="the backup's manifest names no archive")
     path = f"{manifest.cluster}/{archive.name}"
     checksum = Checksum()
     with store.reading(path) as file:
@@ -175,9 +175,9 @@ def _tar(manifest: BackupManifest, sources: Iterable[SourceFile], files: list[Fi
             actual = "more" if checksum.size > source.size else f"{checksum.size} bytes"
             raise BackupError(source.name, expected=f"{source.size} bytes", found=actual, remedy="run again")
         if source.name == DATABASE and not checksum.is_snapshot:
-            expected = "a snapshot that matches its SHA-256"
+            problem = "the snapshot does not match its SHA-256"
             remedy = "run again"
-            raise BackupError(source.name, expected=expected, found="another", remedy=remedy)
+            raise BackupError(source.name, found=problem, remedy=remedy)
         files.append(File(name=source.name, size=source.size, sha256=checksum.sha256, mode=source.mode))
         yield padding(source.size)
     copy = manifest.model_copy(update={"files": tuple(files)}).to_bytes()

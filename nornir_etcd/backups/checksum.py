@@ -67,9 +67,8 @@ class Checksum:
         """
         if self.is_snapshot:
             return
-        expected = "a database and its SHA-256 in the last 32 bytes"
-        actual = f"another SHA-256 ({self.hexdigest})"
+        cause = f"the SHA-256 of its data ({self.hexdigest}) is not the one in its last 32 bytes"
         if not self._has_size_of_snapshot:
-            actual = f"{self.size} bytes, which cannot be one"
+            cause = f"no snapshot has a size of {self.size} bytes"
         remedy = "it is incomplete or damaged: save another backup"
-        raise BackupError(f"snapshot {path}", expected=expected, found=actual, remedy=remedy)
+        raise BackupError(f"snapshot {path}", found=cause, remedy=remedy)

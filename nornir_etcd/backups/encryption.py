@@ -61,7 +61,7 @@ def decrypt(chunks: Iterable[bytes], target: Output, identities: Sequence[Any]) 
         except (pyrage.DecryptError, OSError) as error:
             remedy = "the backup is damaged: use another one"
             if "No matching keys" in str(error):  # without a manifest, `identities_in` cannot compare the keys
-                remedy = f"set {IDENTITY} to the key of a recipient; if it is one, {remedy}"
+                remedy = f"set {IDENTITY} to the private key of a recipient; if it already is, {remedy}"
             elif "truncated" in str(error) or "failed to fill" in str(error):
                 remedy = "it is truncated: copy it again, or use another one"
             elif "ecryption error" in str(error):  # age cannot tell these apart within a chunk
@@ -81,7 +81,7 @@ def identities_in(path: Path | None, recipients: Sequence[str]) -> list[Any]:
     """
     expected = f"the private key of {' or '.join(recipients) or 'one of its recipients'}"
     if path is None:
-        raise BackupError("the backup is encrypted", expected=expected, found="none", remedy=f"set {IDENTITY}")
+        raise BackupError("the backup is encrypted", remedy=f"set {IDENTITY} to a file with {expected}")
     unusable = partial(BackupError, f"{IDENTITY} {path}", expected=expected)
     with file_errors(path):
         content = private_files.read_private_file(path, secret=True)
@@ -164,7 +164,7 @@ class _Streams:
                 self._unread = memoryview(next(self._chunks))
         except StopIteration:
             return b""
-        except BaseException as error:
+        except BaseException as error:  # the library hides any error, also an interrupt: see `errors_raised`
             self._error = error
             raise
         data = bytes(self._unread[:size])
@@ -175,7 +175,7 @@ class _Streams:
         """Write to the target."""
         try:
             return self._target.write(data)
-        except BaseException as error:
+        except BaseException as error:  # the library hides any error, also an interrupt: see `errors_raised`
             self._error = error
             raise
 

@@ -34,16 +34,15 @@ def read_small(file: Input, path: str) -> bytes:
     while chunk := file.read(SMALL + 1 - len(content)):
         content += chunk
     if len(content) > SMALL:
-        expected = f"at most {SMALL // 2**20} MiB"
-        raise BackupDamaged(path, expected=expected, found="more", remedy="it is no file of a backup")
+        raise BackupDamaged(path, found=f"it is larger than {SMALL // 2**20} MiB, so it is not a file of a backup")
     return bytes(content)
 
 
 def missing_file(path: str) -> BackupDamaged:
     """Return the error for a file that does not exist."""
-    return BackupDamaged(path, expected="a file", found="none", remedy="list the backups that exist")
+    return BackupDamaged(path, found="no such file", remedy="list the backups that exist")
 
 
 def existing_file(path: str) -> BackupError:
     """Return the error for a file that exists already."""
-    return BackupError(path, expected="no such file yet", found="one", remedy="run again")
+    return BackupError(path, found="the file already exists", remedy="run again")

@@ -62,8 +62,7 @@ class FolderStore:
         with file_errors(self._root):
             existing = next(path for path in (self._root / folder, self._root, *self._root.parents) if path.exists())
             if not existing.is_dir() or not os.access(existing, os.W_OK | os.X_OK, effective_ids=True):
-                actual = f"{existing}, which cannot"
-                raise BackupError(self.place, expected="a folder that can be written", found=actual)
+                raise BackupError(self.place, found=f"{existing} is not a folder that this user can write to")
             system = os.statvfs(existing)
             return system.f_bavail * system.f_frsize
 

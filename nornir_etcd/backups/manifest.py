@@ -205,12 +205,10 @@ class BackupManifest(_Part):
             manifest = cls.model_validate(json.loads(content))
         except (ValueError, RecursionError) as error:
             is_later = b'"format": 1' not in content and b'"format"' in content
-            expected = "the manifest of a backup"
             remedy = "update this program" if is_later else _DAMAGED
-            raise BackupDamaged(path, expected=expected, found="another text", remedy=remedy) from error
+            raise BackupDamaged(path, found="it cannot be read as the manifest of a backup", remedy=remedy) from error
         if _with_sha256(content.partition(b',\n "~sha256": ')[0]) != content:
-            expected = "a manifest that matches its SHA-256"
-            raise BackupDamaged(path, expected=expected, found="another", remedy=_DAMAGED)
+            raise BackupDamaged(path, found="the manifest does not match its SHA-256", remedy=_DAMAGED)
         return manifest
 
 

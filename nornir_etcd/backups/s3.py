@@ -18,7 +18,7 @@ try:
     from botocore.config import Config
 except ImportError as _error:
     raise BackupError(
-        "etcd_backup_store", expected="boto3 for an S3 store", found="none", remedy="pip install 'nornir-etcd[s3]'"
+        "etcd_backup_store", found="an S3 store needs the package boto3", remedy="install it with `pip install boto3`"
     ) from _error
 
 PART = 8 * 1024 * 1024
@@ -165,7 +165,7 @@ class S3Store:
             actual = f"{code}: {details.get('Message', '')}".rstrip(": ")
             raise BackupError(place, found=actual, remedy=_REMEDIES.get(code, "")) from error
         except exceptions.NoCredentialsError as error:
-            raise BackupError(place, expected="credentials", found="none", remedy=_CREDENTIALS) from error
+            raise BackupError(place, found="no credentials are set", remedy=_CREDENTIALS) from error
         except (exceptions.HTTPClientError, exceptions.IncompleteReadError, exceptions.ConnectionError) as error:
             remedy = "check etcd_backup_endpoint and the network, then run again"
             raise BackupError(place, found=str(error), remedy=remedy) from error

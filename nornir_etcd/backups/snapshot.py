@@ -71,8 +71,8 @@ class Snapshot(NamedTuple):
                 checksum.update(chunk)
                 tell(checksum.size)
         if self.has_checksum and not checksum.is_snapshot:
-            found = "one that does not match its SHA-256"
-            raise BackupDamaged(self.name, expected=_EXPECTED, found=found, remedy="it is damaged: use another one")
+            found = "the snapshot does not match its SHA-256"
+            raise BackupDamaged(self.name, found=found, remedy="it is damaged: use another one")
         return checksum.sha256
 
 
@@ -86,7 +86,7 @@ def file_status(path: Path) -> os.stat_result:
         try:
             return path.stat()
         except FileNotFoundError:
-            raise BackupError(str(path.absolute()), expected=_EXPECTED, found=f"no such file{nearest(path)}") from None
+            raise BackupError(str(path.absolute()), found=f"no such file{nearest(path)}") from None
 
 
 @contextmanager

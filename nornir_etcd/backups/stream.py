@@ -63,15 +63,15 @@ def unpacking_errors(name: str, packing: str) -> Iterator[None]:
         raise
     except Exception as error:  # each decompressor has its own errors
         if isinstance(error, (MemoryError, ImportError)) or "not enough memory" in str(error):  # the latter is zstd's
-            found = f"a Python without {error.name}" if isinstance(error, ImportError) else "too little memory"
+            cause = f"this Python has no {error.name}" if isinstance(error, ImportError) else "not enough memory"
             remedy = "unpack it yourself, and pass the snapshot"
-            raise BackupError(name, expected=f"to unpack {packing}", found=found, remedy=remedy) from error
+            raise BackupError(name, found=f"cannot unpack {packing}: {cause}", remedy=remedy) from error
         if isinstance(error, OSError) and error.strerror:  # gzip and bz2 raise it for bad data, without a number
-            raise BackupError(name, expected="a file that can be read", found=error.strerror) from error
+            raise BackupError(name, found=f"cannot be read: {error.strerror}") from error
         if isinstance(error, EOFError) or "unexpected end of data" in str(error):  # the latter is tarfile's
             raise truncated(name, packing) from error
-        found = f"a damaged one ({str(error)[:80]!r})"
-        raise BackupDamaged(name, expected=f"a {packing} file", found=found, remedy="use another one") from error
+        found = f"the {packing} file is damaged ({str(error)[:80]!r})"
+        raise BackupDamaged(name, found=found, remedy="use another one") from error
 
 
 @contextmanager
@@ -113,12 +113,12 @@ def no_room(reason: str) -> BackupError:
     """Return the error for a temporary file that cannot be written."""
     folder = tempfile.tempdir or "TMPDIR"  # gettempdir() raises if no folder can be written
     remedy = "free space there, or set TMPDIR to a folder on another disk"
-    return BackupError(str(folder), expected="room for temporary files", found=reason, remedy=remedy)
+    return BackupError(str(folder), found=f"no room for temporary files: {reason}", remedy=remedy)
 
 
 def over_limit(name: str, limit: str) -> BackupError:
     """Return the error for a file that exceeds a limit."""
-    return BackupError(name, expected=f"at most {limit}", found="more", remedy="pass the snapshot itself, unpacked")
+    return BackupError(name, found=f"it exceeds the limit of {limit}", remedy="pass the snapshot itself, unpacked")
 
 
 def truncated(name: str, packing: str) -> BackupDamaged:

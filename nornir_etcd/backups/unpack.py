@@ -32,7 +32,7 @@ def header(name: str, mode: int, size: int, time: datetime) -> bytes:
     """
     path = PurePosixPath(name)
     if not name.isprintable() or name != str(path) or path.is_absolute() or not path.parts or ".." in path.parts:
-        raise BackupError(f"file name {name!r}", expected="a path below the folder", found="another")
+        raise BackupError(f"file name {name!r} is not a path below the folder")
     entry = tarfile.TarInfo(name)
     entry.mode = mode
     entry.size = size
@@ -127,7 +127,7 @@ class Unpacking:
             if checksum.sha256 != file.sha256:
                 raise damaged(f"{file.name} in {self._name}", f"SHA-256 {file.sha256}", checksum.sha256)
             if file.name == DATABASE and not checksum.is_snapshot:
-                raise damaged(f"{file.name} in {self._name}", "a snapshot that matches its own SHA-256", "another")
+                raise damaged(f"{file.name} in {self._name}", "", "the snapshot does not match its own SHA-256")
             yield len(padding(file.size)), len
         self._is_complete = True
         yield 0, len

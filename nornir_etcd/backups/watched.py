@@ -66,9 +66,8 @@ class WatchedFolder(FolderStore):
         Raises:
             BackupError: it failed, or did not end in time.
         """
-        expected = f"an answer within {LIMIT:g} s"
         remedy = "check this disk or network drive, then run again"
-        late = BackupError(self.place, expected=expected, found="none", remedy=remedy)
+        late = BackupError(self.place, found=f"no answer within {LIMIT:g} s", remedy=remedy)
         with self._lock:
             if time.monotonic() - _failed.get(self._root, -LIMIT) < LIMIT:
                 raise late
@@ -79,7 +78,7 @@ class WatchedFolder(FolderStore):
                 if not self._connection.poll(LIMIT):
                     raise TimeoutError  # noqa: TRY301 - like a closed connection
                 result, error, cause = self._connection.recv()
-            except BaseException as failure:
+            except BaseException as failure:  # after any error, also an interrupt, the call may still be running
                 if self._process:  # it must not continue later, nor answer the next call
                     self._process.kill()
                     self._process = None

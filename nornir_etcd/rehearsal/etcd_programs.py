@@ -50,14 +50,13 @@ def programs_for(nr: Nornir, release: str) -> Programs:
         try:
             if files := _files_on(host, nr.config, version):
                 return _copy(host, nr.config, files, version)
-            reasons.append(f"{host.name} runs none")
+            reasons.append(f"{host.name} does not run it")
         except NornirEtcdError as error:  # noqa: PERF203 - another host may have them
             reasons.append(str(error))
     minor = _minor(version)
     raise BackupError(
-        f"etcd {minor} on this machine",
-        expected=f"etcd and {_restore_tools(version)[0]} of this release in PATH, or a host that runs it",
-        found="; ".join(reasons) or "no hosts",
+        f"etcd and {_restore_tools(version)[0]} {minor} are not in PATH, and cannot be copied from a host",
+        found="; ".join(reasons) or "there are no hosts",
         remedy=f"install etcd {minor} on this machine",
     )
 
@@ -135,7 +134,7 @@ def _programs_in(folder: Path) -> Programs:
 def _files_on(host: Host, config: Config, version: Version) -> dict[str, RemoteFile]:
     """Return the files of a release on a host, by name; none if it does not run there."""
     script = load_scripts("rehearsal/etcd_programs.sh", line=_minor(version))
-    purpose = "search for etcd's programs"
+    purpose = "find etcd's programs"
     output = run_script(host, config, script, deadline=_FIND_DEADLINE, purpose=purpose).stdout
     rows = re.findall(_FILE, output.decode(errors="replace"))
     files = {name: RemoteFile(path, int(size), sha256) for sha256, size, name, path in rows}
@@ -159,7 +158,7 @@ def _copy(host: Host, config: Config, files: Mapping[str, RemoteFile], version: 
             staging.mkdir(mode=0o700)
             for name, remote_file in files.items():
                 with open(staging / name, "xb", opener=lambda path, flags: os.open(path, flags, 0o700)) as file:
-                    file.writelines(download(host, config, remote_file, purpose="copy of etcd's programs"))
+                    file.writelines(download(host, config, remote_file, purpose="copy etcd's programs"))
             (staging / LIST).write_bytes(listing)
             if not _is_of_release(_programs_in(staging).etcd, "--version", version):
                 remedy = f"install etcd {_minor(version)} on this machine"

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 RESERVE = 1024**3
 """Bytes that stay free on the host."""
-_PURPOSE = "rehearsal of a backup"
+_PURPOSE = "test-restore the backup"
 _LIST_DEADLINE = 30.0
 
 
@@ -98,7 +98,7 @@ def _provide_image(
 ) -> None:
     if not manifest.image:
         remedy = "unset etcd_rehearsal_host to restore it on the controller"
-        raise BackupError("", expected="a backup that names the image of its member", found="none", remedy=remedy)
+        raise BackupError("it does not name the image of its member", remedy=remedy)
     listed = run_script(host, config, runtime.list_images(), deadline=_LIST_DEADLINE, purpose=_PURPOSE).stdout
     if manifest.image in runtime.parse_digests(listed.decode(errors="replace")):
         return

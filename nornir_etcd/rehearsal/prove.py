@@ -79,7 +79,8 @@ def rehearse(
 
 def proof_line(manifest: BackupManifest, proof: Proof) -> str:
     """Return the result of a successful rehearsal in one line."""
-    return f"proven: revision {manifest.revision}, {plural(manifest.keys, 'key')}, same hash, {proof.seconds:.1f} s"
+    data = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
+    return f"proven: a test restore took {proof.seconds:.1f} s and has {data}, with the same hash as when it was saved"
 
 
 def prove(  # noqa: PLR0913 - backup, programs and progress
@@ -173,7 +174,7 @@ def _prove_writes(client: MultiEndpointEtcd3Client, timeout: float) -> None:
     try:
         rpc.call_etcd(client, "KV/Txn", timeout, success=[{"request_put": {"key": b"rehearsal"}}])
     except EtcdRefused as error:
-        raise BackupError("", expected="a restored etcd that accepts writes", found=error.found, remedy=FULL) from error
+        raise BackupError("the restored etcd refuses writes", found=error.found, remedy=FULL) from error
 
 
 def _facts(keys: int, hash_kv: int, compacted: int) -> str:

@@ -77,7 +77,7 @@ def restore_in_workplace(place: Workplace, programs: Programs, snapshot: str, *,
     """
     command = [*programs.restore, "snapshot", "restore", snapshot, *MEMBER_FLAGS, "--data-dir=data"]
     if place.run(command, "restore.log", timeout=timeout):
-        raise _logged_error("a snapshot that can be restored", place, "restore.log")
+        raise _logged_error("its snapshot cannot be restored", place, "restore.log")
 
 
 @contextmanager
@@ -102,7 +102,7 @@ def started_etcd(
     process = place.start([*programs.etcd, *flags, *client_tls_flags(place.folder)], "etcd.log")
 
     def exit_error() -> BackupError | None:
-        return None if process.poll() is None else _logged_error("an etcd that starts with it", place, "etcd.log")
+        return None if process.poll() is None else _logged_error("etcd does not start with it", place, "etcd.log")
 
     try:
         with connected(files, f"unix:{place.folder}/{_CLIENTS}", timeout=timeout, exit_error=exit_error) as client:
@@ -141,7 +141,7 @@ def connected(
                 if exited := exit_error():
                     raise exited from error
                 if time.monotonic() > end:
-                    raise BackupError("", expected="an etcd that answers in time", found=str(error)) from error
+                    raise BackupError("the restored etcd did not answer in time", found=str(error)) from error
             time.sleep(_PAUSE)
         yield plugin.connection
 
@@ -163,10 +163,10 @@ def client_tls_flags(folder: Path | str) -> list[str]:
     return [*(f"--{flag}={folder}/{name}.pem" for flag, name in files.items()), "--client-cert-auth"]
 
 
-def _logged_error(expected: str, place: Workplace, log: str) -> BackupError:
+def _logged_error(problem: str, place: Workplace, log: str) -> BackupError:
     """Return why a program exited: its error, the message of a panic, or its last line."""
     lines = [line for line in place.lines(log) if line.strip()]
     errors = fatal_messages(lines) or [line.removeprefix("Error: ") for line in lines if line.startswith("Error: ")]
     reason = (errors or lines or ["no output"])[-1]
     kind = BackupDamaged if errors and not re.search(NO_DAMAGE, reason) else BackupError
-    return kind("", expected=expected, found=quoted_message(reason))
+    return kind(problem, found=quoted_message(reason))

@@ -48,7 +48,7 @@ BAD_COPY = 5
 NO_SPACE = 6
 PROMPT = "the log is copied"
 """With this line, upgrade.sh asks for the snapshot."""
-UNCLEAR = "the release that it runs could not be tried as well, so the cause may be the new release or the data"
+UNCLEAR = "its current release could not be tried for comparison, so the cause may be the new release or the data"
 _OF_THE_RUNTIME = r"^(?:ctr: |docker: |Error: no etcd |Failed to start transient )|^\w+: .*: (?:command )?not found$"
 """Lines that show that etcd was never started."""
 
@@ -79,7 +79,6 @@ def rehearse_upgrade(task: Task, cluster: Cluster, observation: ClusterObservati
     raise StepFailed(
         f"etcd {member.settings.etcd_version} does not start on a copy of this member's data",
         host=member.name,
-        expected="that it applies all committed entries",
         found=_cause(tried),
         remedy=f"the member was not changed; {_failure_remedy(task, member, tried)}",
     )
@@ -98,10 +97,10 @@ def _failure_remedy(task: Task, member: MemberState, tried: Completed) -> str:
         return "look this up in etcd's issues, and choose another release"
     if not _has_etcd_failed(tried):
         return UNCLEAR
-    cause = "the release that it runs does not start on a copy either, so the cause is its data or its host"
+    cause = "its current release does not start on a copy either, so the cause is its data or its host"
     if tried.exit_status == STUCK:
         return f"{cause}: on a slow host, raise etcd_start_timeout"
-    return f"{cause}: try again, and if this stays, save a backup and do not restart the member until you know why"
+    return f"{cause}: try again, and if it fails again, save a backup and do not restart the member until you know why"
 
 
 def _try_on_copy(task: Task, member: MemberState, image: str, definition: str) -> Completed:
@@ -115,7 +114,13 @@ def _try_on_copy(task: Task, member: MemberState, image: str, definition: str) -
     with closing(rpc.snapshot(client, timeout=deadline)) as chunks:  # it begins with its first read
         reply = Reply(f"{PROMPT}\n".encode(), partial(_snapshot_reply, chunks))
         tried = run_script(
-            task.host, task.nornir.config, script, deadline=deadline, reply=reply, check=False, purpose="rehearsal"
+            task.host,
+            task.nornir.config,
+            script,
+            deadline=deadline,
+            reply=reply,
+            check=False,
+            purpose="rehearse the upgrade",
         )
         if tried.exit_status in {EXITED, STUCK}:
             _require_open(chunks)

@@ -111,9 +111,8 @@ class Workplace:
         try:
             return process.wait(timeout)
         except subprocess.TimeoutExpired as error:
-            expected = f"an end within {timeout:g} s"
             remedy = "raise etcd_snapshot_timeout, or find out why this machine's disk is slow"
-            raise BackupError(command[0], expected=expected, found="none", remedy=remedy) from error
+            raise BackupError(f"{command[0]} did not finish within {timeout:g} s", remedy=remedy) from error
         finally:
             self.end(process)
 

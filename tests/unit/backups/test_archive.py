@@ -67,7 +67,7 @@ def test_a_manifest_that_appears_after_an_error_keeps_its_archive(tmp_path: Path
                 raise BackupError(path, found="no answer")
 
     store = Forgetful(tmp_path / "backups")
-    with pytest.raises(BackupError, match="found no answer"):
+    with pytest.raises(BackupError, match=": no answer"):
         stored(store)
     (found,) = backups(store, "east")
     assert verify_archive(store, backup_manifest_of(store, found), None, lambda _: None)
@@ -213,7 +213,7 @@ def test_a_key_that_does_not_fit_is_named_before_the_archive_is_read(store: Fold
     (tmp_path / "text").chmod(0o600)
     (tmp_path / "key").chmod(0o640)
     refusals = {
-        None: "found none; set etcd_backup_identity",
+        None: "is encrypted; set etcd_backup_identity",
         tmp_path / "missing": "found no file",
         tmp_path / "other": f"found that of {other}",
         tmp_path / "text": "found no usable key",
@@ -222,7 +222,7 @@ def test_a_key_that_does_not_fit_is_named_before_the_archive_is_read(store: Fold
         with pytest.raises(BackupError) as caught:
             fetch(store, saved, identity, tmp_path / "out", silent)
         assert found in str(caught.value)
-        assert f"expected the private key of {public}" in str(caught.value)
+        assert f"the private key of {public}" in str(caught.value)
     with pytest.raises(BackupError, match="chmod 600"):
         fetch(store, saved, tmp_path / "key", tmp_path / "out", silent)
 
@@ -269,16 +269,17 @@ def test_an_error_of_the_last_write_is_raised_too(store: FolderStore, tmp_path: 
     ("size", "content"), [(9, b"12345678"), (7, b"12345678"), (200, database()), (len(database()), database()[::-1])]
 )
 def test_an_incomplete_database_is_not_stored(store: FolderStore, size: int, content: bytes) -> None:
-    with pytest.raises(BackupError, match=f"{DATABASE}: expected"):
+    cause = "the snapshot does not match its SHA-256" if size == len(content) else f"expected {size} bytes"
+    with pytest.raises(BackupError, match=f"{DATABASE}: {cause}"):
         save_archive(store, manifest(), [SourceFile(DATABASE, 0o600, size, [content])], [])
     assert not store.names("east")
 
 
 @pytest.mark.parametrize("name", ["../x", "/etc/x", "a/../../x", "", ".", "a//b", "a\nb"])
 def test_no_name_leads_out_of_the_folder(store: FolderStore, tmp_path: Path, name: str) -> None:
-    with pytest.raises(BackupError, match="expected a path below the folder"):
+    with pytest.raises(BackupError, match="is not a path below the folder"):
         save_archive(store, manifest(), [SourceFile(name, 0o600, 1, [b"x"])], [])
     saved = stored(store)
     changed = saved.model_copy(update={"files": (File(name=name, size=1, sha256=""), *saved.files)})
-    with pytest.raises(BackupError, match="expected a path below the folder"):
+    with pytest.raises(BackupError, match="is not a path below the folder"):
         fetch(store, changed, None, tmp_path / "out", silent)

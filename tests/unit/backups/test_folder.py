@@ -27,7 +27,7 @@ def store(request: pytest.FixtureRequest, tmp_path: Path) -> FolderStore:
 
 def test_an_empty_store_has_no_backups(store: FolderStore) -> None:
     assert (store.names("east"), store.folders()) == ((), ())
-    with pytest.raises(BackupDamaged, match="found none"):
+    with pytest.raises(BackupDamaged, match="no such file"):
         store.read("east/x")
 
 
@@ -46,7 +46,7 @@ def test_a_file_appears_when_it_is_complete(store: FolderStore, tmp_path: Path) 
 
 def test_a_file_is_never_replaced(store: FolderStore) -> None:
     store.put("east/x", b"first")
-    with pytest.raises(BackupError, match="expected no such file yet"), store.writing("east/x"):
+    with pytest.raises(BackupError, match="the file already exists"), store.writing("east/x"):
         pytest.fail("it was opened")
     with store.writing("east/y") as file:
         file.write(b"first")
@@ -106,12 +106,12 @@ def test_without_locks_only_old_files_are_abandoned(tmp_path: Path, monkeypatch:
 
 def test_a_large_file_is_not_read_at_once(store: FolderStore) -> None:
     store.put("east/x", bytes(SMALL + 1))
-    with pytest.raises(BackupDamaged, match="expected at most 16 MiB, found more"):
+    with pytest.raises(BackupDamaged, match="it is larger than 16 MiB"):
         store.read("east/x")
 
 
 def test_errors_name_the_file(store: FolderStore, tmp_path: Path) -> None:
     (tmp_path / "a").write_text("no folder", encoding="utf-8")
     for work in (lambda: store.put("east/x", b""), lambda: store.names("east"), store.folders):
-        with pytest.raises(BackupError, match=f"^{tmp_path}/a/backups.*: found Not a directory$"):
+        with pytest.raises(BackupError, match=f"^{tmp_path}/a/backups.*: Not a directory$"):
             work()

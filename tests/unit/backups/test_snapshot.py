@@ -243,14 +243,14 @@ def nested(layers: int) -> bytes:
 
 EXCESSES: dict[str, Callable[[], bytes]] = {
     "zeros at its beginning": lambda: zeros(100_000),
-    "at most 128 GiB": lambda: zstd(claiming(2**26)) + zeros(100_000),
-    "at most 16 GiB of other files": lambda: zstd(header(2**36)) + zeros(100_000),
+    "limit of 128 GiB": lambda: zstd(claiming(2**26)) + zeros(100_000),
+    "limit of 16 GiB of other files": lambda: zstd(header(2**36)) + zeros(100_000),
     "in the headers of a tar": lambda: zstd(header(2**32, tarfile.GNUTYPE_LONGNAME)) + zeros(100_000),
     "32 MiB in the headers": lambda: zstd(header(MIB, tarfile.GNUTYPE_LONGNAME) + b"a" * MIB + header(0)) * 1000,
-    "found too little memory": lambda: with_window_of_2_gib(SNAPSHOT),
+    "not enough memory": lambda: with_window_of_2_gib(SNAPSHOT),
     "after the end of a tar": lambda: zstd(WHOLE["tar"]) + zeros(100_000),
-    "at most 10,000 files": lambda: zstd(header(0, tarfile.DIRTYPE) * 10_000) * 1000,
-    "at most 6 layers": lambda: nested(7),
+    "limit of 10,000 files": lambda: zstd(header(0, tarfile.DIRTYPE) * 10_000) * 1000,
+    "limit of 6 layers": lambda: nested(7),
     "room for temporary files": lambda: zstd(claiming(2**13)) + zeros(64),
 }
 CAPPED = """
@@ -289,7 +289,7 @@ def test_a_file_of_zstd_long_is_read_if_there_is_memory_for_its_window() -> None
 )
 def test_unpacking_ends_before_the_disk_is_full(content: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=4 * MIB))
-    with pytest.raises(BackupError, match=r"expected room for temporary files, found 4 MiB free.*set TMPDIR"):
+    with pytest.raises(BackupError, match=r"no room for temporary files: 4 MiB free.*set TMPDIR"):
         sha256_of(content)
 
 
@@ -299,7 +299,7 @@ def test_a_snapshot_of_a_big_endian_host_is_counted_and_restored_only_on_such_a_
     assert (counted.revision, counted.lease_count) == (4, 1)
     for platform, is_big_endian in (("linux/s390x", True), ("linux/amd64", False), ("linux/ppc64le", False)):
         check_byte_order("node-1", platform, "FILE", is_big_endian=is_big_endian)
-        with pytest.raises(BackupError, match=f"byte order of node-1 .{platform}., found one of a .*-endian host"):
+        with pytest.raises(BackupError, match=f"written on a .*-endian host .* on node-1 .{platform}."):
             check_byte_order("node-1", platform, "FILE", is_big_endian=not is_big_endian)
 
 
@@ -312,7 +312,7 @@ def test_backup_check_verifies_a_file_without_a_workspace(tmp_path: Path) -> Non
         ([archive], 2, "the backup is encrypted"),
         ([archive.replace(".tar.zst.age", ".json")], 2, "found the manifest of a backup"),
         (["half"], 1, "a truncated archive"),
-        (["./halt"], 2, "found no such file; nearest is half"),
+        (["./halt"], 2, "halt: no such file; nearest is half"),
     ):
         done = run(PROGRAM, "backup", "check", *words, cwd=tmp_path)
         assert (done.code, (done.out + done.err).count("\n")) == (code, 1), done

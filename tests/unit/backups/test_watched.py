@@ -33,7 +33,7 @@ def test_a_folder_that_does_not_answer_is_an_error_and_not_tried_again_at_once(
     store: WatchedFolder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     began = time.monotonic()
-    line = f"^{tmp_path}: expected an answer within 2 s, found none; check this disk or network drive, then run again$"
+    line = f"^{tmp_path}: no answer within 2 s; check this disk or network drive, then run again$"
     with pytest.raises(BackupError, match=line):
         store.read("east/pipe")
     waited = time.monotonic() - began
@@ -73,5 +73,5 @@ def test_the_other_process_ends_with_the_store_and_removes_an_unfinished_file(
     store._connection.close()  # as at the end of this process, however it ends
     store._process.wait(20)
     assert sorted(path.name for path in (tmp_path / "east").iterdir()) == ["pipe"]
-    with pytest.raises(BackupError, match="expected an answer"):
+    with pytest.raises(BackupError, match="no answer within"):
         writing.__exit__(None, None, None)
