@@ -58,8 +58,8 @@ class StoreContent(NamedTuple):
         pair = pairs.get(host, Pair())
         if pair.certificate and pair.key and self.trusted:
             return pair.certificate, pair.key, self.trusted
-        expected = "CA, certificate and key for the host"
-        raise PkiError(f"{self.directory}", host=host, expected=expected, found="not all of them", remedy=RUN_CERTS)
+        cause = "the CA, or the host's certificate or key, is missing"
+        raise PkiError(f"{self.directory}", host=host, found=cause, remedy=RUN_CERTS)
 
     def authority(self, *, now: datetime, passphrase: bytes | None = None) -> Authority:
         """Return the CA for issuing certificates. It is not needed to use existing certificates.
@@ -74,8 +74,7 @@ class StoreContent(NamedTuple):
         if self.ca.certificate is None or self.ca.key is None:
             raise PkiError(
                 f"{self.directory}: nothing can be issued",
-                expected="the CA's certificate and its key",
-                found="only the certificate" if self.ca.certificate else "no CA",
+                found="the CA's key is missing" if self.ca.certificate else "there is no CA",
                 remedy=f"put the CA's files there as {CA_CERTIFICATES[0]} and {CA_KEYS[0]} (mode 0600)",
             )
         try:

@@ -30,13 +30,13 @@ def ca_passphrase(settings: Settings) -> bytes | None:
     if (variable := settings.etcd_ca_passphrase_env) is not None:
         source = f"environment variable {variable} (etcd_ca_passphrase_env)"
         if (value := os.environ.get(variable)) is None:
-            remedy = "set it before you start this program, or pass --ask-ca-passphrase"
-            raise PkiError(source, expected="the passphrase of the CA's key", found="no such variable", remedy=remedy)
+            remedy = "set it to the passphrase of the CA's key, or pass --ask-ca-passphrase"
+            raise PkiError(f"{source} is not set", remedy=remedy)
         return _checked(os.fsencode(value), source)
     if (path := settings.etcd_ca_passphrase_file) is not None:
         source = f"{path} (etcd_ca_passphrase_file)"
         if (content := private_files.read_private_file(Path(path), secret=True)) is None:
-            raise PkiError(source, expected="a file with the passphrase of the CA's key", found="none")
+            raise PkiError(source, found="no such file", remedy="write the passphrase of the CA's key into it")
         return _checked(_without_line_end(content, Path(settings.generate_certs_dir)), source)
     return None
 

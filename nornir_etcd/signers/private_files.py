@@ -117,9 +117,8 @@ def _lock(descriptor: int, folder: Path) -> None:
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        expected = "no other run that writes there"
         remedy = "wait until it ends, then run again"
-        raise PkiError(f"{folder}", expected=expected, found="one", remedy=remedy) from None
+        raise PkiError(f"{folder}", found="another run is writing there", remedy=remedy) from None
     except OSError as error:
         raise _cannot("locked", folder, error) from error
 

@@ -53,8 +53,7 @@ def sign(authority: Authority, request: LeafRequest, settings: Settings, *, now:
     if problems:
         raise PkiError(
             f"certificate of '{request.common_name}' from the signer {settings.cert_signer}",
-            expected="what was asked for",
-            found=f"one that peers or clients would refuse: {'; '.join(problems)}",
+            found=f"peers or clients would refuse it: {'; '.join(problems)}",
             remedy="nothing was written",
         )
     return leaf
@@ -69,9 +68,8 @@ def find_cfssl(settings: Settings) -> str:
     path = Path(settings.cfssl_dir).absolute() / "cfssl"
     program = str(path) if path.exists() else shutil.which("cfssl")
     if program is None:
-        expected = f"it at {path} (cfssl_dir) or in PATH"
-        remedy = "put it there, or set cert_signer to local"
-        raise PkiError("cfssl (cert_signer)", expected=expected, found="neither", remedy=remedy)
+        problem = f"cert_signer is cfssl, but cfssl is neither at {path} (cfssl_dir) nor in PATH"
+        raise PkiError(problem, remedy="put it there, or set cert_signer to local")
     output = _run_program([program, "version"], b"").decode(errors="replace")
     fields = dict(line.partition(":")[::2] for line in output.splitlines())
     version = fields.get("Version", "").strip().removeprefix("v")
@@ -144,15 +142,17 @@ def _run_program(argv: list[str], stdin: bytes) -> bytes:
         process = subprocess.Popen(argv, stdin=PIPE, stdout=PIPE, stderr=PIPE, env=environment, start_new_session=True)  # noqa: S603
     except OSError as error:
         reason = error.strerror or type(error).__name__
-        raise PkiError(command, expected="a program that runs on this machine", found=reason) from error
+        raise PkiError(f"{command} cannot be run on this machine", found=reason) from error
     with process:
         try:
             stdout, stderr = process.communicate(stdin, TIMEOUT)
         except subprocess.TimeoutExpired:
             os.killpg(process.pid, signal.SIGKILL)  # including its children, which would keep the pipes open
-            raise PkiError(command, expected=f"an answer within {TIMEOUT} s", found="none") from None
+            raise PkiError(f"{command} did not finish within {TIMEOUT} s") from None
     if process.returncode:
-        raise PkiError(command, found=f"exit code {process.returncode}: {_without_keys(stderr) or 'no output'}")
+        raise PkiError(
+            f"{command} failed", found=f"exit code {process.returncode}: {_without_keys(stderr) or 'no output'}"
+        )
     return stdout
 
 

@@ -77,7 +77,7 @@ class CertificateStore:
         for name in trust.trusted:
             if name != CLUSTER and authorities.get(name, Pair()).certificate is None:
                 path = self._authorities / name / CA_CERTIFICATES[0]
-                raise PkiError(f"{path}", expected="the certificate of a trusted CA", found="none", remedy="restore it")
+                raise PkiError(f"{path}", found="the certificate of this trusted CA is missing", remedy="restore it")
         return StoreContent(
             directory=self.directory,
             ca=authorities.pop(trust.signer, Pair()),
@@ -129,9 +129,9 @@ class CertificateStore:
         pairs = [_paths(self.directory, name) for name in ("client", ROLES)]
         paths = [self.cacert(), *next((pair for pair in pairs if pair[0].is_file()), pairs[0])]
         if not all(path.is_file() for path in paths):
-            expected = "a CA and a client certificate of the controller"
+            cause = "the CA, or the controller's client certificate, is missing"
             remedy = f"{RUN_CERTS}, or name them under connection_options.etcd.extras"
-            raise PkiError(str(self.directory), expected=expected, found="none", remedy=remedy)
+            raise PkiError(str(self.directory), found=cause, remedy=remedy)
         return dict(zip(("cacert", "cert", "key"), map(str, paths), strict=True))
 
     def for_client(self) -> dict[Path, bytes]:
@@ -144,8 +144,8 @@ class CertificateStore:
         """
         content = self.read()
         if content.client.certificate is None or content.client.key is None:
-            expected = "a client certificate of the controller"
-            raise PkiError(str(self.directory), expected=expected, found="none", remedy=RUN_CERTS)
+            cause = "the controller's client certificate is missing"
+            raise PkiError(str(self.directory), found=cause, remedy=RUN_CERTS)
         files = {Path(path): certificate for path, certificate in self.controller_files(content).items()}
         files[_paths(self.directory, "client")[1]] = content.client.key
         for folder, pairs in ((self._members, content.leaves), (self._apiservers, content.apiservers)):
@@ -174,8 +174,7 @@ class CertificateStore:
             private_files.check_folder(folder)
             nearest = next(path for path in (folder, *folder.absolute().parents) if os.path.lexists(path))
             if not nearest.is_dir() or not os.access(nearest, os.W_OK | os.X_OK, effective_ids=True):
-                expected = "a folder that can be written"
-                raise PkiError(f"{self.directory}", expected=expected, found=f"{nearest}, which cannot")
+                raise PkiError(f"{self.directory}", found=f"{nearest} is not a folder that this user can write to")
 
     def write_authority(self, authority: Authority) -> None:
         """Write a new CA for the cluster. Never overwrites an existing one.
@@ -185,7 +184,7 @@ class CertificateStore:
         """
         with private_files.writing(self.directory, self._members):
             if self._read_ca().certificate is not None:
-                raise PkiError(f"{self.directory}: CA", expected="no CA yet", found="one")
+                raise PkiError(f"{self.directory}: there already is a CA")
             self._write_ca(self.directory, authority)
 
     def add_authority(self, name: str, authority: Authority) -> None:
@@ -202,7 +201,7 @@ class CertificateStore:
         with private_files.writing(self.directory, self._members, self._authorities, folder):
             content = self.read()
             if (folder / CA_CERTIFICATES[0]).exists() or content.trust.phase != "settled":
-                raise PkiError(f"{folder}", expected="no such CA and no CA rotation in progress", found="one of them")
+                raise PkiError(f"{folder}", found="this CA already exists, or a CA rotation is in progress")
             self._write_ca(folder, authority)
             in_use = content.client.certificate is not None or content.leaves
             self._write_trust(content.trust.adding(name) if in_use else Trust(name, (name,)))
@@ -257,10 +256,8 @@ class CertificateStore:
 
     def _write(self, folder: Path, name: str, leaf: Leaf) -> None:
         if not re.fullmatch(_MEMBER, name):
-            expected = "a name of up to 128 letters, digits, '.', '_' and '-' that does not end in '-key'"
-            raise PkiError(
-                f"member '{name}'", expected=expected, found="a name that its certificate's file cannot have"
-            )
+            remedy = "use up to 128 letters, digits, '.', '_' and '-', without '-key' at the end"
+            raise PkiError(f"member '{name}'", found="its certificate file cannot have this name", remedy=remedy)
         with _WRITING, private_files.writing(self.directory, self._members, folder):
             _write_pair(folder, name, leaf.certificate_pem, leaf.key_pem)
 
@@ -306,9 +303,7 @@ class CertificateStore:
             if certificates.load_certificate(pending).public_key() == public_key:
                 return Pair()
         raise PkiError(
-            f"{self.directory}: CA",
-            expected="its certificate and its key",
-            found="only the key",
+            f"{self.directory}: the CA's key is there, but its certificate is missing",
             remedy=f"put its certificate there as {CA_CERTIFICATES[0]}, or move away a key of another cluster",
         )
 
@@ -316,9 +311,8 @@ class CertificateStore:
         """Return the content of the only file that exists, or of two files that must be equal."""
         first, second = (read(self.directory / name) for name in names)
         if first is not None and second is not None and first.split() != second.split():
-            files = f"{names[0]} and {names[1]}, which differ"
-            remedy = "move away what is not this cluster's"
-            raise PkiError(f"{self.directory}: CA", expected="one", found=files, remedy=remedy)
+            problem = f"{self.directory}: there are two CAs: {names[0]} and {names[1]} differ"
+            raise PkiError(problem, remedy="move away the one that is not this cluster's")
         return second if first is None else first
 
 

@@ -46,9 +46,7 @@ def test_it_is_in_the_variable_that_the_settings_name(monkeypatch: pytest.Monkey
         "found an empty one"
     )
     monkeypatch.delenv(VARIABLE)
-    with pytest.raises(
-        PkiError, match=r"found no such variable; set it before you start this program, or pass --ask-ca"
-    ):
+    with pytest.raises(PkiError, match=r"is not set; set it to the passphrase of the CA's key, or pass --ask-ca"):
         ca_passphrase(named)
 
 
@@ -114,7 +112,7 @@ def test_a_file_that_others_can_open_is_refused(tmp_path: Path, mode: int) -> No
 @pytest.mark.parametrize(
     ("content", "told"),
     [
-        (None, "expected a file with the passphrase of the CA's key, found none"),
+        (None, "no such file; write the passphrase of the CA's key into it"),
         (b"", "expected a passphrase of 1 to 1023 bytes, found an empty one"),
         (b"\n", "expected a passphrase of 1 to 1023 bytes, found an empty one"),
         (b"x" * 1024, "expected a passphrase of 1 to 1023 bytes, found 1024 bytes"),

@@ -87,7 +87,7 @@ def test_no_phase_is_left_out(store: CertificateStore) -> None:
     with pytest.raises(PkiError, match="expected the phase new-leaves, found settled"):
         store.retire_former()
     store.add_authority("etcd-1", ca("etcd CA"))
-    with pytest.raises(PkiError, match="no CA rotation in progress, found one of them"):
+    with pytest.raises(PkiError, match="a CA rotation is in progress"):
         store.add_authority("etcd-2", ca("another"))
     with pytest.raises(PkiError, match="expected the phase new-leaves, found trust-both"):
         store.retire_former()
@@ -97,7 +97,7 @@ def test_a_ca_that_is_there_is_not_overwritten(store: CertificateStore) -> None:
     store.add_authority("etcd-1", ca("etcd CA"))
     store.switch_signer(now=NOW)
     store.retire_former()
-    with pytest.raises(PkiError, match="expected no such CA"):
+    with pytest.raises(PkiError, match="this CA already exists"):
         store.add_authority("etcd-1", ca("another"))
 
 
@@ -136,9 +136,7 @@ def test_a_write_that_ends_anywhere_leaves_a_phase_that_can_be_worked_with(
 def test_a_trusted_ca_that_is_gone_is_named(store: CertificateStore) -> None:
     store.add_authority("etcd-1", ca("etcd CA"))
     (store.directory / "authorities/etcd-1/ca.pem").unlink()
-    with pytest.raises(
-        PkiError, match=r"authorities/etcd-1/ca\.pem: expected the certificate of a trusted CA, found none"
-    ):
+    with pytest.raises(PkiError, match=r"authorities/etcd-1/ca\.pem: the certificate of this trusted CA is missing"):
         store.read()
 
 
@@ -153,7 +151,7 @@ def test_a_new_ca_that_cannot_sign_does_not_become_the_signer(store: Certificate
     store.add_authority("etcd-1", ca("etcd CA"))
     path = store.directory / "authorities/etcd-1/ca-key.pem"
     encrypted = keys.dump_key(keys.load_key(path.read_bytes()), b"PASS-NOT-SHOWN")
-    for content, found in ((encrypted, "expected its passphrase, found none"), (None, "found only the certificate")):
+    for content, found in ((encrypted, "expected its passphrase, found none"), (None, "the CA's key is missing")):
         path.unlink()
         if content is not None:
             path.touch(mode=0o600)

@@ -153,10 +153,7 @@ def test_a_leaf_that_would_be_refused_is_refused_here_with_its_fault(
     signer.write(change=change)
     line = refused(authority, signer.settings())
     found = CHANGES[change]
-    assert line.startswith(
-        "certificate of 'node-1' from the signer cfssl: expected what was asked for, "
-        f"found one that peers or clients would refuse: {found}"
-    )
+    assert line.startswith(f"certificate of 'node-1' from the signer cfssl: peers or clients would refuse it: {found}")
     assert line.endswith("; nothing was written")
 
 
@@ -186,15 +183,15 @@ def test_what_is_no_certificate_is_reported(
 
 def test_a_signer_that_fails_is_reported_with_its_last_output(authority: Authority, signer: Signer) -> None:
     signer.write(before=r"os.write(2, b'a\nb\n\x1b[31mc\n d \n'); raise SystemExit(3)")
-    assert refused(authority, signer.settings()) == f"{signer.folder}/cfssl sign: found exit code 3: a | b | [31mc | d"
+    assert refused(authority, signer.settings()) == f"{signer.folder}/cfssl sign failed: exit code 3: a | b | [31mc | d"
     signer.write(before="raise SystemExit(4)")
-    assert refused(authority, signer.settings()) == f"{signer.folder}/cfssl sign: found exit code 4: no output"
+    assert refused(authority, signer.settings()) == f"{signer.folder}/cfssl sign failed: exit code 4: no output"
 
 
 def test_the_output_of_a_signer_that_prints_the_cas_key_is_not_repeated(authority: Authority, signer: Signer) -> None:
     signer.write(before="sys.stderr.write(sys.stdin.read()); raise SystemExit(1)")
     assert refused(authority, signer.settings()).endswith(
-        "sign: found exit code 1: output not shown: it may contain a private key"
+        "sign failed: exit code 1: output not shown: it may contain a private key"
     )
 
 
@@ -209,10 +206,7 @@ def test_a_signer_that_hangs_is_ended_with_all_that_it_has_started(
         ".write_text(str(one.pid)); time.sleep(60)"
     )
     begun = time.monotonic()
-    assert (
-        refused(authority, signer.settings())
-        == f"{signer.folder}/cfssl sign: expected an answer within 6 s, found none"
-    )
+    assert refused(authority, signer.settings()) == f"{signer.folder}/cfssl sign did not finish within 6 s"
     assert time.monotonic() - begun < 24
     deadline = time.monotonic() + 10
     while proc.runs(int(child.read_text())):
@@ -225,7 +219,7 @@ def test_a_missing_program_is_reported_with_the_paths_that_were_searched(
 ) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
     assert refused(authority, signer.settings()) == (
-        f"cfssl (cert_signer): expected it at {signer.folder}/cfssl (cfssl_dir) or in PATH, found neither; "
+        f"cert_signer is cfssl, but cfssl is neither at {signer.folder}/cfssl (cfssl_dir) nor in PATH; "
         "put it there, or set cert_signer to local"
     )
 
@@ -253,7 +247,7 @@ def test_a_program_that_cannot_be_run_is_reported_and_none_in_path_replaces_it(
 ) -> None:
     (signer.folder / "cfssl").write_bytes(b"\x7fELF")
     line = refused(authority, signer.settings())
-    assert line.startswith(f"{signer.folder}/cfssl version: expected a program that runs on this machine, found Perm")
+    assert line.startswith(f"{signer.folder}/cfssl version cannot be run on this machine: Perm")
     (signer.folder / "cfssl").chmod(0o755)
     assert "Exec format error" in refused(authority, signer.settings())
 

@@ -164,7 +164,7 @@ def test_the_same_ca_under_both_names_is_one_ca(filled: CertificateStore, author
 
 def test_two_different_cas_are_refused(filled: CertificateStore) -> None:
     put_ca(filled, make_authority("other", now=NOW), "ca.crt", "ca.key")
-    with pytest.raises(PkiError, match=r"CA: expected one, found ca.pem and ca.crt, which differ; move away"):
+    with pytest.raises(PkiError, match=r"there are two CAs: ca.pem and ca.crt differ; move away"):
         filled.read()
 
 
@@ -179,7 +179,7 @@ def test_a_ca_that_does_not_fit_its_key_is_refused_with_its_folder(
 
 
 def test_a_ca_is_never_overwritten(filled: CertificateStore, authority: Authority) -> None:
-    with pytest.raises(PkiError, match="CA: expected no CA yet, found one"):
+    with pytest.raises(PkiError, match="there already is a CA"):
         filled.write_authority(make_authority("other", now=NOW))
     assert filled.read().ca.certificate == authority.pem
 
@@ -188,7 +188,7 @@ def test_a_ca_key_alone_is_refused_and_kept(store: CertificateStore, authority: 
     put_ca(store, authority, "ca.pem", "ca-key.pem")
     (store.directory / "ca.pem").unlink()
     for call in (store.read, lambda: store.write_authority(make_authority("other", now=NOW))):
-        with pytest.raises(PkiError, match=r"found only the key; put its certificate there as ca.pem"):
+        with pytest.raises(PkiError, match=r"its certificate is missing; put its certificate there as ca.pem"):
             call()
     assert (store.directory / "ca-key.pem").read_bytes() == keys.dump_key(authority.key)
 
@@ -199,13 +199,13 @@ def test_without_the_ca_key_good_leaves_are_used_and_none_is_issued(filled: Cert
     pair = content.leaves["node-1"]
     reason = due(pair.certificate, pair.key, ca_pem=content.ca.certificate, request=REQUEST, now=NOW, renew_days=30)
     assert reason is None
-    with pytest.raises(PkiError, match=r"found only the certificate; put the CA's files there as ca.pem and ca-key"):
+    with pytest.raises(PkiError, match=r"the CA's key is missing; put the CA's files there as ca.pem and ca-key"):
         content.authority(now=NOW)
 
 
 def test_without_a_ca_none_is_issued(store: CertificateStore) -> None:
     content = store.read()
-    with pytest.raises(PkiError, match=r"nothing can be issued: .*found no CA"):
+    with pytest.raises(PkiError, match=r"nothing can be issued: there is no CA"):
         content.authority(now=NOW)
 
 
@@ -285,7 +285,7 @@ def test_a_folder_of_another_user_is_refused(filled: CertificateStore) -> None:
 @needs_root
 @pytest.mark.usefixtures("as_nobody")
 def test_a_folder_that_cannot_be_made_is_reported_before_anything_is_done() -> None:
-    with pytest.raises(PkiError, match=r"expected a folder that can be written, found /usr, which cannot"):
+    with pytest.raises(PkiError, match=r": /usr is not a folder that this user can write to"):
         CertificateStore(Path("/usr/certs/example")).check_writable()
 
 
@@ -300,7 +300,7 @@ def test_a_folder_below_a_file_is_reported(tmp_path: Path, leaf: Leaf) -> None:
 @pytest.mark.parametrize("name", ["", ".", "..", "../x", "a/b", "/etc/x", ".hidden", "node-key", "a\0b", "a\n", "é"])
 def test_a_member_whose_name_is_no_file_name_is_refused(filled: CertificateStore, leaf: Leaf, name: str) -> None:
     before = modes(filled.directory)
-    with pytest.raises(PkiError, match="a name that its certificate's file cannot have"):
+    with pytest.raises(PkiError, match="its certificate file cannot have this name"):
         filled.write_leaf(name, leaf)
     assert modes(filled.directory) == before
 
@@ -329,7 +329,7 @@ def test_an_api_servers_pair_is_kept_beside_its_members(filled: CertificateStore
     assert (content.leaves, content.apiservers) == (members, {"node-1": Pair(client.certificate_pem, client.key_pem)})
     found = modes(filled.directory)
     assert (found["apiservers"], found["apiservers/node-1-key.pem"]) == (0o700, 0o600)
-    with pytest.raises(PkiError, match="a name that its certificate's file cannot have"):
+    with pytest.raises(PkiError, match="its certificate file cannot have this name"):
         filled.write_apiserver("../x", client)
     (filled.directory / "apiservers/node-1-key.pem").chmod(0o640)
     with pytest.raises(PkiError, match="is open to other users"):
@@ -344,7 +344,7 @@ def test_half_a_pair_is_read_as_half_a_pair(filled: CertificateStore, leaf: Leaf
 def test_a_second_run_that_writes_is_refused_and_not_waited_for(filled: CertificateStore, leaf: Leaf) -> None:
     with (filled.directory / ".lock").open("rb") as other:
         fcntl.flock(other, fcntl.LOCK_EX)
-        with pytest.raises(PkiError, match="expected no other run that writes there, found one"):
+        with pytest.raises(PkiError, match="another run is writing there"):
             filled.write_leaf("node-1", leaf)
         filled.read()
     filled.write_leaf("node-1", leaf)
@@ -360,7 +360,7 @@ def test_a_full_disk_leaves_what_was_there(
     soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (limit, hard))
     try:
-        with pytest.raises(PkiError, match=f"members/{file} cannot be written: found File too large"):
+        with pytest.raises(PkiError, match=f"members/{file} cannot be written: File too large"):
             filled.write_leaf("node-1", leaf)
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
