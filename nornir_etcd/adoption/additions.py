@@ -113,7 +113,7 @@ def find_additions(
         for path, text in (_texts(new_hosts, cluster, first, file) | {known_hosts: keys}).items():
             texts[path] = texts.get(path, "") + text
     names = {member.session for member in hosts.values()} | {host.hostname for host in nr.inventory.hosts.values()}
-    reason = "is no new member of a cluster in this workspace; to adopt another cluster, pass a new --directory"
+    reason = "is not a new member of a cluster in this workspace; to adopt another cluster, pass a new --directory"
     strangers = [name for name, connection in connections.items() if names.isdisjoint({name, connection.hostname})]
     return Additions(hosts, texts, notes, [*unread, *(f"{name}: {reason}" for name in strangers)])
 
@@ -135,7 +135,7 @@ def append_hosts(additions: Additions) -> None:
         try:
             textfile.write(path, content, S_IMODE(state.st_mode) if state else None, owner)
         except OSError as error:
-            raise InventoryError(f"{path}: it cannot be written: {error.strerror}") from error
+            raise InventoryError(f"{path}: cannot be written: {error.strerror}") from error
 
 
 def _adds_only(present: bytes, content: bytes, new_hosts: Mapping[str, ClusterMember]) -> bool:

@@ -80,7 +80,7 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
         ansible_hosts = read_ansible_hosts(inventories, group)
         targets = hosts or [host.name for host in ansible_hosts if host.is_etcd]
         if inventories and not targets:
-            fault = "expected a host of the cluster, or hosts in the group etcd, found none"
+            fault = "no host was passed, and the group etcd has no hosts"
             raise InventoryError(f"{fault}; {other_groups_remedy(inventories)}")
         with closing(Sessions(stage, trust)) as sessions:
             logins = connections(targets, ansible_hosts, login)
@@ -132,7 +132,7 @@ def _issued(members: Mapping[str, ClusterMember]) -> dict[str, bytes]:
 def connections(targets: Sequence[str], ansible_hosts: Sequence[AnsibleHost], login: SshLogin) -> dict[str, Connection]:
     """Return how to connect to hosts, by name: as Ansible's inventory has them, otherwise as ssh does."""
     if not targets:
-        raise InventoryError("expected a host of the cluster as [USER@]HOST, found none")
+        raise InventoryError("no host was passed; pass a host of the cluster as [USER@]HOST")
     by_name = {name: host.connection for host in reversed(ansible_hosts) for name in (*host.addresses, host.name)}
     return {target.rpartition("@")[2]: by_name.get(target) or connection_of(target, login) for target in targets}
 
@@ -161,14 +161,13 @@ def _staged(directory: Path) -> Iterator[Path]:
     """
     try:
         if directory.exists() and (not directory.is_dir() or any(directory.iterdir())):
-            expected = "expected a new or an empty directory, found files, and changed nothing"
-            raise InventoryError(f"{directory}: {expected}; pass another one with --directory")
+            problem = "it is not a new or empty directory, so nothing was changed"
+            raise InventoryError(f"{directory}: {problem}; pass another one with --directory")
         parent = directory if directory.is_dir() else directory.absolute().parent
         parent.mkdir(parents=True, exist_ok=True)
         stage = tempfile.mkdtemp(prefix=PREFIX, dir=parent)  # 0700
     except OSError as error:
-        expected = "expected a directory that can be written"
-        raise InventoryError(f"{directory}: {expected}, found: {error.strerror}") from error
+        raise InventoryError(f"{directory}: cannot be written: {error.strerror}") from error
     _STAGES.add(stage)
     try:
         yield Path(stage)
@@ -198,4 +197,4 @@ def _publish(workspace: Path, directory: Path) -> None:
         for path in sorted(workspace.iterdir(), key=lambda path: path.name == "config.yaml"):
             path.rename(directory / path.name)
     except OSError as error:
-        raise InventoryError(f"{directory}: expected a free directory, found: {error.strerror}") from error
+        raise InventoryError(f"{directory}: the workspace cannot be moved there: {error.strerror}") from error

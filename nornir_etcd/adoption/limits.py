@@ -19,7 +19,7 @@ def limit_notes(processes: Mapping[str, EtcdProcess]) -> Iterator[str]:
         if limit := _limit(etcd):
             hosts[limit].append(host)
     for limit, names in hosts.items():
-        yield f"{', '.join(names)}: {limit}; these work: {READING}"
+        yield f"{', '.join(names)}: {limit}; these commands work: {READING}"
 
 
 def _limit(etcd: EtcdProcess) -> str:
@@ -30,6 +30,6 @@ def _limit(etcd: EtcdProcess) -> str:
         command_flags(etcd.text)
         reader_of(etcd.text).edited(etcd.text, _JOINS, image_of(etcd.text))
     except ValueError as error:
-        refused = "upgrade, members apply, and a deploy that changes flags may be refused, with what to change by hand"
+        refused = "upgrade, members apply and a deploy that changes flags may refuse, and show what to change by hand"
         return f"its files cannot be edited ({error}): {refused}"
     return ""

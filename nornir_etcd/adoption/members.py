@@ -216,7 +216,7 @@ def _member_notes(host: str, member: ClusterMember, *, kubeadm: bool) -> Iterato
     elif names := [process.flags.get("name", "") for process in processes if not process.is_main]:
         yield f"{host} also runs {', '.join(names)} on other ports, which this workspace leaves out"
     if data == "":
-        yield f"{host}: its data is in no folder of the host, so it is lost with the container; {REPLACE}"
+        yield f"{host}: its data is not in a folder of the host, so it will be lost with the container; {REPLACE}"
     elif (
         kubeadm
         and data

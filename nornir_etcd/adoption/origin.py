@@ -97,18 +97,18 @@ def _platform(host: HostFacts) -> Platform | None:
 
 def _without_etcd(host: HostFacts) -> str:
     if host.texts.keys() & {POD, UNIT}:
-        return "expected a running etcd, found one that is stopped; start it, or pass another member"
+        return "its etcd is stopped; start it, or pass another member"
     if text := host.texts.get(APISERVER):
         try:
             servers = apiserver.parse_apiserver(text).etcd_servers
         except ValueError:
             servers = ()
-        return f"expected etcd on this host, found that its API server uses {', '.join(servers)}; pass one of them"
+        return f"no etcd runs on this host, and its API server uses {', '.join(servers)}; pass one of them"
     if server := re.search(r"server: https?://(\S+)", host.texts.get(KUBELET, "")):
-        return f"expected a control plane host, found a worker of the cluster at {server[1]}; pass a host with etcd"
+        return f"this is a worker node of the cluster at {server[1]}; pass a host with etcd"
     if host.places & set(BALANCERS):
-        return "expected a host with etcd, found a load balancer; pass a control plane host"
-    return "expected a running etcd, found none; pass a host with etcd, usually a control plane host"
+        return "this is a load balancer without etcd; pass a control plane host"
+    return "no etcd runs on this host; pass a host with etcd, usually a control plane host"
 
 
 def _origin_of_pod(manifest: str, certificate: str) -> Origin:

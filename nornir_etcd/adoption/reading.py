@@ -75,9 +75,9 @@ class Credentials(NamedTuple):
                     private_files.write_private_files((folder / "ca.pem", self.ca))
             return
         if self.client is None:
-            remedy = "pass a host that has either, and do not pass --no-ca-key"
-            expected = "a valid client certificate, or the key of etcd's CA"
-            raise PkiError("certificates of the hosts", expected=expected, found="neither", remedy=remedy)
+            remedy = "pass a host that has one of them, and do not pass --no-ca-key"
+            problem = "neither a valid client certificate nor the key of etcd's CA was found on the hosts"
+            raise PkiError(problem, remedy=remedy)
         files = {"ca.pem": self.ca, "client-key.pem": self.client.key_pem, "client.pem": self.client.certificate_pem}
         if self.ca_key:
             files["ca-key.pem"] = self.ca_key
@@ -97,7 +97,7 @@ def read_host(sessions: Sessions, name: str) -> HostFacts:
         RemoteError: see `run_script`.
         CommandFailed: etcd's configuration file cannot be read.
     """
-    host = hosts.parse_facts(sessions.run(name, hosts.host_script("describe", places=PLACES), "look at the host"))
+    host = hosts.parse_facts(sessions.run(name, hosts.host_script("describe", places=PLACES), "inspect the host"))
     if not host.flags:
         if problem := next((process.problem for process in host.processes if process.problem), ""):
             raise CommandFailed(problem, host=name, remedy="etcd would not start again: correct the file")
@@ -134,7 +134,7 @@ def read_credentials(sessions: Sessions, name: str, host: HostFacts) -> Credenti
         return Credentials(server_ca(name, host) if tls == "server" else b"", is_anonymous=True)
     path = host.flags.get("trusted-ca-file", "")
     if path not in host.certificates:
-        raise PkiError("etcd's CA", host=name, expected="a certificate in its --trusted-ca-file", found=path or "none")
+        raise PkiError("etcd's --trusted-ca-file has no certificate", host=name, found=path or "the flag is not set")
     ca = certificates.only_certificates(host.certificates[path])
     client = _client_certificate(host)
     if client is None:
@@ -268,8 +268,8 @@ def _connected(
     client = credentials.client
     tls = tls_in(host.flags, "client")
     if client is None and tls == "mutual":
-        expected = f"a valid client certificate of the CA {host.flags['trusted-ca-file']} with its key"
-        raise PkiError("client certificate", host=name, expected=expected, found="none beside it")
+        problem = f"no valid client certificate with its key was found beside the CA {host.flags['trusted-ca-file']}"
+        raise PkiError(problem, host=name)
     contents = {"cacert": credentials.ca} if tls in WITH_FILES else {}
     if client is not None and tls == "mutual":
         contents |= {"cert": client.certificate_pem, "key": client.key_pem}

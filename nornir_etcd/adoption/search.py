@@ -111,8 +111,8 @@ def search(
     addresses = [address for info in infos for address in addresses_of(info)]
     strangers = {name: host.error for name, host in hosts.items() if not any(map(host.is_at, addresses))}
     if names := sorted(name for name, error in strangers.items() if not error):
-        expected = f"a member of the cluster of {first}, found another cluster; take over one at a time"
-        raise InventoryError(*(f"{name}: expected {expected}" for name in names))
+        problem = f"it is not in the same cluster as {first}; adopt one cluster at a time"
+        raise InventoryError(*(f"{name}: {problem}" for name in names))
     members = hosts_of(sessions, infos, hosts, ansible_hosts, connections[first])
     return origin, by_host_name(members), credentials, [*doubts, *map(str, strangers.values())]
 
@@ -184,7 +184,7 @@ def _member_list(
         if refusal_cause(error):
             return infos, [f"{source}, since etcd refuses to list them: {error.found}"]
         note = f"{source}, since etcd does not answer: {error}"
-        return infos, [f"{note}; if its certificates have expired, run `nornir-etcd certs`"]
+        return infos, [f"{note}; if its certificates have expired, run `nornir-etcd certs renew`"]
 
 
 def _unreachable(host: ReadHost) -> str:

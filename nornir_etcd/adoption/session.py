@@ -123,7 +123,7 @@ class Sessions:
         new = {name: [key for key in keys[name] if keys[name][key] == "new"] for name in keys}
         new = {name: host_keys for name, host_keys in new.items() if host_keys}
         if new and not self._trust(new):
-            remedy = "compare it, and confirm it or pass --yes"
+            remedy = "compare its fingerprint with the host's own, then confirm it or pass --yes"
             failures |= {name: HostKeyUnknown("its host key is unknown", host=name, remedy=remedy) for name in new}
         trusted = keys.keys() - failures.keys()
         known_hosts.add_host_keys(self.known_hosts, [key for name in keys if name in trusted for key in keys[name]])
@@ -138,8 +138,8 @@ class Sessions:
         """Open a session with the first key that the host accepts."""
         logins = [{}] if "key_file" in connection.extras else _default_logins()
         if not logins:
-            expected = f"a key of ssh-agent, or ~/.ssh/{' or '.join(SSH_KEYS)}"
-            raise AuthenticationFailed("no SSH key", host=name, expected=expected, found="none", remedy="pass --key")
+            cause = f"ssh-agent has none, and there is no ~/.ssh/{' or '.join(SSH_KEYS)}"
+            raise AuthenticationFailed("no SSH key", host=name, found=cause, remedy="pass --key")
         for extras in logins:
             self._set_host(name, replace(connection, extras=connection.extras | extras))
             try:

@@ -31,7 +31,7 @@ def server_ca(name: str, host: HostFacts) -> bytes:
     """
     path = host.flags["cert-file"]
     if path not in host.certificates:
-        raise PkiError("etcd's certificate", host=name, expected="a certificate in its --cert-file", found=path)
+        raise PkiError("etcd's --cert-file has no certificate", host=name, found=path)
     chain = host.certificates[path]
     for content in host.certificates.values():
         with suppress(PkiError):  # not every .pem has a certificate

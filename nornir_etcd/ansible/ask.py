@@ -128,9 +128,7 @@ class Ansible(NamedTuple):
     def _reasons(self, errors: str) -> list[str]:
         """Return why Ansible could not read anything. Its other messages may quote files, and so passwords."""
         if "maximum recursion depth exceeded" in errors:
-            fault = (
-                f"expected groups and values that are nested at most {DEEPEST} deep, found more than Ansible can read"
-            )
+            fault = f"groups or values are nested too deeply for Ansible; nest them at most {DEEPEST} deep"
             return [f"{', '.join(map(str, self.inventories))}: {fault}"]
         files = [Path("".join(names)) for names in re.findall(_NAMED, errors)]
         if not files and "YAML parsing failed" in errors:  # in variables, whose file Ansible does not name
@@ -148,13 +146,13 @@ class Ansible(NamedTuple):
         """Run one of Ansible's programs. It may ask for a vault password on the terminal."""
         path = shutil.which(program, path=str(Path(sys.executable).parent)) or shutil.which(program)
         if path is None:
-            raise InventoryError(f"expected the command {program}, found none; pip install 'nornir-etcd[ansible]'")
+            raise InventoryError(f"the command {program} is missing; install it with `pip install ansible-core`")
         sources = [word for inventory in self.inventories for word in ("-i", str(inventory))]
         run = partial(subprocess.run, capture_output=True, check=False, encoding="utf-8", errors="replace")
         try:
             return run([path, *words, *sources, *self.options], env=os.environ | _PLAIN, timeout=SECONDS)
         except subprocess.TimeoutExpired as error:
-            raise InventoryError(f"{program}: expected an answer within {SECONDS} s, found none") from error
+            raise InventoryError(f"{program} did not finish within {SECONDS} s") from error
 
 
 def _fault(path: Path) -> str:

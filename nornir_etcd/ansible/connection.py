@@ -147,7 +147,7 @@ def _read_arguments(connection: Connection, name: str, text: object) -> None:
         for letter, value in options:
             connection.notes += [(name, note) for note in _read_option(connection, letter, value)]
     except (ValueError, getopt.GetoptError) as error:
-        connection.faults.append((name, f"expected arguments for ssh, found: {error}"))
+        connection.faults.append((name, f"invalid arguments for ssh: {error}"))
         return
     if words:
         connection.faults.append((name, "expected only options of ssh, found another word; check the quotes"))

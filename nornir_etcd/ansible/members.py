@@ -89,11 +89,11 @@ def load_members(
         hosts = _hosts_of(listing, group)
         hosts_of_etcd = _hosts_of(listing, GROUP)
         if not hosts:
-            fault = f"expected hosts in the group {group}, the members of etcd, found none"
+            fault = f"the group {group} has no hosts, but must list the members of etcd"
             remedy = "" if play.group else other_groups_remedy(inventories, group)
             raise InventoryError(f"{fault}; {remedy}" if remedy else fault)
         if hosts_of_etcd and set(hosts_of_etcd) != set(hosts):
-            raise InventoryError(f"expected the same hosts in the groups {group} and {GROUP}, found others in {GROUP}")
+            raise InventoryError(f"the groups {group} and {GROUP} have different hosts, but must have the same")
         templates: dict[str, Variables] = {host: listing["_meta"]["hostvars"].get(host, {}) for host in hosts}
         if differences := list(_differences(inventories, play.options, group, templates)):
             raise InventoryError(*differences)
@@ -156,7 +156,7 @@ def _differences(
         for host, variables in Ansible([path], options).inventory(group)[0]["_meta"]["hostvars"].items():
             for name in sorted((OURS | READ) & variables.keys()):
                 if repr(variables[name]) != repr(merged.get(host, {}).get(name)):
-                    yield f"{host}: {name}: expected one value in all inventories, found another in {path}; correct one"
+                    yield f"{host}: {name}: its value in {path} differs from another inventory's; correct one"
 
 
 def _expressions(hosts: Iterable[Variables]) -> dict[str, str]:

@@ -90,7 +90,7 @@ def left_out(inventory: ConvertedInventory) -> list[str]:
         member.name: member.connection.extras | {"password": member.connection.password}
         for member in inventory.members.values()
     }
-    agent = {"allow_agent": "no SSH key is named, so that of ssh-agent is taken; name one in key_file"}
+    agent = {"allow_agent": "no SSH key is named, so the keys of ssh-agent are used; name one in key_file"}
     holders = {note: [name for name in extras if extras[name].get(key)] for key, note in (_SECRETS | agent).items()}
     return [*inventory.notes, *(f"{', '.join(names)}: {note}" for note, names in holders.items() if names)]
 

@@ -56,7 +56,7 @@ def read_playbook(path: Path, folder: Path) -> Play:
     etcd_plays = [(file, play) for file, play in plays if ROLE in dict(_roles(play))]
     etcd_plays = etcd_plays or [(file, play) for file, play in plays if _hosts(play) == ROLE]
     if not etcd_plays:
-        raise InventoryError(f"{path}: expected a play with the role {ROLE} or for the group {ROLE}, found none")
+        raise InventoryError(f"{path}: no play has the role {ROLE} or is for the group {ROLE}")
     group = _hosts(etcd_plays[0][1])
     if not isinstance(group, str) or any(_hosts(play) != group for _, play in etcd_plays):
         raise InventoryError(f"{path}: hosts: expected one group in all plays of etcd, found several")

@@ -99,7 +99,7 @@ def _versions_and_times(s: Settings) -> Problems:
         text = f"expected at most etcd_ca_days ({s.etcd_ca_days}), found {s.etcd_cert_days}"
         yield ("etcd_cert_days", "etcd_ca_days"), text
     if s.etcd_ca_passphrase_env is not None and (file := s.etcd_ca_passphrase_file) is not None:
-        text = f"expected it or etcd_ca_passphrase_file, found both ({file!r}); remove one"
+        text = f"etcd_ca_passphrase_file is set too ({file!r}); remove one of the two"
         yield ("etcd_ca_passphrase_env", "etcd_ca_passphrase_file"), text
 
 

@@ -185,7 +185,7 @@ def _flag_name(value: object) -> str:
         raise Unwanted(expected, "put a colon and a space between name and value")
     matched(_FLAG, name, expected)
     if name in OWN_FLAGS:
-        raise Unwanted("flags that the manifest does not set itself", "use the variable for it, if there is one")
+        raise Unwanted("flags that nornir-etcd does not set itself", "use the variable for it, if there is one")
     if name in REFUSED_FLAGS:
         raise Unwanted("flags that keep data and members safe", REFUSED_FLAGS[name])
     return name

@@ -142,15 +142,15 @@ spec:
             for one in PLATFORMS
         ),
         (RKE2, "this is RKE2, which runs its etcd itself; use `rke2 etcd-snapshot` there"),
-        (host(texts={POD: "x"}), "found one that is stopped; start it, or pass another member"),
+        (host(texts={POD: "x"}), "its etcd is stopped; start it, or pass another member"),
         (host(texts={APISERVER: API}), "its API server uses https://10.0.0.8:2379; pass one of them"),
         (
             host(texts={KUBELET: "    server: https://10.0.0.9:6443\n"}),
-            "found a worker of the cluster at 10.0.0.9:6443",
+            "this is a worker node of the cluster at 10.0.0.9:6443",
         ),
-        (host(places="/etc/haproxy/haproxy.cfg"), "found a load balancer; pass a control plane host"),
-        (host(), "expected a running etcd, found none"),
-        (host("etcd --listen-client-urls=https://10.0.0.1:2383", unit=UNIT), "expected a running etcd, found none"),
+        (host(places="/etc/haproxy/haproxy.cfg"), "this is a load balancer without etcd; pass a control plane host"),
+        (host(), "no etcd runs on this host; pass"),
+        (host("etcd --listen-client-urls=https://10.0.0.1:2383", unit=UNIT), "no etcd runs on this host; pass"),
     ],
 )
 def test_what_cannot_be_taken_over_gets_the_command_to_use(found: HostFacts, told: str) -> None:

@@ -165,7 +165,9 @@ def test_data_that_its_tool_does_not_know_is_noted() -> None:
     kubeadm = Origin("kubeadm", "its annotation", "kubeadm", "manifest")
     first, second = adoption_notes("prod", members, kubeadm, inventory(*members.values()), ca_key=True)
     assert first.startswith("node1: its data is in /data/etcd, which kubeadm does not know; pass --etcd-upgrade=false")
-    assert second.startswith("node2: its data is in no folder of the host, so it is lost with the container; run")
+    assert second.startswith(
+        "node2: its data is not in a folder of the host, so it will be lost with the container; run"
+    )
     assert not list(adoption_notes("prod", {"node1": one}, KUBESPRAY, inventory(one), ca_key=True))
 
 

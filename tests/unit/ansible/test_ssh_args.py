@@ -62,11 +62,11 @@ def test_what_is_not_taken_over_is_listed() -> None:
     [
         (
             "-o ProxyJump='a b'",
-            "expected arguments for ssh, found: a malformed ProxyJump; write [USER@]HOST[:PORT], several with commas",
+            "invalid arguments for ssh: a malformed ProxyJump; write [USER@]HOST[:PORT], several with commas",
         ),
-        ("-J", "expected arguments for ssh, found: option -J requires argument"),
+        ("-J", "invalid arguments for ssh: option -J requires argument"),
         ("bastion", "expected only options of ssh, found another word; check the quotes"),
-        ("-o 'x", "expected arguments for ssh, found: No closing quotation"),
+        ("-o 'x", "invalid arguments for ssh: No closing quotation"),
     ],
 )
 def test_what_cannot_be_taken_over_is_reported(text: str, fault: str) -> None:

@@ -182,7 +182,7 @@ def test_the_file_of_the_cas_passphrase_is_a_path(value: object) -> None:
 
 def test_the_cas_passphrase_has_only_one_source() -> None:
     assert problems(**{CA_VARIABLE: "CA_WORD", CA_FILE: "word"}) == (
-        "master-1: etcd_ca_passphrase_env: expected it or etcd_ca_passphrase_file, found both ('word'); remove one",
+        "master-1: etcd_ca_passphrase_env: etcd_ca_passphrase_file is set too ('word'); remove one of the two",
     )
 
 
