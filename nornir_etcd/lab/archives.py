@@ -28,7 +28,7 @@ def find_archives(folder: Path) -> dict[str, Path]:
         if match := re.fullmatch(rf"etcd-v(\d+\.\d+\.\d+){re.escape(ending)}", path.name):
             archives[f"{match[1]}-0"] = path
     if not archives:
-        raise LabError(f"lab: {folder}: expected a folder with etcd's release archives, named etcd-vX.Y.Z{ending}")
+        raise LabError(f"lab: {folder}: it has no release archives of etcd, named etcd-vX.Y.Z{ending}")
     return {tag: archives[tag] for tag in sorted(archives, key=version_key)}
 
 

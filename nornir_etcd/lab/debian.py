@@ -144,7 +144,7 @@ def debian_mirror() -> str:
     named = [target.split()[-1] for target in targets if target.rstrip("/").endswith("/debian")]
     for uri in labelled + named:
         return uri
-    raise LabError("lab: apt sources: expected a Debian mirror, found none; add one to /etc/apt/sources.list.d")
+    raise LabError("lab: apt sources: there is no Debian mirror; add one to /etc/apt/sources.list.d")
 
 
 def _unpack_packages(suite: str, uri: str, directory: Path, packages: list[str]) -> tuple[Path, str]:

@@ -56,7 +56,7 @@ def free_index(used: set[int]) -> int:
     for index in POOL:
         if index not in used and bridge_name(index) not in interface_names():
             return index
-    raise LabError("lab: network: expected a free subnet 10.77.N.0/24, found none; remove another lab")
+    raise LabError("lab: network: no subnet 10.77.N.0/24 is free; remove another lab")
 
 
 def add_bridge(index: int) -> None:

@@ -29,7 +29,7 @@ def read_record(name: str) -> dict[str, Any]:
     try:
         record: dict[str, Any] = json.loads((STATE / name / "lab.json").read_text(encoding="utf-8"))
     except FileNotFoundError:
-        raise LabError(f"lab {name}: not up; nornir-etcd lab up --name {name}") from None
+        raise LabError(f"lab {name}: not up; run `nornir-etcd lab up --name {name}`") from None
     return record
 
 

@@ -105,7 +105,9 @@ def build(
     for node in lab.nodes:
         if (kind.systemd and not node.systemd) or (kind.docker and node.runtime != "docker"):
             options = "--systemd" + f" --docker {len(lab.nodes)}" * kind.docker
-            raise LabError(f"lab {lab.name}: {node.name}: {kind_name} needs other hosts; nornir-etcd lab up {options}")
+            raise LabError(
+                f"lab {lab.name}: {node.name}: {kind_name} needs other hosts; run `nornir-etcd lab up {options}`"
+            )
     if directory is None:
         directory = lab.key_file.with_name("certs")
         shutil.rmtree(directory, ignore_errors=True)  # from a cluster that was wiped

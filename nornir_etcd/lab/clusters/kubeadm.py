@@ -52,7 +52,7 @@ def build_stacked_etcd(site: Site) -> None:
         containers = _running_containers(site)
         if all(container and container != first_containers[host] for host, container in containers.items()):
             return
-    raise LabError(f"lab {site.lab.name}: kubeadm: expected new etcd containers within {RESTART_TIMEOUT} s")
+    raise LabError(f"lab {site.lab.name}: kubeadm: no new etcd containers started within {RESTART_TIMEOUT} s")
 
 
 def _running_containers(site: Site) -> dict[str, str]:

@@ -102,7 +102,7 @@ class Site(NamedTuple):
             if health.returncode == 0 and len(json.loads(health.stdout)) == len(self.nodes):
                 return
         last_line = "; ".join((health.stderr or health.stdout).strip().splitlines()[-1:])
-        raise LabError(f"lab {self.lab.name}: expected a healthy cluster within {HEALTH_TIMEOUT} s, found: {last_line}")
+        raise LabError(f"lab {self.lab.name}: the cluster is not healthy after {HEALTH_TIMEOUT} s: {last_line}")
 
 
 def start_flags(initial_cluster: str) -> dict[str, str]:

@@ -144,7 +144,7 @@ def _become_systemd() -> None:
     deadline = time.monotonic() + NETWORK_TIMEOUT
     while "eth0" not in Path("/proc/net/route").read_text(encoding="ascii"):
         if time.monotonic() > deadline:
-            raise OSError(f"eth0: expected it within {NETWORK_TIMEOUT} s")
+            raise OSError(f"eth0 did not appear within {NETWORK_TIMEOUT} s")
         time.sleep(0.01)
     # Outside a container, a shutdown makes file systems read-only, and the host shares them with the machine. The file
     # is for programs that lack the variable below (https://systemd.io/CONTAINER_INTERFACE).

@@ -58,7 +58,7 @@ def init(lab: Lab, etcd: Mapping[str, object]) -> None:
         LabError: the lab has no Kubernetes, or kubeadm failed.
     """
     if not lab.kubernetes_version:
-        raise LabError(f"lab {lab.name}: has no Kubernetes; nornir-etcd lab up --name {lab.name} --kubernetes")
+        raise LabError(f"lab {lab.name}: has no Kubernetes; run `nornir-etcd lab up --name {lab.name} --kubernetes`")
     first = lab.nodes[0]
     kubelet = (FILES / "kubernetes/var/lib/kubelet/config.yaml").read_text(encoding="utf-8")
     values = {"kubernetes": lab.kubernetes_version, "registry": REGISTRY_NAME, "kubelet": kubelet}

@@ -87,9 +87,7 @@ def test_an_empty_folder_a_missing_one_and_a_file_are_refused(name: str, tmp_pat
     archive(tmp_path, RELEASE)
     with pytest.raises(LabError) as caught:
         find_archives(tmp_path / name)
-    expected = (
-        f"lab: {tmp_path / name}: expected a folder with etcd's release archives, named etcd-vX.Y.Z-linux-amd64.tar.gz"
-    )
+    expected = f"lab: {tmp_path / name}: it has no release archives of etcd, named etcd-vX.Y.Z-linux-amd64.tar.gz"
     assert str(caught.value) == expected
 
 
