@@ -103,9 +103,9 @@ CASES: dict[str, tuple[str, str, Content, str]] = {
         "report diff a a",
         "a",
         huge,
-        "a: expected a file that can be read, found: 1,500 MiB, and the limit is 512 MiB",
+        "a: cannot be read: 1,500 MiB, and the limit is 512 MiB",
     ),
-    "report beyond the memory": ("report diff a a", "a", many_lists, "a: expected enough memory to read it"),
+    "report beyond the memory": ("report diff a a", "a", many_lists, "a: cannot be read: not enough memory"),
     "deep report": (
         "report show a",
         "a",
@@ -116,13 +116,13 @@ CASES: dict[str, tuple[str, str, Content, str]] = {
         LIST,
         "config.yaml",
         huge,
-        "config.yaml: expected a file that can be read, found: 1,500 MiB, and the limit is 16 MiB",
+        "config.yaml: cannot be read: 1,500 MiB, and the limit is 16 MiB",
     ),
     "endless inventory": (
         LIST,
         "hosts.yaml",
         endless,
-        "hosts.yaml: expected a file that can be read, found: more than the limit of 16 MiB",
+        "hosts.yaml: cannot be read: more than the limit of 16 MiB",
     ),
     "deep configuration": (LIST, "config.yaml", nested(2000), "config.yaml: line 101: expected at most 100 levels"),
     "deep inventory": (LIST, "groups.yaml", nested(2000), "groups.yaml: line 101: expected at most 100 levels"),
@@ -172,7 +172,7 @@ CASES: dict[str, tuple[str, str, Content, str]] = {
         "site.yml: import_playbook: expected at most 25 imports",
     ),
     "number of roles": (PLAYBOOK, "site.yml", "- {hosts: etcd, roles: 5}", "site.yml: roles: expected a list"),
-    "huge database": ("usage --from a", "a", zstd(claiming(2**26)) + zeros(100_000), "a: expected at most 128 GiB"),
+    "huge database": ("usage --from a", "a", zstd(claiming(2**26)) + zeros(100_000), "the limit of 128 GiB"),
 }
 """The command, its file with the content, and a part of the error."""
 

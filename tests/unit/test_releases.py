@@ -270,7 +270,7 @@ def test_a_missing_inventory_of_another_workspace_is_not_replaced_by_the_one_her
     for folder, config in ((production, "../staging/config.yaml"), (tmp_path, "staging/config.yaml")):
         done = run(PROGRAM, "images", "list", "--config", config, cwd=folder)
         assert (done.code, done.out) == (2, "")
-        assert "inventory/hosts.yaml: expected a file that can be read" in done.err
+        assert "inventory/hosts.yaml: no such file" in done.err
 
 
 def test_its_notes_about_who_holds_a_lock_are_read(release: Path) -> None:

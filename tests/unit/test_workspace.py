@@ -284,5 +284,5 @@ def test_a_workspace_that_deploys_is_not_written_over_with_one_that_verifies(use
     lay_out(tmp_path / "new")
     done = run(PROGRAM, "init", "../his", "--to-verify", cwd=tmp_path / "new")
     assert (done.code, done.err.count("\n")) == (2, 1)
-    assert "expected a client certificate of the controller, found none; run `nornir-etcd certs` first" in done.err
+    assert "the controller's client certificate is missing; run `nornir-etcd certs` first" in done.err
     assert not (tmp_path / "his").exists()

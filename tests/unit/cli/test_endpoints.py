@@ -147,16 +147,14 @@ def test_a_missing_endpoint_is_reported(files: dict[str, Path]) -> None:
 def test_a_file_that_is_missing_is_one_line_and_named(files: dict[str, Path], name: str) -> None:
     files[name].unlink()
     path = files[name]
-    assert problems(["10.0.0.1"], **files) == (
-        f"file {path}: expected a readable PEM file, found No such file or directory",
-    )
+    assert problems(["10.0.0.1"], **files) == (f"file {path} cannot be read: No such file or directory",)
 
 
 @pytest.mark.parametrize("name", ["cacert", "cert", "key"])
 def test_a_folder_instead_of_a_file_is_a_one_line_error(files: dict[str, Path], name: str) -> None:
     files[name] = files[name].parent
     (line,) = problems(["10.0.0.1"], **files)
-    assert line.startswith(f"file {files[name]}: expected a readable PEM file, found Is a directory")
+    assert line.startswith(f"file {files[name]} cannot be read: Is a directory")
 
 
 @pytest.mark.parametrize("name", ["cacert", "cert", "key"])
@@ -179,7 +177,7 @@ def test_pkcs12_is_refused_with_the_command_that_converts_it(files: dict[str, Pa
 def test_the_key_of_another_certificate_is_one_line(files: dict[str, Path]) -> None:
     files["key"].write_bytes(issue(AUTHORITY, client_request("other"), now=NOW).key_pem)
     assert problems(["10.0.0.1"], **files) == (
-        f"file {files['key']}: expected the key of {files['cert']}, found the key of another certificate",
+        f"file {files['key']} is not the key of the certificate {files['cert']}",
     )
 
 

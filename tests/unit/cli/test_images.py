@@ -61,7 +61,7 @@ def test_every_image_is_listed_once_with_the_hosts_that_need_it(workspace: Path)
     ("words", "said"),
     [
         (["list", "--set", "etcd_version"], "--set: expected KEY=VALUE, found 'etcd_version'"),
-        (["push", "--from", "none"], "none: expected a folder of archives, found No such file or directory"),
+        (["push", "--from", "none"], "none: cannot be read as a folder of archives: No such file or directory"),
         (["push", "--from", "archives", "--password-env", "X"], "--password-env: expected --user"),
         (
             ["push", "--from", "archives", "--ca", "x", "--plain-http"],

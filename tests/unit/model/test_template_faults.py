@@ -36,5 +36,5 @@ def test_a_template_that_fails_is_named(template: str, cause: str) -> None:
 def test_a_broken_link_does_not_select_the_shipped_template(tmp_path: Path) -> None:
     (tmp_path / "templates").mkdir()
     (tmp_path / "templates" / TEMPLATE).symlink_to("moved")
-    with pytest.raises(InventoryError, match=f"{TEMPLATE}: expected a file that can be read"):
+    with pytest.raises(InventoryError, match=f"{TEMPLATE}: no such file"):
         templates(tmp_path)

@@ -61,7 +61,7 @@ def test_each_event_is_one_readable_line(tmp_path: Path) -> None:
     said = [line.split(" ", 3)[3] for line in lines]
     assert said[:4] == [
         "task greet: 1 hosts",
-        "node-1: a command: found two lines",
+        "node-1: a command: two lines",
         "verify: run started",
         next(line for line in said if line.startswith("node-1: no SSH session with 127.0.0.1:1: ")),
     ]

@@ -50,9 +50,9 @@ def told(*extras: dict[str, Any], ssh: bool = True) -> tuple[str, ...]:
     ("extras", "problem"),
     [
         ({"alt_key_file": "nowhere"}, "connection_options.netmiko.extras.alt_key_file nowhere does not exist; "),
-        ({"key_file": "nowhere"}, "key file nowhere cannot be used: expected a private key, found no such file "),
-        ({"key_file": "nonsense"}, "key file nonsense cannot be used: expected a private key, found no key of type "),
-        ({"key_file": "encrypted"}, "key file encrypted cannot be used: expected a private key, found it is encrypted"),
+        ({"key_file": "nowhere"}, "key file nowhere cannot be used: no such file "),
+        ({"key_file": "nonsense"}, "key file nonsense cannot be used: it has no private key of type "),
+        ({"key_file": "encrypted"}, "key file encrypted cannot be used: it is encrypted"),
         ({"key_fiel": "x"}, "connection_options.netmiko.extras.key_fiel is not an option of netmiko; did you mean "),
         ({"ssh_config_file": "nowhere"}, "nowhere: ssh refuses it: "),
         ({"ssh_config_file": "nonsense"}, "nonsense: ssh refuses it: "),
@@ -93,7 +93,7 @@ def test_a_missing_client_certificate_is_reported_unless_deploy_makes_it(tmp_pat
     (tmp_path / "groups.yaml").write_text(yaml.safe_dump(groups))
     done = run(PROGRAM, "verify", "--no-ssh", cwd=tmp_path)
     (line,) = done.err.splitlines()
-    assert line.startswith("error: master-1: file client.pem: expected a readable PEM file, found No such file")
+    assert line.startswith("error: master-1: file client.pem cannot be read: No such file")
     assert (done.code, done.out) == (2, "")
 
 

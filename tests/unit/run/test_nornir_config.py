@@ -132,7 +132,7 @@ BAD_FILES = {
     "missing hosts": (
         "config.yaml",
         b"inventory: {options: {host_file: inventory/hosts.yaml}}\n",
-        "inventory/hosts.yaml: expected a file that can be read, found none",
+        "inventory/hosts.yaml: no such file",
     ),
 }
 

@@ -83,7 +83,7 @@ def test_hosts_of_the_other_byte_order_are_refused(tmp_path: Path, monkeypatch: 
     (tmp_path / "packed").write_bytes(WHOLE["gzip"])
     report = planned(file="packed")
     assert not report.plan
-    assert "found one of a big-endian host (s390x)" in as_lines(report.refusals)[0]
+    assert "it was written on a big-endian host (s390x)" in as_lines(report.refusals)[0]
 
 
 def test_the_plan_of_an_upgrade_shows_the_tag_in_the_form_of_the_running_one() -> None:

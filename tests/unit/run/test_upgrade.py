@@ -196,7 +196,7 @@ def test_a_member_that_was_not_touched_is_not_put_back(ground: Ground) -> None:
     assert applied.steps[0].started_at is not None
     assert applied.steps[0].seconds > 0
     assert applied.steps[0].error == (
-        "master-1: push failed: found no space; nothing to roll back: /etc/kubernetes/manifests/etcd.yaml does "
+        "master-1: push failed: no space; nothing to roll back: /etc/kubernetes/manifests/etcd.yaml does "
         "not have the new image"
     )
     assert ground.world.running == ground.world.names
@@ -208,7 +208,7 @@ def test_a_manifest_that_somebody_edits_during_the_upgrade_is_not_overwritten(gr
     applied = ground.apply()
     assert told(applied)[:2] == [("1/upgrade-member", DONE), ("3/upgrade-member", FAILED)]
     assert applied.steps[1].error == (
-        "master-3: not changed: its manifest was edited after it was planned; run the same command again"
+        "master-3: not changed: the file that starts etcd was edited after planning; run the same command again"
     )
     assert told(ground.apply())[0] == ("3/upgrade-member", DONE)
 
