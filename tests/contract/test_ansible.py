@@ -243,14 +243,14 @@ def test_a_playbook_counts_with_its_group_its_variables_and_its_login() -> None:
 def test_no_members_and_no_inventory_are_refused() -> None:
     assert "masters" not in str(refused({"hosts": "[masters]\nm1\n"}))
     assert refused({"hosts": "[etcd]\n[masters]\nm1\n"}) == (
-        "expected hosts in the group etcd, the members of etcd, found none",
+        "the group etcd has no hosts, but must list the members of etcd",
     )
 
 
 @pytest.mark.long
 def test_a_group_other_than_etcd_is_refused_if_etcd_has_other_hosts() -> None:
     assert refused({"hosts": "[masters]\nm1\n[etcd]\nm2\n"}, group="masters") == (
-        "expected the same hosts in the groups masters and etcd, found others in etcd",
+        "the groups masters and etcd have different hosts, but must have the same",
     )
 
 
@@ -260,7 +260,7 @@ def test_two_inventories_that_disagree_are_refused() -> None:
     second = written({"two": inventory.format("b1", "two")})
     found = refused({"one": inventory.format("a1", "one")}, *second)
     (line,) = found
-    assert line.startswith("a1: deploy_name: expected one value in all inventories, found another in one; ")
+    assert line.startswith("a1: deploy_name: its value in one differs from another inventory's; ")
 
 
 def test_no_secret_is_printed_or_written() -> None:

@@ -251,4 +251,6 @@ def test_a_chain_of_groups_that_ansible_cannot_read_is_one_line_with_file_and_li
     (tmp_path / "hosts.ini").write_text(f"[g0]\nm1\n{chain}[etcd:children]\ng1500\n", encoding="utf-8")
     done = run(PROGRAM, "init", "new", "--from-ansible", "hosts.ini", cwd=tmp_path, env=ENV)
     (line,) = done.err.splitlines()
-    assert line.startswith("error: hosts.ini: expected groups and values that are nested at most 100 deep")
+    assert line.startswith(
+        "error: hosts.ini: groups or values are nested too deeply for Ansible; nest them at most 100"
+    )

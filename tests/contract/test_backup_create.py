@@ -195,7 +195,7 @@ def test_a_compaction_between_hash_and_copy_begins_the_backup_again(
             monkeypatch.undo()
             monkeypatch.setattr(rpc, "hash_kv", _compacting(client, ATTEMPTS))
             with (
-                pytest.raises(BackupError, match="expected no compaction while its hash is computed"),
+                pytest.raises(BackupError, match=r"a compaction interrupted each of .* attempts to compute its hash"),
                 streamed(client, timeout=TIMEOUT, patience=TIMEOUT, tell=lambda *_: None),
             ):
                 pass
@@ -278,13 +278,13 @@ def test_a_member_that_is_killed_or_hangs_while_it_sends_leaves_nothing(
         process = node.process
         assert process is not None
         line = _interrupted(cluster, tmp_path / "store", monkeypatch, lambda: suspend(process))
-        assert line.startswith(f"snapshot from etcd at {node.address}:2379: expected all of it within 3 s, found ")
+        assert line.startswith(f"snapshot from etcd at {node.address}:2379: timed out after 3 s with ")
         assert line.endswith(" bytes still to come; raise etcd_snapshot_timeout")
         process.send_signal(signal.SIGCONT)
         monkeypatch.undo()
         line = _interrupted(cluster, tmp_path / "store", monkeypatch, lambda: node.stop(signal.SIGKILL))
-        assert line.startswith(f"snapshot from etcd at {node.address}:2379: expected all of it, found ")
-        assert " bytes still to come when it broke off (" in line
+        assert line.startswith(f"snapshot from etcd at {node.address}:2379: broke off with ")
+        assert " bytes still to come (" in line
 
 
 def test_a_client_that_may_not_read_all_gets_no_backup(tmp_path: Path) -> None:

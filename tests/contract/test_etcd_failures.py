@@ -58,7 +58,7 @@ def test_a_wrong_ca_is_reported(cluster: EtcdCluster, other_ca: TestCa) -> None:
     assert type(error) is EtcdTlsError
     assert not error.is_other_server
     assert str(error) == (
-        f"etcd at {cluster.nodes[0].address}:2379: found a served certificate that cacert did not sign; "
+        f"etcd at {cluster.nodes[0].address}:2379: its certificate is not signed by the CA in cacert; "
         "check that cacert is the CA of the served certificate"
     )
 
@@ -66,14 +66,14 @@ def test_a_wrong_ca_is_reported(cluster: EtcdCluster, other_ca: TestCa) -> None:
 def test_a_missing_client_certificate_is_reported(cluster: EtcdCluster) -> None:
     error = failure(cluster, cert=None, key=None)
     assert type(error) is EtcdTlsError
-    assert "the client certificate refused, or none given" in str(error)
+    assert "the client certificate was refused, or none was sent" in str(error)
 
 
 def test_an_expired_client_certificate_is_reported(cluster: EtcdCluster) -> None:
     files = cluster.ca.leaf("expired", end_days=-1)
     error = failure(cluster, cert=str(files.cert), key=str(files.key))
     assert type(error) is EtcdTlsError
-    assert "give a client certificate that is valid now" in str(error)
+    assert "use a client certificate that is valid now" in str(error)
 
 
 def test_a_client_certificate_of_another_ca_is_reported(cluster: EtcdCluster, other_ca: TestCa) -> None:
@@ -86,7 +86,7 @@ def test_a_client_certificate_of_another_ca_is_reported(cluster: EtcdCluster, ot
 def test_a_served_certificate_for_other_names_is_reported(cluster: EtcdCluster) -> None:
     error = failure(cluster, server_name="elsewhere")
     assert type(error) is EtcdTlsError
-    assert "found a served certificate for other names" in str(error)
+    assert "its certificate is for other names" in str(error)
 
 
 def test_a_served_certificate_that_has_expired_is_reported(tmp_path: Path) -> None:
@@ -96,7 +96,7 @@ def test_a_served_certificate_that_has_expired_is_reported(tmp_path: Path) -> No
         cluster.ca.leaf("m1", [cluster.nodes[0].address, "127.0.0.1"], end_days=-1)
         error = failure(cluster)
     assert type(error) is EtcdTlsError
-    assert "found a served certificate, or a CA, that has expired" in str(error)
+    assert "its certificate, or a CA, has expired; run `nornir-etcd certs renew`" in str(error)
 
 
 def test_a_refused_connection_fails_fast(cluster: EtcdCluster) -> None:
@@ -105,20 +105,20 @@ def test_a_refused_connection_fails_fast(cluster: EtcdCluster) -> None:
     assert time.monotonic() - start < 0.5
     assert type(error) is EtcdUnreachable
     assert str(error) == (
-        f"etcd at {cluster.nodes[0].address}:1: found connection refused; check that etcd runs and listens there"
+        f"etcd at {cluster.nodes[0].address}:1: connection refused; check that etcd runs and listens there"
     )
 
 
 def test_a_name_that_does_not_resolve_is_reported(cluster: EtcdCluster) -> None:
     error = failure(cluster, target="no-such-host.invalid:2379")
     assert type(error) is EtcdUnreachable
-    assert str(error) == "etcd at no-such-host.invalid:2379: found the name does not resolve; check the address"
+    assert str(error) == "etcd at no-such-host.invalid:2379: the name does not resolve; check the address"
 
 
 def test_a_missing_unix_socket_is_reported(cluster: EtcdCluster, tmp_path: Path) -> None:
     error = failure(cluster, target=f"unix:{tmp_path}/none.sock", server_name="localhost")
     assert type(error) is EtcdUnreachable
-    assert "found no such unix socket; check that its tunnel is open" in str(error)
+    assert ": no such unix socket; check that its tunnel is open" in str(error)
 
 
 def test_a_port_that_drops_packets_is_reported(cluster: EtcdCluster) -> None:
@@ -133,7 +133,7 @@ def test_a_port_that_drops_packets_is_reported(cluster: EtcdCluster) -> None:
         for one in waiting:
             one.close()
     assert type(error) is EtcdUnreachable
-    assert str(error) == f"etcd at {target}: found no answer to the TCP connection; check address, routes and firewall"
+    assert str(error) == f"etcd at {target}: no answer to the TCP connection; check address, routes and firewall"
 
 
 def test_a_listener_that_sends_nothing_times_out(cluster: EtcdCluster) -> None:
@@ -142,14 +142,14 @@ def test_a_listener_that_sends_nothing_times_out(cluster: EtcdCluster) -> None:
         start = time.monotonic()
         with (
             closing(cluster.open(cluster.nodes[0], target=target)) as plugin,
-            pytest.raises(EtcdTimeout, match="expected an answer within 1 s"),
+            pytest.raises(EtcdTimeout, match="no answer within 1 s"),
         ):
             member_status(plugin.connection, timeout=1)
         assert time.monotonic() - start < 1.5
         # With more time the attempt to connect ends first, and says how far it came.
         error = failure(cluster, target=target)
     assert type(error) is EtcdTimeout
-    assert "TCP connected, TLS handshake not answered" in str(error)
+    assert "connected, but no TLS handshake" in str(error)
 
 
 @contextmanager
@@ -178,21 +178,21 @@ def test_a_listener_that_hangs_up_is_reported(cluster: EtcdCluster) -> None:
     with serving(lambda _: None) as target:
         error = failure(cluster, target=target)
     assert type(error) is EtcdTlsError
-    assert "connection closed in the TLS handshake, so no TLS there" in str(error)
+    assert "it closed the TLS handshake, so it serves no TLS" in str(error)
 
 
 def test_a_listener_that_speaks_something_else_is_reported(cluster: EtcdCluster) -> None:
     with serving(lambda connection: connection.sendall(b"SSH-2.0-OpenSSH_9.2p1 Debian-2\r\n")) as target:
         error = failure(cluster, target=target)
     assert type(error) is EtcdTlsError
-    assert "a server without TLS" in str(error)
+    assert "the server does not use TLS" in str(error)
 
 
 @pytest.mark.parametrize(
     ("protocols", "kind", "found"),
     [
-        ([], EtcdTlsError, "a TLS server without HTTP/2, so not etcd"),
-        (["h2"], EtcdUnreachable, "a server that does not speak gRPC, so not etcd"),
+        ([], EtcdTlsError, "the server speaks TLS without HTTP/2, so it is not etcd"),
+        (["h2"], EtcdUnreachable, "the server does not speak gRPC, so it is not etcd"),
     ],
 )
 def test_an_https_server_that_is_no_etcd_is_reported(
@@ -250,7 +250,7 @@ def test_a_stopped_process_times_out(tmp_path: Path) -> None:
                 lambda: alarms(plugin.connection, timeout=0.5),
                 lambda: linearizable_read(plugin.connection, timeout=0.5),
             ):
-                with pytest.raises(EtcdTimeout, match=r"expected an answer within 0\.5 s"):
+                with pytest.raises(EtcdTimeout, match=r"no answer within 0\.5 s"):
                     call()
             process.send_signal(signal.SIGCONT)
             assert member_status(plugin.connection, timeout=5).version

@@ -108,7 +108,8 @@ def test_without_a_client_certificate_etcd_ends_the_connection(three: EtcdCluste
     node = three.nodes[0]
     with (  # TLS 1.3 tells it with the first answer, TLS 1.2 in the handshake
         pytest.raises(
-            (EtcdTlsError, EtcdRefused), match=rf"^https://{node.address}:2379.*: expected .*, found .+; check "
+            (EtcdTlsError, EtcdRefused),
+            match=rf"^https://{node.address}:2379.*: (the TLS handshake failed|no valid HTTP answer): .+; check ",
         ),
         https.session(node.address, 2379, {"cacert": str(three.ca.path)}, timeout=TIMEOUT) as session,
     ):
@@ -133,9 +134,9 @@ def test_a_served_certificate_must_be_of_the_ca_and_name_the_address(three: Etcd
 def test_a_file_that_cannot_be_used_is_reported_in_one_line(three: EtcdCluster, tmp_path: Path, which: str) -> None:
     garbage = tmp_path / "garbage.pem"
     garbage.write_text("no PEM")
-    for path in (garbage, tmp_path / "absent.pem"):
+    for path, cause in ((garbage, ": expected .*PEM.*, found "), (tmp_path / "absent.pem", " cannot be read: ")):
         with (
-            pytest.raises(PkiError, match=rf"^file .*{path.name}: expected .*PEM.*, found .+; run `nornir-etcd certs`"),
+            pytest.raises(PkiError, match=rf"^file .*{path.name}{cause}.+; run `nornir-etcd certs`"),
             https.session("127.0.0.1", 1, files(three) | {which: str(path)}, timeout=TIMEOUT),
         ):
             pass
@@ -143,7 +144,7 @@ def test_a_file_that_cannot_be_used_is_reported_in_one_line(three: EtcdCluster, 
 
 def test_a_closed_port_is_reported(three: EtcdCluster) -> None:
     with (
-        pytest.raises(EtcdUnreachable, match="found connection refused"),
+        pytest.raises(EtcdUnreachable, match=": connection refused"),
         https.session(three.nodes[0].address, 1, files(three), timeout=TIMEOUT),
     ):
         pass
@@ -206,12 +207,12 @@ OK = b"HTTP/1.1 200 OK\r\n"
         (lambda _: None, EtcdRefused, "Remote end closed connection|EOF"),
         (lambda tls: tls.sendall(OK + b"Content-Length: 9\r\n\r\nabc"), EtcdRefused, "IncompleteRead|EOF"),
         (lambda tls: tls.sendall(OK + b"Transfer-Encoding: chunked\r\n\r\nzz\r\n"), EtcdRefused, "IncompleteRead|EOF"),
-        (endlessly(OK + b"\r\n", b"x" * 65536), EtcdRefused, "more than is read of it"),
+        (endlessly(OK + b"\r\n", b"x" * 65536), EtcdRefused, "the answer is larger than"),
         (endlessly(OK, b"X-Header: x\r\n"), EtcdRefused, "got more than 100 headers"),
         (endlessly(b"", b"x" * 65536), EtcdRefused, "got more than 65536 bytes"),
-        (endlessly(OK + b"Content-Length: 999\r\n\r\n", b"x", 0.05), EtcdTimeout, r"within 0\.7 s, found none"),
-        (endlessly(b"", b"H", 0.05), EtcdTimeout, r"within 0\.7 s, found none"),
-        (lambda tls: tls.recv(1), EtcdTimeout, r"within 0\.7 s, found none"),
+        (endlessly(OK + b"Content-Length: 999\r\n\r\n", b"x", 0.05), EtcdTimeout, r"no answer within 0\.7 s"),
+        (endlessly(b"", b"H", 0.05), EtcdTimeout, r"no answer within 0\.7 s"),
+        (lambda tls: tls.recv(1), EtcdTimeout, r"no answer within 0\.7 s"),
     ],
 )
 def test_an_invalid_answer_is_reported_in_one_line_and_in_time(
@@ -226,7 +227,7 @@ def test_an_invalid_answer_is_reported_in_one_line_and_in_time(
         ):
             session.get("/metrics")
         assert time.monotonic() - start < timeout + 1
-    assert str(caught.value).startswith(f"https://127.0.0.1:{port}/metrics: expected ")
+    assert str(caught.value).startswith(f"https://127.0.0.1:{port}/metrics: ")
     assert "\n" not in str(caught.value)
 
 
@@ -234,7 +235,7 @@ def test_a_server_that_never_shakes_hands_ends_in_time(ca: TestCa) -> None:
     with closing(socket.create_server(("127.0.0.1", 0))) as listener:
         start = time.monotonic()
         with (
-            pytest.raises(EtcdTimeout, match=r"expected an answer within 0\.5 s, found none"),
+            pytest.raises(EtcdTimeout, match=r"no answer within 0\.5 s"),
             https.session("127.0.0.1", listener.getsockname()[1], {"cacert": str(ca.path)}, timeout=0.5),
         ):
             pass
@@ -252,7 +253,7 @@ def test_a_server_without_tls_is_reported(ca: TestCa) -> None:
         thread = threading.Thread(target=serve)
         thread.start()
         with (
-            pytest.raises(EtcdTlsError, match=r"^https://127\.0\.0\.1:\d+: expected a TLS handshake, found .+; check"),
+            pytest.raises(EtcdTlsError, match=r"^https://127\.0\.0\.1:\d+: the TLS handshake failed: .+; check"),
             https.session("127.0.0.1", listener.getsockname()[1], {"cacert": str(ca.path)}, timeout=TIMEOUT),
         ):
             pass

@@ -112,7 +112,7 @@ def test_one_member_down_and_then_no_quorum(tmp_path: Path) -> None:
         cluster.wait_healthy([survivor, second])
 
         second.stop(signal.SIGKILL)
-        with pytest.raises(EtcdTimeout, match="expected an answer within 1 s"):
+        with pytest.raises(EtcdTimeout, match="no answer within 1 s"):
             linearizable_read(up.connection, timeout=1)
         assert member_status(up.connection, timeout=TIMEOUT).version
         assert len(member_list(up.connection, linearizable=False, timeout=TIMEOUT).members) == 3

@@ -103,7 +103,7 @@ def test_a_port_without_tls_shows_no_certificate() -> None:
         thread = threading.Thread(target=serve)
         thread.start()
         port = listener.getsockname()[1]
-        with pytest.raises(EtcdTlsError, match=rf"^port 127\.0\.0\.1:{port}: expected a TLS server, found .+; check"):
+        with pytest.raises(EtcdTlsError, match=rf"^port 127\.0\.0\.1:{port}: the TLS handshake failed: .+; check"):
             served_certificate("127.0.0.1", port, timeout=TIMEOUT)
         thread.join(10)
 
@@ -111,13 +111,13 @@ def test_a_port_without_tls_shows_no_certificate() -> None:
 def test_a_silent_port_shows_no_certificate_and_ends_in_time() -> None:
     with closing(socket.create_server(("127.0.0.1", 0))) as listener:
         start = time.monotonic()
-        with pytest.raises(EtcdUnreachable, match=r"found no TLS handshake within 0\.5 s"):
+        with pytest.raises(EtcdUnreachable, match=r": no TLS handshake within 0\.5 s"):
             served_certificate("127.0.0.1", listener.getsockname()[1], timeout=0.5)
         assert time.monotonic() - start < 1.5
 
 
 def test_a_closed_port_shows_no_certificate(cluster: EtcdCluster) -> None:
-    with pytest.raises(EtcdUnreachable, match="found connection refused"):
+    with pytest.raises(EtcdUnreachable, match=": connection refused"):
         served_certificate(cluster.nodes[0].address, 1, timeout=TIMEOUT)
 
 
@@ -132,12 +132,12 @@ def test_a_port_that_drops_packets_is_neither_open_nor_closed() -> None:
         for one in waiting:
             one.setblocking(False)
             one.connect_ex(listener.getsockname())
-        with pytest.raises(EtcdUnreachable, match=r"found no answer within 0\.5 s"):
+        with pytest.raises(EtcdUnreachable, match=r": no answer within 0\.5 s"):
             port_open("127.0.0.1", listener.getsockname()[1], timeout=0.5)
         for one in waiting:
             one.close()
 
 
 def test_a_name_that_does_not_resolve_is_neither_open_nor_closed() -> None:
-    with pytest.raises(EtcdUnreachable, match=r"^port no-such-host\.invalid:2379: expected a connection, found "):
+    with pytest.raises(EtcdUnreachable, match=r"^port no-such-host\.invalid:2379: .+; check address"):
         port_open("no-such-host.invalid", 2379, timeout=TIMEOUT)

@@ -142,7 +142,7 @@ def test_plain_http_is_spoken_on_purpose_alone(server: Server, tmp_path: Path) -
         pushed(to, chosen(tmp_path, plain.address))
         to.close()
         line = refused(Registry(plain.address))
-        assert "expected a TLS handshake, found an answer without TLS; check the port; --plain-http" in line
+        assert "the TLS handshake failed: it answers without TLS; check the port; --plain-http" in line
     line = refused(Registry(server.address, plain_http=True))
     assert "found Client sent an HTTP request to an HTTPS server." in line
 
@@ -157,10 +157,10 @@ def test_the_ca_may_be_saved_by_windows(server: Server, tmp_path: Path) -> None:
 
 def test_a_certificate_of_an_unknown_ca_or_another_name_is_refused(server: Server, tmp_path: Path) -> None:
     line = refused(Registry(server.address))
-    assert "expected a certificate that is trusted, found " in line
+    assert "its certificate is not trusted: " in line
     assert "--ca" in line
     line = refused(Registry(f"127.0.0.1:{server.port}", ca=server.ca))
-    assert "127.0.0.1" in line.partition("found")[2]
+    assert "127.0.0.1" in line.partition("is not trusted: ")[2]
     (tmp_path / "none.crt").write_text("nonsense")
     for path in (tmp_path / "none.crt", tmp_path / "missing.crt"):
         with pytest.raises(ImageError, match=r"--ca .*: expected certificates as PEM, found "):
@@ -176,7 +176,7 @@ def test_a_page_for_people_is_refused_by_its_title(status: int) -> None:
 
 def test_an_unreachable_registry_is_reported() -> None:
     line = refused(Registry(f"127.0.0.1:{free_port()}", plain_http=True))
-    assert "found connection refused" in line
+    assert "no answer from a registry: connection refused" in line
     assert "without DNS" in refused(Registry("registry.invalid:5000", plain_http=True))
 
 

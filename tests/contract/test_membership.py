@@ -83,7 +83,7 @@ def test_a_learner_is_added_once_promoted_when_it_is_in_sync_and_removed(one: Et
     with pytest.raises(StepFailed) as caught:
         carried_out(one, via, promote_member, member_id=added.result, within=2)
     assert str(caught.value) == (
-        f"m1: promotion of learner {added.result:x}: expected made within 2 s, found FAILED_PRECONDITION "
+        f"m1: could not promote learner {added.result:x} within 2 s: FAILED_PRECONDITION "
         "etcdserver: can only promote a learner member which is in sync with leader; see the learner's log: it must "
         "run, and leader and learner must reach each other's peer port"
     )
@@ -112,8 +112,8 @@ def test_a_second_learner_is_refused_with_its_remedy(one: EtcdCluster) -> None:
     with pytest.raises(EtcdRefused) as caught:
         carried_out(one, via, add_learner, peer_url=ELSEWHERE)
     assert str(caught.value) == (
-        f"etcd at {via.address}:2379: member add {ELSEWHERE}: found FAILED_PRECONDITION "
-        "etcdserver: too many learner members in cluster; promote or remove the learner that is there, "
+        f"etcd at {via.address}:2379: member add {ELSEWHERE}: FAILED_PRECONDITION "
+        "etcdserver: too many learner members in cluster; promote or remove the existing learner, "
         "then add this one"
     )
 
@@ -144,11 +144,9 @@ def test_a_peer_url_is_changed_once_and_taken_from_nobody(three: EtcdCluster) ->
     assert carried_out(three, via, update_peer_url, member_id=number, peer_url=ELSEWHERE).changed
     assert listed(three, via)[ELSEWHERE].id == number
     assert not carried_out(three, via, update_peer_url, member_id=number, peer_url=ELSEWHERE).changed
-    with pytest.raises(StepFailed, match=r"is taken: expected free for member m2 .*, found used by member m3 \("):
+    with pytest.raises(StepFailed, match=r"is taken: it belongs to member m3 \(.*, so member m2 .* cannot have it"):
         carried_out(three, via, update_peer_url, member_id=number, peer_url=other.peer_url)
-    with pytest.raises(
-        StepFailed, match="is taken: expected no member, or a learner that has it alone, found member m3"
-    ):
+    with pytest.raises(StepFailed, match="is taken: it belongs to member m3"):
         carried_out(three, via, add_learner, peer_url=other.peer_url)
     assert carried_out(three, via, update_peer_url, member_id=number, peer_url=node.peer_url).changed
     three.wait_healthy()
@@ -158,7 +156,9 @@ def test_a_learner_keeps_its_peer_url_since_etcd_would_list_it_as_a_voter(one: E
     via = one.nodes[0]
     another = "https://192.0.2.78:2380"
     added = carried_out(one, via, add_learner, peer_url=ELSEWHERE)
-    with pytest.raises(StepFailed, match="found a learner; promote it first, or remove it and add a learner at https"):
+    with pytest.raises(
+        StepFailed, match=r"it is a learner: .*; promote it first, or remove it and add a learner at https"
+    ):
         carried_out(one, via, update_peer_url, member_id=added.result, peer_url=another)
     assert not carried_out(one, via, update_peer_url, member_id=added.result, peer_url=ELSEWHERE).changed
     assert listed(one, via)[ELSEWHERE].is_learner
@@ -198,7 +198,7 @@ def test_what_etcd_calls_unhealthy_after_a_start_is_waited_for_and_a_dead_voter_
     number = member_id(three, dead)
     dead.stop(signal.SIGKILL)
     three.wait_healthy([node for node in three.nodes if node is not dead])
-    found = f"expected made within 3 s, found UNAVAILABLE {UNHEALTHY}; see why the member "
+    found = f" within 3 s: UNAVAILABLE {UNHEALTHY}; this member must have been connected "
     with pytest.raises(StepFailed, match=found):
         carried_out(three, via, add_learner, peer_url=ELSEWHERE, within=3)
     assert carried_out(three, via, remove_member, member_id=number).changed
@@ -333,8 +333,8 @@ def test_an_outcome_that_stays_unknown_is_reported_as_unknown(
     with pytest.raises(StepFailed) as caught:
         carried_out(single, via, remove_member, member_id=added.result, within=2)
     assert str(caught.value) == (
-        f"m1: removal of member {added.result:x}: it is unknown whether the change was made: expected made within "
-        "2 s, found connection refused; check that etcd runs and listens there; then run the same command again"
+        f"m1: tried to remove member {added.result:x} for 2 s, and it is unknown whether the change was made: "
+        "connection refused; check that etcd runs and listens there; then run the same command again"
     )
     monkeypatch.undo()
     via.start()
@@ -365,9 +365,7 @@ def test_a_dry_run_changes_nothing_and_shows_what_would_change(single: EtcdClust
 
 def test_what_the_list_does_not_have_is_neither_promoted_nor_updated(single: EtcdCluster) -> None:
     for task, more in ((promote_member, {}), (update_peer_url, {"peer_url": ELSEWHERE})):
-        with pytest.raises(
-            StepFailed, match=r"m1: member 7: expected an entry in the member list, found those of .* m1"
-        ):
+        with pytest.raises(StepFailed, match=r"m1: member 7 is not in the member list: it has .* m1"):
             carried_out(single, single.nodes[0], task, member_id=7, **more)
 
 
@@ -408,7 +406,8 @@ def test_the_corruption_alarm_of_a_removed_member_is_disarmed_and_no_other(
             activate = etcdrpc.AlarmRequest(action=etcdrpc.AlarmRequest.ACTIVATE, memberID=number, alarm=2)
             plugin.connection.maintenancestub.Alarm(activate, timeout=TIMEOUT)
         with pytest.raises(
-            StepFailed, match=r"the alarm CORRUPT of member m1 .*: expected a member that has been remov"
+            StepFailed,
+            match=r"the alarm CORRUPT of member m1 .* was not disarmed: the member is still in the member list",
         ):
             carried_out(one, via, disarm_corrupt_alarm, member_id=own)
         calls = answer_lost(monkeypatch, "disarm_alarm")

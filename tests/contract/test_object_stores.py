@@ -95,7 +95,7 @@ def test_what_is_stored_comes_back(url: str, tmp_path: Path) -> None:
     assert files[DATABASE].read_bytes() == content
     assert place.folders() == ("east",)
     for recipients in ([], [key_file(tmp_path / "key")]):
-        with pytest.raises(BackupError, match="expected no such file yet, found one"):
+        with pytest.raises(BackupError, match="the file already exists"):
             stored(place, recipients)
     assert len(list(place.names("east"))) == 4
     assert len(list(prune_backups(place, "east", Keep(1, 0, 0, 0)))) == 2
@@ -225,7 +225,7 @@ def test_missing_credentials_are_named(monkeypatch: pytest.MonkeyPatch, tmp_path
         monkeypatch.delenv(name)
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
-    refused(store("http://127.0.0.1:1"), "expected credentials, found none", "for example in AWS_ACCESS_KEY_ID")
+    refused(store("http://127.0.0.1:1"), "no credentials are set", "for example in AWS_ACCESS_KEY_ID")
 
 
 def refused(place: s3.S3Store, *expected: str) -> None:

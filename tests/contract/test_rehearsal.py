@@ -117,7 +117,8 @@ def test_a_backup_is_proven_by_its_own_release(release: str, store: FolderStore,
             store, first.model_copy(update={"last_revision": first.revision + 1}), backups.database(client)
         )
     proof = run(store, manifest, used)
-    assert proof_line(manifest, proof) == f"proven: revision 32, 9 keys, same hash, {proof.seconds:.1f} s"
+    data = "9 keys at revision 32, with the same hash as when it was saved"
+    assert proof_line(manifest, proof) == f"proven: a test restore took {proof.seconds:.1f} s and has {data}"
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -149,7 +150,7 @@ def test_a_backup_under_alarms_is_proven_and_one_that_fills_the_quota_is_not(
     run(store, stored(store, manifest, content), used)
     small = manifest.model_copy(update={"quota": len(content) - 32})
     line = refused(FolderStore(tmp_path / "other"), small, content, used)
-    assert "expected a restored etcd that accepts writes, found RESOURCE_EXHAUSTED" in line
+    assert "the restored etcd refuses writes: RESOURCE_EXHAUSTED" in line
 
 
 def test_a_database_of_another_revision_is_refused(
@@ -191,7 +192,9 @@ def test_a_truncated_archive_and_a_database_that_is_none_are_refused(
 ) -> None:
     manifest, content = taken
     damaged = content[:8192] + bytes(len(content) - 8192 - 32)
-    with pytest.raises(BackupDamaged, match="is not proven: expected a"):
+    with pytest.raises(
+        BackupDamaged, match=r"is not proven: (its snapshot cannot be restored|etcd does not start with it): "
+    ):
         run(store, stored(store, manifest, damaged + hashlib.sha256(damaged).digest()), own)
     (archive,) = (tmp_path / "store/example").glob("*.tar.zst")
     os.truncate(archive, archive.stat().st_size // 2)
@@ -205,7 +208,7 @@ def test_an_etcd_that_does_not_start_is_reported_with_its_crash_log(
 ) -> None:
     manifest, content = taken
     small = own._replace(etcd=(*own.etcd, "--quota-backend-bytes=none"))
-    assert "expected an etcd that starts with it, found " in refused(store, manifest, content, small)
+    assert "etcd does not start with it: " in refused(store, manifest, content, small)
 
 
 def test_without_enough_space_nothing_is_unpacked(

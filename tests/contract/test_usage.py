@@ -225,7 +225,7 @@ def test_the_command_shows_growth_and_the_name_of_a_secret_but_never_its_content
     identity.write_text(str(pyrage.x25519.Identity.generate()), encoding="utf-8")
     for words, problem in (
         ([f"--from={archive}"], "the backup is encrypted"),
-        ([f"--from={archive}", f"--set=etcd_backup_identity={identity}"], "set etcd_backup_identity to the key of"),
+        ([f"--from={archive}", f"--set=etcd_backup_identity={identity}"], "to the private key of a recipient"),
         ([f"--from={archive}", "--since=missing.json"], "--since: "),
         ([f"--from={archive}", "--since=report.md"], "expected a report of nornir-etcd"),
     ):

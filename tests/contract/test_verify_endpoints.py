@@ -81,4 +81,4 @@ def test_invalid_arguments_are_reported_before_anything_is_asked(three: EtcdClus
     other = str(three.directory / "none.pem")
     wrong = verify(three, "--cacert", other)
     assert (wrong.code, wrong.out) == (2, "")
-    assert wrong.err.startswith(f"error: file {other}: expected a readable PEM file, found No such file")
+    assert wrong.err.startswith(f"error: file {other} cannot be read: No such file")

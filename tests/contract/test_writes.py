@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.contract
 
-DISTRUST = "a served certificate that cacert did not sign"
+DISTRUST = "its certificate is not signed by the CA in cacert"
 FRESH = 25  # more writes through a member than any connection of it lasts
 
 

@@ -54,7 +54,7 @@ def test_a_full_disk_leaves_the_former_backups_and_no_part_of_the_new_one(disk: 
     stored(store, content=database(MIB))
     before = list(store.names("east"))
     files = set((disk / "east").iterdir())
-    with pytest.raises(BackupError, match="found No space left on device"):
+    with pytest.raises(BackupError, match=": No space left on device"):
         stored(store, hours=1, content=database(8 * MIB))
     assert list(store.names("east")) == before
     assert set((disk / "east").iterdir()) == files
@@ -63,7 +63,7 @@ def test_a_full_disk_leaves_the_former_backups_and_no_part_of_the_new_one(disk: 
 def test_a_full_disk_keeps_no_part_of_what_is_unpacked(disk: Path, tmp_path: Path) -> None:
     store = FolderStore(tmp_path / "backups")
     saved = stored(store, content=database(8 * MIB))
-    with pytest.raises(BackupError, match="found No space left on device"):
+    with pytest.raises(BackupError, match=": No space left on device"):
         fetch(store, saved, None, disk / "out", lambda _: None)
     assert not list((disk / "out").iterdir())
 
@@ -100,7 +100,7 @@ def test_a_store_that_never_answers_ends_a_command_with_one_line(dead: Path, tmp
     )
     done = run(sys.executable, "-c", code, cwd=tmp_path)
     remedy = "check this disk or network drive, then run again"
-    assert (done.code, done.err) == (4, f"error: {dead}: expected an answer within 2 s, found none; {remedy}\n")
+    assert (done.code, done.err) == (4, f"error: {dead}: no answer within 2 s; {remedy}\n")
 
 
 @pytest.fixture
@@ -138,9 +138,7 @@ def test_no_backup_appears_if_the_disk_stops_answering_and_comes_back(
             yield chunk
 
     began = time.monotonic()
-    with pytest.raises(
-        BackupError, match=r"frozen/backups: expected an answer within 3 s, found none; check this disk"
-    ):
+    with pytest.raises(BackupError, match=r"frozen/backups: no answer within 3 s; check this disk"):
         save_archive(store, manifest(hours=1), [source._replace(chunks=chunks())], [])
     assert time.monotonic() - began < 20
     _run("fsfreeze", "--unfreeze", str(frozen))

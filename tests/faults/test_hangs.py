@@ -36,7 +36,7 @@ def test_a_session_that_hangs_before_a_push_is_given_up(workspace: Workspace, fa
         faults.signal_sessions("node-2", "STOP")
         done = run.finish()
     assert time.monotonic() - began < PATIENCE
-    assert told(done, "node-2", "ran past its deadline", "the SSH session broke"), done.out
+    assert told(done, "node-2", "timed out after", "the SSH session broke"), done.out
     for node in NODES:
         nothing_is_half(workspace.lab, node)
     faults.undo()
@@ -51,7 +51,7 @@ def test_a_host_that_hangs_in_a_roll_costs_no_quorum(workspace: Workspace, fault
         run.step("step-started", "replace-manifest", follower)
         faults.signal_sessions(follower, "STOP")
         done = run.finish()
-    assert told(done, follower, "ran past its deadline", "the SSH session broke"), done.out
+    assert told(done, follower, "timed out after", "the SSH session broke"), done.out
     assert reads(workspace)
     faults.undo()
     completes(workspace, *change)
@@ -65,7 +65,7 @@ def test_a_runtime_that_hangs_or_never_stops_talking_is_reported_and_left_runnin
     began = time.monotonic()
     run = workspace.deploy(code=3)
     assert time.monotonic() - began < PATIENCE
-    assert told(run, "node-2", "ran past its deadline", "too much output", "runtime"), run.out
+    assert told(run, "node-2", "timed out after", "too much output", "runtime"), run.out
     assert faults.running("node-2", script.split()[1]) == []
     faults.undo()
     completes(workspace)

@@ -81,7 +81,7 @@ def test_a_run_whose_script_is_killed_fails_and_is_continued(workspace: Workspac
     workspace.deployed()
     with taken_out(workspace, 5001) as run:
         kill_script(workspace, signal)
-        assert f"{NODE}: restart of etcd failed" in run.finish().out
+        assert f"{NODE}: failed to restart etcd" in run.finish().out
     wait_for((workspace.lab.root(NODE) / MANIFEST[1:]).exists, "it is back")
     completes(workspace, *change(5001))
     is_back(workspace, 5001)

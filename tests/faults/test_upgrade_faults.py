@@ -78,7 +78,9 @@ def test_an_image_that_does_not_start_or_is_never_ready_is_rolled_back(
         ], run.out
         failed, back = (run.steps(action)[0] for action in ("upgrade-member", "roll-back-member"))
         assert failed["host"] == back["host"] != led
-        assert error(run, "upgrade-member").startswith(f"{failed['host']}: the member does not answer: expected ")
+        assert error(run, "upgrade-member").startswith(
+            f"{failed['host']}: the member does not answer a linearizable read after "
+        )
         assert failed["log"] == ["this is no etcd"], run.out
         assert f"{release} did not come up: back to {parse_version(former)}" in back["reason"]
         assert f"etcd:{former}" in back["diff"]
@@ -122,7 +124,7 @@ def test_the_last_member_of_a_minor_is_rolled_back_and_continues_when_its_image_
             ("roll-back-member", "done"),
         ], done.out
         failed = done.steps("upgrade-member")[-1]
-        assert failed["error"].startswith(f"{led}: the container etcd did not start: expected a new container within ")
+        assert failed["error"].startswith(f"{led}: the container etcd did not start within ")
         assert failed["log"] == [], "the former container tells nothing of the new one"
         assert {member["name"]: member["version"] for member in done.cluster["members"]} == {
             node: str(parse_version(former if node == led else later)) for node in NODES
@@ -154,7 +156,7 @@ def test_a_host_that_is_lost_in_mid_step_is_left_as_it_is_and_seen_through_by_th
             *(("upgrade-member", "failed"), ("upgrade-member", "skipped"), ("upgrade-member", "skipped")),
         ], done.out
         line = error(done, "upgrade-member")
-        assert line.startswith(f"{host}: wait for etcd: the SSH session broke: "), line
+        assert line.startswith(f"{host}: the SSH session broke while trying to start etcd: "), line
         assert (
             f"; not rolled back, since another operator may be changing the cluster: {host}: the lock of the host is"
             in line

@@ -68,7 +68,7 @@ def test_a_log_that_etcd_cannot_read_stops_the_upgrade_before_any_member_with_et
     (error,) = errors(run)
     assert error.startswith(f"node-3: etcd {later} does not start on a copy of this member's data: ")
     assert "walpb: crc mismatch" in error
-    assert "the release that it runs does not start on a copy either" in error
+    assert "its current release does not start on a copy either" in error
     assert (workspace.containers(), workspace.fingerprint("node-1").split("/var/")[0]) == before
     assert left(workspace) == ""
 
@@ -233,6 +233,6 @@ def test_an_image_that_is_no_etcd_reaches_no_member(workspace: Workspace, script
     before = workspace.containers()
     add_image(workspace.lab, "ikubeops", script, workspace.directory, [tag])
     run = upgrade(workspace, tag, "--set", "etcd_start_timeout=5", code=3)
-    assert [f", found {found}" in error for error in errors(run)] == [True, True, True]
+    assert [f"this member's data: {found}" in error for error in errors(run)] == [True, True, True]
     assert all(error.endswith("choose another release") for error in errors(run))
     assert (workspace.containers(), left(workspace)) == (before, "")

@@ -208,7 +208,7 @@ def test_hosts_pull_from_a_registry_of_plain_http_that_was_filled_on_purpose(sit
         try:
             await_port(lab, site.gap.address, 5000)
             refused = site.run("images", "push", "--from", str(site.archives), code=3)
-            assert "expected a TLS handshake, found an answer without TLS" in refused.err
+            assert "the TLS handshake failed: it answers without TLS" in refused.err
             site.run("images", "push", "--from", str(site.archives), "--plain-http")
             folder = lab.root("node-1") / f"etc/containerd/certs.d/{address}"
             folder.mkdir()

@@ -260,7 +260,7 @@ def test_one_that_does_not_start_with_our_files_gets_its_former_manifest_back(pl
     assert not plane.run(place_apiserver_files)[0].failed
     failed = plane.run(write_apiserver_manifest, trust="5eed")[0]
     said = str(failed.exception)
-    assert "expected one that runs and is ready within 20 s" in said
+    assert "(it has 20 s to get ready)" in said
     assert "etcd lets the stand-in not in" in said, "the last line of its log"
     assert said.endswith("the previous manifest was restored and its container runs")
     assert "\n" not in said
@@ -343,7 +343,7 @@ def test_its_endpoints_stay_if_its_member_reports_no_member_list(plane: ControlP
     plane.host("mv /etc/kubernetes/manifests/etcd.yaml /root/")
     plane.workspace.await_stop(NODE)
     refused = str(plane.run(replace_etcd_servers)[0].exception)
-    assert "expected the member list from a member that answers a linearizable read, found " in refused
+    assert "was not changed: the member list cannot be read: " in refused
     assert "refuse" in refused, "why it does not answer"
     assert "\n" not in refused
     assert plane.host(f"cat {MANIFEST}") == before
@@ -356,7 +356,7 @@ def test_its_endpoints_stay_while_a_member_of_the_inventory_is_still_to_come(pla
     (wider,), _ = clusters_in(nr.inventory)
     assert [member.name for member in wider.members] == [NODE, "node-2"]
     refused = str(plane.nr.run(task=replace_etcd_servers, cluster=wider)[NODE].exception)
-    assert "expected every member of the inventory as a live voter, found none for node-2" in refused
+    assert "the cluster has no voting member for node-2" in refused
     assert "\n" not in refused
     assert plane.host(f"cat {MANIFEST}") == before
 

@@ -61,7 +61,7 @@ def test_the_advice_brings_the_data_back_after_an_empty_backup(workspace: Worksp
     assert advised(refused, "cluster.quorum", "critical") == ["restore"]
     workspace.deploy("--accept-empty")
     workspace.lab.run("node-1", f"for key in before a b c d e f g h; do {ETCDCTL} put $key other; done")
-    assert "this backup is of a new line" in typed(workspace, "backup create").out
+    assert "this backup starts a new line" in typed(workspace, "backup create").out
     undecided = workspace.run("restore", "--confirm", "example")
     assert (undecided.code, undecided.cluster["plan"], len(undecided.cluster["refusals"])) == (3, [], 3)
     back, _ = advised(workspace.run("verify"), "backup.line", "warning")

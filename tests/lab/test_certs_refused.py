@@ -165,7 +165,7 @@ def bad_ones(workspace: Workspace) -> list[Bad]:
             key=keys.dump_key(own, PASSPHRASE),
         ),
         Bad("certs/example/ca-key.pem is open to other users: expected mode 0600, found mode 0644", mode=0o644),
-        Bad("cfssl (cert_signer): expected it at", settings=("cert_signer=cfssl", "cfssl_dir=none")),
+        Bad("cert_signer is cfssl, but cfssl is neither at", settings=("cert_signer=cfssl", "cfssl_dir=none")),
         Bad("etcd_extra_sans", settings=('etcd_extra_sans=["not a name"]',), code=2),
         Bad("etcd_cert_days: expected at most etcd_ca_days", settings=("etcd_ca_days=100",), code=2),
     ]

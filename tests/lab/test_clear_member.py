@@ -95,7 +95,7 @@ def test_data_stays_if_an_etcd_could_start_again_and_the_next_run_continues(work
     lab.run(NODE, "kill -STOP $(pgrep -x kubelet); kill -KILL $(pgrep -x etcd)")
     workspace.await_stop(NODE)
     crashed = str(clear(seconds=2, purge=True)[0].exception)
-    assert "etcd did not stop, so its data was not touched: expected no container of it within 2 s" in crashed
+    assert "etcd did not stop within 2 s, so its data was not touched" in crashed
     assert "is ready to start it again" in crashed
     lab.run(NODE, "mv /usr/local/bin/crictl /root/crictl")
     silent = clear(purge=True)[0].exception

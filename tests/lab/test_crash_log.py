@@ -78,7 +78,7 @@ def test_a_member_that_no_kubelet_starts_is_not_blamed_on_its_image(fresh_lab: L
         fresh_lab.kill("node-1")
     said = {name: str(result[0].exception) for name, result in ended.items()}
     assert (
-        "found no kubelet runs on the host; find out why it stopped (systemctl status kubelet), and start it"
+        " s: no kubelet runs on the host; find out why it stopped (systemctl status kubelet), and start it"
         in said["node-1"]
     )
-    assert "found none; check the kubelet's log: the image was not pulled" in said["node-2"]
+    assert " s; check the kubelet's log: the image was not pulled" in said["node-2"]

@@ -162,10 +162,8 @@ def test_what_cannot_be_locked_is_reported_and_nothing_is_held(workspace: Worksp
             said = first.told("take etcd")
         finally:
             lab.run("node-2", f"umount {flock}")
-        expected = "expected flock in the PATH of a non-interactive shell, found no such command"
-        line = (
-            f"node-2: lock of the host: flock is not on the host: {expected}; install flock (Debian, RHEL: util-linux)"
-        )
+        cause = "flock is not on the host, or not in the PATH of a non-interactive shell"
+        line = f"node-2: failed to lock the host: {cause}; install flock (Debian, RHEL: util-linux)"
         assert said == f"refused\t{line}"
         assert nothing_is_left(lab)
 
@@ -184,7 +182,7 @@ def test_what_cannot_be_locked_is_reported_and_nothing_is_held(workspace: Worksp
         lab.run("node-1", f"{ETCDCTL} user add root:x && {ETCDCTL} user grant-role root root && {ETCDCTL} auth enable")
         said = first.told("take etcd")
         assert said.startswith("had ")
-        assert "example: only the hosts are locked, etcd refuses the lock: found PERMISSION_DENIED " in said
+        assert "example: only the hosts are locked, etcd refuses the lock: PERMISSION_DENIED " in said
         assert "grant the user of the client certificate readwrite on the key nornir-etcd/lock" in said
         assert first.told("end").startswith("ended ")
     assert nothing_is_left(lab)

@@ -53,7 +53,8 @@ def test_a_backup_is_proven_on_the_controller_with_a_members_programs_and_on_a_h
             done = workspace.launch(str(PROGRAM), "backup", "check", "--rehearse", *where)
             assert done.wait(100) == 0, (tmp_path / "err").read_text()
             said = (tmp_path / "err").read_text() + (tmp_path / "out").read_text()
-            assert re.search(r"Z: proven: revision 2, 1 key, same hash, \d+\.\d s\n", said)
+            data = "1 key at revision 2, with the same hash as when it was saved"
+            assert re.search(rf"Z: proven: a test restore took \d+\.\d s and has {data}\n", said)
         assert fresh_lab.run("node-3", LEFT).stdout == before
         programs = programs_for(nr.filter(name="nobody"), same_minor)  # the copies are used again
         (note,) = workspace.verify().cluster["notes"]
@@ -65,5 +66,5 @@ def test_a_backup_is_proven_on_the_controller_with_a_members_programs_and_on_a_h
 
     with Path(programs.etcd[-1]).open("ab") as file:
         file.write(b"changed")
-    with pytest.raises(BackupError, match="found no hosts"):
+    with pytest.raises(BackupError, match="cannot be copied from a host: there are no hosts"):
         programs_for(nr.filter(name="nobody"), same_minor)

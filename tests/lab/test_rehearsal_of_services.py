@@ -28,4 +28,4 @@ def test_the_present_programs_show_that_the_log_is_at_fault(workspace: Workspace
     workspace.lab.run("node-3", damage)
     (error,) = errors(upgrade(workspace, later, "--rehearse-only", code=3))
     assert error.startswith("node-3: ")
-    assert "the release that it runs does not start on a copy either" in error
+    assert "its current release does not start on a copy either" in error

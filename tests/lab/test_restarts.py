@@ -177,7 +177,7 @@ def test_a_member_that_the_host_cannot_reach_is_no_endpoint(fresh_lab: Lab, tmp_
     finally:
         fresh_lab.run("node-1", f"ip rule del {rule}")
     assert (run.code, servers(fresh_lab, "node-1"), apiserver.restarts(fresh_lab, "node-1")) == (3, ["own"], 0)
-    assert f"found none to {address}:2379; open the firewall" in run.out
+    assert f"the host cannot connect to {address}:2379; open the firewall" in run.out
 
 
 def test_no_api_server_restarts_while_another_one_is_not_ready(fresh_lab: Lab, tmp_path: Path) -> None:
@@ -185,7 +185,7 @@ def test_no_api_server_restarts_while_another_one_is_not_ready(fresh_lab: Lab, t
     apiserver.place(fresh_lab, "node-2", servers="https://localhost:1")
     run = workspace.run("apiservers", "--set", "etcd_health_timeout=4")
     assert (run.code, apiserver.restarts(fresh_lab, "node-1")) == (3, 0)
-    assert "expected the other API servers to be ready, found the one on node-2 not" in run.out
+    assert "the API server was not changed: no API server is ready on node-2" in run.out
 
 
 def test_the_lists_and_kubeadms_configuration_follow_the_members(fresh_lab: Lab, tmp_path: Path) -> None:

@@ -240,7 +240,7 @@ def test_packed_snapshots_are_restored_and_one_of_the_other_byte_order_is_refuse
 
     run = workspace.run(*common, f"--file={S390X}")
     assert (run.code != 0, run.cluster["plan"]) == (True, [])
-    assert "found one of a big-endian host (s390x)" in run.out
+    assert "it was written on a big-endian host (s390x)" in run.out
     run = workspace.run(*common, "--backup=newest", "--dry-run")
     assert f"backup {archive.name.partition('.')[0]}: made " in run.out
     assert "archive verified" in workspace.finish(workspace.start("backup", "check", "newest")).out

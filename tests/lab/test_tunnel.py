@@ -181,7 +181,7 @@ def test_an_ssh_outage_gives_unknown_if_etcd_is_asked_through_ssh_alone(workspac
             workspace.lab.run(node, "mv /root/.ssh/away /root/.ssh/authorized_keys")
     assert len(run.findings("client.unreachable", "unknown")) == 2
     (line,) = everywhere.err.splitlines()  # a key that no host accepts is the operator's mistake
-    assert line.startswith("error: all hosts: authentication failed: expected user root to log in with key ")
+    assert line.startswith("error: all hosts: authentication failed for user root with key ")
     assert all("authentication failed" in one["message"] for one in run.findings("client.unreachable", "unknown"))
 
 

@@ -144,7 +144,7 @@ def test_sudo_with_a_password_deploys_and_never_reveals_the_password(
     by_variable = {"secret": None, "data": {"etcd_sudo_password_env": "LAB_SUDO_PASSWORD"}}
     users.inventory({"node-1": by_variable}, secret=PASSWORD)
     refused = users.workspace.deploy(code=3)
-    assert "expected the password in the environment variable LAB_SUDO_PASSWORD" in " ".join(
+    assert "sudo requires a password, but the environment variable LAB_SUDO_PASSWORD" in " ".join(
         refused.cluster["refusals"]
     )
     monkeypatch.setenv("LAB_SUDO_PASSWORD", PASSWORD)
@@ -184,7 +184,7 @@ def test_a_password_that_every_host_refuses_is_one_line_and_one_attempt(users: U
     users.inventory(secret="WRONG-NOT-SHOWN")  # noqa: S106 - of the test
     run = users.workspace.deploy(code=2)
     (line,) = run.err.splitlines()
-    assert line.startswith("error: all hosts: sudo refused the password: expected the password of operator-1, found ")
+    assert line.startswith("error: all hosts: sudo refused the password of operator-1: ")
     assert "1 incorrect password attempt" in line
     users.inventory()
     (line,) = users.workspace.verify(code=2).err.splitlines()
@@ -199,11 +199,11 @@ def test_each_reason_why_a_user_cannot_become_root_has_its_own_error(users: User
     users.inventory({"node-2": {"secret": ""}, "node-1": {"secret": "WRONG-NOT-SHOWN"}}, secret=PASSWORD)
     run = users.workspace.deploy(code=3)
     first, second, third = run.cluster["refusals"]
-    assert first.startswith("node-1: sudo refused the password: expected the password of operator-1, found ")
+    assert first.startswith("node-1: sudo refused the password of operator-1: ")
     assert "1 incorrect password attempt" in first
     assert second.startswith("node-2: sudo requires a password and none is set: ")
     assert "--ask-sudo-password" in second
-    assert third.startswith("node-3: the user is not in sudoers: expected operator-1 in sudoers, found ")
+    assert third.startswith("node-3: the user operator-1 is not in sudoers: ")
     assert "NOT-SHOWN" not in users.told(run)
 
     users.lab.run("node-1", "echo 'Defaults requiretty' >>/etc/sudoers.d/lab")
@@ -211,8 +211,8 @@ def test_each_reason_why_a_user_cannot_become_root_has_its_own_error(users: User
     users.lab.run("node-3", f"echo '{USER} ALL=(ALL) ALL' >/etc/sudoers.d/lab; chage -E 0 {USER}")
     users.inventory(secret=PASSWORD)
     first, second, third = users.workspace.deploy(code=3).cluster["refusals"]
-    assert first.startswith("node-1: sudo requires a terminal: expected no requiretty for the user, found ")
-    assert second.startswith("node-2: sudo does not allow the user to run sh: ")
+    assert first.startswith("node-1: sudo requires a terminal: ")
+    assert second.startswith("node-2: sudo does not allow the user operator-1 to run sh: ")
     assert "authentication failed" in third or "locked or expired" in third  # sshd itself may refuse the account
 
     users.lab.run("node-1", "mount --bind /dev/null /usr/bin/sudo")
@@ -220,7 +220,9 @@ def test_each_reason_why_a_user_cannot_become_root_has_its_own_error(users: User
         (gone,) = users.workspace.deploy("--hosts", "node-1", code=3).cluster["refusals"][:1]
     finally:
         users.lab.run("node-1", "umount /usr/bin/sudo")
-    assert gone.startswith("node-1: sudo is not on the host: expected root, or sudo for operator-1")
+    assert gone.startswith(
+        "node-1: sudo is not on the host, or not in the PATH of a non-interactive shell: the user operator-1 needs it"
+    )
 
 
 @pytest.mark.long

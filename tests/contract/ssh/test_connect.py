@@ -93,9 +93,8 @@ def test_no_session_is_opened_without_a_key_check(sshd: Server, config: Config) 
     fingerprint = sshd.fingerprint("host")
     with pytest.raises(HostKeyUnknown) as caught:
         connect(sshd.host(), config)
-    assert str(caught.value).startswith(f"node-1: unknown host key: expected a key of [127.0.0.1]:{sshd.port} in ")
-    assert f"found ssh-ed25519 {fingerprint}" in str(caught.value)
-    assert str(sshd.folder / "known_hosts") in caught.value.expected
+    assert str(caught.value).startswith(f"node-1: unknown host key: {sshd.folder / 'known_hosts'} has no key of ")
+    assert f"[127.0.0.1]:{sshd.port}, which offers ssh-ed25519 {fingerprint}" in str(caught.value)
     assert "`nornir-etcd hosts trust`" in caught.value.remedy
     assert sshd.handshakes == 0
 
@@ -148,7 +147,7 @@ def test_a_revoked_key_is_refused_and_a_certificate_authority_is_named(sshd: Ser
     line = known_hosts.read_text()
     known_hosts.write_text(f"{line}@revoked * {own}")
     for strict in (True, False):
-        with pytest.raises(HostKeyChanged, match=r"^node-1: the host key is revoked: .* line 2 of "):
+        with pytest.raises(HostKeyChanged, match=r"^node-1: the host key is revoked in line 2 of "):
             connect(sshd.host(ssh_strict=strict), config)
     known_hosts.write_text(f"@cert-authority [127.0.0.1]:* {own}")
     with pytest.raises(
@@ -183,9 +182,9 @@ def test_a_key_that_is_not_authorized_is_refused(sshd: Server, config: Config) -
     with pytest.raises(AuthenticationFailed) as caught:
         connect(sshd.host(password=SECRET), config)
     text = str(caught.value)
-    assert text.startswith("node-1: authentication failed: expected user ")
+    assert text.startswith("node-1: authentication failed for user ")
     assert sshd.fingerprint("user") in text
-    assert "it accepts: publickey" in text
+    assert "the host accepts only these methods: publickey" in text
     assert SECRET not in text
 
 
@@ -193,7 +192,7 @@ def test_a_key_that_is_not_authorized_is_refused(sshd: Server, config: Config) -
     ("content", "found"),
     [
         (None, "no such file or directory"),
-        ("nonsense", "no key of type Ed25519, ECDSA or RSA in it"),
+        ("nonsense", "it has no private key of type Ed25519, ECDSA or RSA"),
         ("encrypted", "it is encrypted and no passphrase is set"),
     ],
 )
@@ -234,7 +233,7 @@ def test_a_refused_port_has_its_own_error(sshd: Server, config: Config, unused_p
 def test_a_name_that_does_not_resolve_has_its_own_error(sshd: Server, config: Config) -> None:
     host = sshd.host()
     host.hostname = "node-1.invalid"
-    with pytest.raises(HostUnreachable, match=r"expected a name that resolves, found node-1\.invalid"):
+    with pytest.raises(HostUnreachable, match=r"node-1\.invalid:\d+: the name does not resolve"):
         connect(host, config)
 
 
@@ -257,7 +256,7 @@ def test_a_connection_that_is_never_accepted_is_given_up_in_time(sshd: Server, c
             filler.connect_ex(full.getsockname())
         host = sshd.host(conn_timeout=0.5)
         host.port = full.getsockname()[1]
-        with pytest.raises(HostUnreachable, match=r"expected an answer within 0\.5 s, found none"):
+        with pytest.raises(HostUnreachable, match=r"no answer within 0\.5 s"):
             connect(host, config)
 
 
@@ -302,9 +301,7 @@ def test_key_and_host_key_name_of_the_ssh_config_are_used(sshd: Server, config: 
     assert run_script(host, config, "echo in", deadline=10, purpose="a test").stdout == b"in\n"
     host.close_connections()
     (sshd.folder / "authorized_keys").write_text("")
-    with pytest.raises(
-        AuthenticationFailed, match=rf"to log in with key {sshd.folder}/nonsense or key {sshd.folder}/user, "
-    ):
+    with pytest.raises(AuthenticationFailed, match=rf"with key {sshd.folder}/nonsense or key {sshd.folder}/user; "):
         connect(host, config)
 
 

@@ -76,7 +76,7 @@ def test_a_part_may_be_compressed_in_transit(host: Host, config: Config, file: R
 
 def test_another_content_is_an_error(host: Host, config: Config, file: RemoteFile) -> None:
     for other, expected in (
-        (file._replace(size=file.size + 1), f"expected {file.size + 1} bytes, found an end after {file.size}"),
+        (file._replace(size=file.size + 1), f"expected {file.size + 1} bytes, found {file.size} bytes"),
         (file._replace(sha256="0" * 64), f"found {file.sha256}"),
         (file._replace(path="/nonexistent"), "/nonexistent"),
     ):

@@ -61,7 +61,10 @@ def test_a_connection_that_a_busy_sshd_drops_is_tried_again(start_sshd: Callable
 
 def test_a_host_that_drops_every_connection_is_named(start_sshd: Callable[..., Server], config: Config) -> None:
     sshd = start_sshd("MaxStartups 1")
-    with busy(sshd, 20), pytest.raises(ConnectionDropped, match="found it was closed at once; check whether sshd"):
+    with (
+        busy(sshd, 20),
+        pytest.raises(ConnectionDropped, match="the connection was closed at once; check whether sshd"),
+    ):
         connect(sshd.host(), config)
     assert "authenticating" not in sshd.log
 

@@ -253,7 +253,7 @@ def test_a_folder_that_is_not_roots_alone_is_refused(
         folder.chmod(0o755)
     else:
         folder.touch()
-    with pytest.raises(CommandFailed, match=r"node-1: lock of the host: .* cannot be used: expected a folder for root"):
+    with pytest.raises(CommandFailed, match=r"node-1: failed to lock the host: .* must be a folder for root"):
         take()
 
 
@@ -348,5 +348,5 @@ def test_a_tool_that_is_missing_is_named(
 ) -> None:
     without = f'command() {{ [ "$2" != {tool} ]; }}'
     monkeypatch.setattr(host_lock, "load_scripts", lambda *path, **names: f"{without}\n{load_scripts(*path, **names)}")
-    with pytest.raises(CommandMissing, match=f"node-1: lock of the host: {tool} is not on the host"):
+    with pytest.raises(CommandMissing, match=f"node-1: failed to lock the host: {tool} is not on the host"):
         take()

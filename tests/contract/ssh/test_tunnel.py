@@ -318,8 +318,6 @@ def test_a_database_comes_whole_through_the_tunnel_and_a_cut_session_ends_it(
         for number in range(60):
             plugin.connection.put(f"large{number}", os.urandom(200_000).hex())
         assert take(lambda: None) > 60 * 400_000
-        with pytest.raises(
-            EtcdUnreachable, match=r"expected all of it, found \d+ bytes still to come when it broke off"
-        ):
+        with pytest.raises(EtcdUnreachable, match=r": broke off with \d+ bytes still to come"):
             take(sshd.cut)
         plugin.close()

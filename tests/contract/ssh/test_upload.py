@@ -73,7 +73,7 @@ def source() -> Bytes:
 
 def bring(host: Host, config: Config, source: Bytes, told: list[int] | None = None, *, room: int = 0) -> str:
     tell = told.append if told is not None else lambda _: None
-    return upload(host, config, source, room=room, purpose="load of etcd", tell=tell)
+    return upload(host, config, source, room=room, purpose="load etcd", tell=tell)
 
 
 def test_it_arrives_whole_is_used_and_leaves_nothing(
@@ -157,7 +157,7 @@ def test_a_partial_file_with_other_content_is_not_resumed(
 def test_a_file_of_another_sha256_is_never_used(host: Host, config: Config, folder: Path, source: Bytes) -> None:
     part = folder / os.path.basename(bring(host, config, source))  # noqa: PTH119 - a name on the host
     part.write_bytes(part.read_bytes()[:-1] + b"\0")
-    with pytest.raises(CommandFailed, match="had another SHA-256 and was removed: run again"):
+    with pytest.raises(CommandFailed, match="had the wrong SHA-256 and was removed: run again"):
         use_upload(host, config, source.sha256, "touch /nowhere/used", deadline=20, purpose="load")
     assert not part.exists()
 
@@ -176,7 +176,8 @@ def test_a_file_whose_use_failed_stays_for_the_next_attempt(
 
 def test_a_host_without_room_gets_nothing(host: Host, config: Config, folder: Path, source: Bytes) -> None:
     with pytest.raises(
-        CommandFailed, match=r"^node-1: load of etcd: space in .*: expected 1\d* MB free, .* found \d+ MB"
+        CommandFailed,
+        match=r"^node-1: failed to load etcd: not enough space in .*: expected 1\d* MB free, .* found \d+ MB",
     ):
         bring(host, config, source, room=10**18)
     assert not list(folder.iterdir())
@@ -187,7 +188,7 @@ def test_a_folder_that_others_have_laid_out_is_not_used(
 ) -> None:
     (tmp_path / "theirs").mkdir()
     folder.symlink_to(tmp_path / "theirs")
-    with pytest.raises(CommandFailed, match="is a link, a directory of root is expected"):
+    with pytest.raises(CommandFailed, match="is a link, but must be a directory that root owns"):
         bring(host, config, source)
     folder.unlink()
     folder.mkdir()
