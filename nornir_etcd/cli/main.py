@@ -177,6 +177,7 @@ def _next_steps(directory: Path, *, is_imported: bool) -> list[str]:
         "   public registry of Kubernetes instead, set:",
         "     registry: registry.k8s.io",
         '     registry_project: ""',
+        "     etcd_version: 3.5.34-0",
         "4. nornir-etcd hosts trust       # confirm the SSH keys of the hosts",
         "5. nornir-etcd deploy --dry-run  # check the hosts and show the plan",
         "6. nornir-etcd deploy            # create the cluster",

@@ -46,7 +46,7 @@ def certs_rotate_ca(
     Phase 1: members trust both CAs (rolling restart). Phase 2: members serve certificates of the new CA. Phase 3:
     members no longer trust the old CA (rolling restart). Before phases 2 and 3 the command may stop and show what
     clients need. Confirm that they have it with --clients-trust-new and --clients-use-new. To continue an interrupted
-    rotation, run the same command again. A rotation always covers all members of a cluster, even with --hosts.
+    rotation, run the same command again. If you pass --hosts, name all members of a cluster.
     """
     from nornir_etcd.checks.certificates import authorities, served
     from nornir_etcd.phases.other_tools import backups_of_others
