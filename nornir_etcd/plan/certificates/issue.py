@@ -192,7 +192,9 @@ def _wrong_links(links: Mapping[str, str], host: HostObservation) -> Iterator[st
     for path, target in links.items():
         file = host.files.get(path)
         if file and (file.kind, file.target) != ("link", target):
-            yield f"{path} is {file.target if file.kind == 'link' else file.kind}, expected a link to {target}"
+            kinds = {"link": f"a link to {file.target}", "absent": "missing", "other": "a special file"}
+            present = kinds.get(file.kind, f"a {file.kind}")
+            yield f"{path} is {present}, and must be a link to {target}"
 
 
 def _ca_refusals(state: ClusterState, store: StoreContent) -> Iterator[Refusal]:

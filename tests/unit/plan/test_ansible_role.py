@@ -103,7 +103,7 @@ def test_members_are_brought_over_one_at_a_time_the_leader_last() -> None:
     assert all(step.reason.startswith("replaces the Ansible role's manifest") for step in rolled)
     assert all("2 of 3 voters stay" in step.margin for step in rolled)
     assert all(
-        f"{PKI}/etcd-key.pem is file, expected a link" in step.reason
+        f"{PKI}/etcd-key.pem is a file, and must be a link" in step.reason
         for step in planned.steps
         if step.action == "place-files"
     )

@@ -233,10 +233,14 @@ def test_a_ca_that_is_absent_is_placed() -> None:
         (
             "etcd.pem",
             FileState("file", 0o644),
-            "/etc/kubernetes/pki/etcd.pem is file, expected a link to etcd/etcd.pem",
+            "/etc/kubernetes/pki/etcd.pem is a file, and must be a link to etcd/etcd.pem",
         ),
-        ("etcd.pem", FileState("link", target="x.pem"), "etcd.pem is x.pem, expected a link to etcd/etcd.pem"),
-        ("etcd-key.pem", FileState("absent"), "etcd-key.pem is absent, expected a link to etcd/etcd-key.pem"),
+        (
+            "etcd.pem",
+            FileState("link", target="x.pem"),
+            "etcd.pem is a link to x.pem, and must be a link to etcd/etcd.pem",
+        ),
+        ("etcd-key.pem", FileState("absent"), "etcd-key.pem is missing, and must be a link to etcd/etcd-key.pem"),
     ],
 )
 def test_a_file_that_differs_is_placed_again(path: str, state: FileState | None, reason: str) -> None:
