@@ -43,7 +43,7 @@ without saving one, and `backup prune --dry-run` lists them.
 
 - A backup stays if at least one of the four rules keeps it.
 - Hours, days and weeks are those of UTC, and count only if they have a backup. So age alone deletes nothing.
-- If a rule finds fewer hours, days or weeks than its number, it also keeps the oldest backup.
+- The oldest backup stays until every rule has its full number, such as 4 weeks for `etcd_backup_keep_weekly: 4`.
 - The newest backup always stays, and so does the newest one that a rehearsal has restored.
 - After a break in the [line of backups](../how-to/backup.md), each line is counted separately until you accept the new
   one.
@@ -152,6 +152,7 @@ ENVIRONMENT: Final = {
     WORKSPACE_VARIABLE: "On a [Dask worker](../how-to/workers.md): its workspace, if the path is not the controller's.",
     "AWS_ACCESS_KEY_ID": "With `AWS_SECRET_ACCESS_KEY`: the credentials for an S3 store. All other sources of boto3 "
     "work too.",
+    "AWS_CA_BUNDLE": "A file with the CA of an S3 store whose certificate this machine does not trust.",
     "AWS_DEFAULT_REGION": "The region of the S3 bucket.",
     "SSH_AUTH_SOCK": "Your SSH agent.",
     "SHELL": "The shell that runs a `ProxyCommand` of your ssh config.",

@@ -123,7 +123,7 @@ class Sessions:
         new = {name: [key for key in keys[name] if keys[name][key] == "new"] for name in keys}
         new = {name: host_keys for name, host_keys in new.items() if host_keys}
         if new and not self._trust(new):
-            remedy = "compare its fingerprint with the host's own, then confirm it or pass --yes"
+            remedy = "compare its fingerprint with the host's own, then confirm it on a terminal, or pass --yes"
             failures |= {name: HostKeyUnknown("its host key is unknown", host=name, remedy=remedy) for name in new}
         trusted = keys.keys() - failures.keys()
         known_hosts.add_host_keys(self.known_hosts, [key for name in keys if name in trusted for key in keys[name]])

@@ -146,10 +146,11 @@ def down(
 
 
 @app.command("status")
-def show_labs() -> None:
+def show_labs(name: Annotated[str, typer.Option(help="Show only this lab.")] = "") -> None:
     """Show the labs on this machine and their hosts."""
-    for name in lab_names():
-        _show_lab(Lab(name))
+    for present in lab_names():
+        if name in {"", present}:
+            _show_lab(Lab(present))
 
 
 def _show_lab(lab: Lab) -> None:

@@ -28,8 +28,11 @@ class Margin(NamedTuple):
 
     def __str__(self) -> str:
         spare = self.spare
-        survives = f"survives {spare} more failure{'s' if spare != 1 else ''}" if spare >= 0 else "below quorum"
-        return f"{self.staying} of {self.voters} voters stay, quorum {quorum(self.voters)}: {survives}"
+        if spare > 0:
+            verdict = f"survives {spare} more failure{'s' if spare != 1 else ''}"
+        else:
+            verdict = "just enough" if spare == 0 else "below quorum"
+        return f"{self.staying} of {self.voters} voters stay, quorum {quorum(self.voters)}: {verdict}"
 
 
 def margin_without(member: MemberState, state: ClusterState) -> Margin:

@@ -356,7 +356,7 @@ def certificate_table(cluster: ClusterData, now: datetime) -> tuple[list[str], l
         ]
         for owner, certificate in cluster.owned
     ]
-    headings = ["certificate", "place", "subject", "names", "usages", "issuer", "serial", "until", "left", "served on"]
+    headings = ["owner", "port or file", "subject", "names", "usages", "issuer", "serial", "until", "left", "served on"]
     return headings, rows
 
 

@@ -39,13 +39,12 @@ class Confirmations(NamedTuple):
             name = self.confirm(text) if callable(self.confirm) else self.confirm
             if name == consent.subject:
                 return None
+            problem = f"{name!r} does not confirm it" if name else "not confirmed"
             return Refusal(
                 "confirm.restore",
                 consent.subject,
-                consent.text,
-                expected=f"the cluster's name ({consent.subject}) to confirm",
-                found=name or "none",
-                remedy=f"pass it with {argument('confirm')}",
+                f"{problem}: {consent.text}",
+                remedy=f"to confirm, pass the cluster's name ({consent.subject}) with {argument('confirm')}",
             )
         option = {"no-margin": "accept_no_margin", "repair": "repair", "empty": "accept_empty"}[consent.kind]
         if getattr(self, option) or (consent.kind != "no-margin" and self.ask is not None and self.ask(text)):

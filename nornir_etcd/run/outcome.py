@@ -135,8 +135,6 @@ def _notes(command: Command, progress: Progress) -> Iterator[str]:
     """Yield other information for the operator about the cluster and this run."""
     situation = progress.situation
     run = progress.situation.run
-    yield from situation.notes
-    yield from progress.notes
     version = situation.cluster.members[0].settings.etcd_version if situation.desired.names_version else None
     in_inventory = situation.nr.inventory.hosts[situation.cluster.members[0].name].get("etcd_version")
     differs = (
@@ -144,6 +142,8 @@ def _notes(command: Command, progress: Progress) -> Iterator[str]:
     )  # others' clusters keep their release
     if version and differs and set(running_releases(situation.state).values()) == {parse_version(version)}:
         yield f"set etcd_version to {version} in the inventory as well: all commands use it"
+    yield from situation.notes
+    yield from progress.notes
     yield from progress.plan.notes
     for lines in command.notes:
         yield from lines(situation.state)

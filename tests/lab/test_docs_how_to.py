@@ -13,7 +13,7 @@ from tests.lab.conftest import fresh
 from tests.lab.databases import fill, is_repaired
 from tests.lab.releases import LAST_STEP
 from tests.lab.saved_images import save_image
-from tests.lab.workspace import ETCDCTL, OF_ANY_LAB, Workspace
+from tests.lab.workspace import OF_ANY_LAB, Workspace
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -127,11 +127,26 @@ def test_the_pages_work_one_after_the_other(workspace: Workspace) -> None:
 
 
 @pytest.mark.long
+def test_the_runbook_that_writes_a_file_shows_its_diff_and_changes_it_once(workspace: Workspace) -> None:
+    (example,) = pages.sections("python/runbooks.md")["Write a file"]
+    (workspace.directory / "motd.py").write_text(example.text)
+
+    def run(options: str = "") -> str:
+        return pages.play([pages.Block("sh", f"python motd.py {options}")], workspace.directory)
+
+    assert "+This host runs etcd." in run("--dry-run")
+    assert "etcd" not in workspace.lab.run("node-1", "cat /etc/motd", check=False).stdout
+    assert run().startswith("example CHANGED")
+    assert workspace.lab.run("node-3", "cat /etc/motd").stdout == "This host runs etcd.\n"
+    assert run().startswith("example UNCHANGED")
+
+
+@pytest.mark.long
 def test_the_start_page_alone_leads_to_a_running_cluster(
     systemd_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A registry on this machine stands for registry.k8s.io. The page for sites without internet fills it."""
-    init, hosts, settings, *deploy = pages.sections(CREATE[0])[CREATE[1]]
+    init, hosts, settings, *deploy, on_host = pages.sections(CREATE[0])[CREATE[1]]
     pages.play([init], tmp_path)
     directory = tmp_path / "etcd"
     addresses = {f"10.0.0.{number}": node.address for number, node in enumerate(systemd_lab.nodes, 1)}
@@ -148,6 +163,5 @@ def test_the_start_page_alone_leads_to_a_running_cluster(
         monkeypatch.setenv("SSL_CERT_FILE", str(server.ca))
         monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
         pages.play(deploy, directory, {"hosts trust": "hosts trust --yes"})
-    etcdctl = ETCDCTL.replace("/pki/", "/pki/etcd/")
-    assert systemd_lab.run("node-1", f"{etcdctl} member list").stdout.count("started") == 3
+    assert systemd_lab.run("node-1", on_host.text).stdout.count("started") == 3
     assert systemd_lab.run("node-1", "systemctl is-active etcd").stdout == "active\n"

@@ -59,7 +59,7 @@ def test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing(workspace
         assert planned.cluster["outcome"] == "planned", planned.out
         refused = workspace.run("recover", "--confirm", "other")
         assert refused.code == 3
-        assert "expected the cluster's name (example)" in refused.out
+        assert "to confirm, pass the cluster's name (example)" in refused.out
         run = workspace.run("recover", "--confirm", "example", "--write-again")
         assert run.code == 0, run.out
         verdict = writer.stop()

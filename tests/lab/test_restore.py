@@ -117,7 +117,8 @@ def test_all_members_get_the_backup_while_clients_are_stopped_and_revisions_only
 
     refused = workspace.run("restore")
     assert refused.code == 3
-    assert "expected the cluster's name (example) to confirm, found none" in refused.out
+    assert "example: not confirmed: " in refused.out
+    assert "to confirm, pass the cluster's name (example) with --confirm" in refused.out
     assert apiserver.restarts(lab, NODE) == 0
     run = workspace.run("restore", "--confirm", "example")
     assert run.code == 0, f"{run.out}\n{run.err}"

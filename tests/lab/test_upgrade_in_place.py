@@ -101,7 +101,7 @@ def test_kubeadms_cluster_is_upgraded_and_keeps_all_but_its_image(
     found = json.loads(config.read_text())["data"]["ClusterConfiguration"]
     assert found == CONFIGURATION.replace("  local:\n", f'  local:\n    imageTag: "{later}"\n')
     notes = " ".join(run.cluster["notes"])
-    assert "nornir-etcd restore --hosts" in notes
+    assert "nornir-etcd restore --backup" in notes
     assert "also in every later upgrade" in notes
     assert workspace.deploy("--dry-run").cluster["plan"] == []
 

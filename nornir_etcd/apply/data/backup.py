@@ -88,9 +88,9 @@ class SavedBackup(NamedTuple):
         name = self.manifest.cluster
         older = ", ".join(sorted({PurePosixPath(path).name.partition(".")[0] for path in self.removed}))
         archive = f"{self.path} ({size(self.size)})"
-        restore = f"`nornir-etcd restore --hosts {saved.member} --backup {self.id}`"
         advice = (
-            f"to restore it, run {restore}; that resets every member, not only {saved.member}, and loses later writes"
+            f"to restore it and lose all later writes, run `nornir-etcd restore --backup {self.id}`; "
+            f"if the inventory has other clusters, select this one with `--hosts {saved.member}`"
         )
         if not self.has_mutual_tls:
             advice = "`nornir-etcd restore` needs a cluster with mutual TLS; for this one, use etcd's own tools"

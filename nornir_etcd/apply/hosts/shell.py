@@ -34,7 +34,8 @@ def shell(  # noqa: PLR0913 - all but the first two are keywords
 
     Args:
         task: Nornir's task.
-        command: one or more lines for the shell. It is not logged, and is not part of any error.
+        command: one or more lines for the shell. It is not logged, and is not part of any error. A runbook's report
+            shows it, unless you pass `hide_output=True`.
         timeout: seconds. Then the command and its children get SIGTERM, and five seconds later SIGKILL.
         sudo: run it as root. Otherwise it runs as the user that logs in.
         changes: whether it may change the host. If so, a dry run does not run it.

@@ -86,7 +86,7 @@ def _exposed(check: Check, member: MemberState) -> Finding:
     paths = present_layout(member)
     texts = {path: host.texts[path] for path in paths.certificates if path in host.texts}
     if host.error is not None or not texts:
-        return check.unknown(host.error or f"{paths.ca} is absent or could not be read")
+        return check.unknown(host.error or "the host has no readable certificate file to search for private keys")
     with_key = [path for path, text in texts.items() if keys.contains_key(text.encode())]
     if exposed := [path for path in with_key if path not in host.files or host.files[path].is_open]:
         remedy = "keep it in a file that only root can read, and replace that key and everything that it signed"

@@ -106,7 +106,9 @@ def _manifest(check: Check, member: MemberState) -> Finding:  # noqa: PLR0911 - 
     if member.is_moving and member.has_definition:
         return check.warning(f"its move to {member.form.title} is not finished", DEPLOY, diff=diff)
     origin = "is"
-    remedy = f"{remedy_for(member, check.state)}, or copy the change to the inventory"
+    remedy = remedy_for(member, check.state)
+    if remedy == DEPLOY:  # otherwise the release differs, and the remedy says what belongs into the inventory
+        remedy += ", or copy the change to the inventory"
     if is_roles(member):
         origin = "comes from the Ansible role and is"
         remedy = "run `nornir-etcd deploy --dry-run`, which shows what changes, and then `nornir-etcd deploy`"

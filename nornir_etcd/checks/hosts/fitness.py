@@ -201,7 +201,7 @@ def _image(check: Check) -> Finding:
     if missing := [member for member in members if member.host_details.pullable is False]:
         tags = ", ".join(dict.fromkeys(member.settings.etcd_image for member in missing))
         fault = f"the registry does not have {tags}, which {', '.join(member.name for member in missing)} must pull"
-        remedy = "correct etcd_version, registry or registry_project, or push the image with `nornir-etcd images push`"
+        remedy = "check the name and tag of the image, or push it with `nornir-etcd images push`"
         return check.critical(fault, remedy)
     if unread := sorted(member.name for member in members if isinstance(member.host_details.digests, Unknown)):
         return check.unknown(f"the images of {', '.join(unread)} could not be listed", "check that the runtime answers")

@@ -52,7 +52,7 @@ def test_a_cluster_of_five_is_rolled_one_by_one_with_the_leader_last() -> None:
 
 
 def test_a_roll_is_disruptive_and_shows_how_many_stay() -> None:
-    for size, margin in ((3, "2 of 3 voters stay, quorum 2: survives 0 more failures"), (5, "survives 1 more failure")):
+    for size, margin in ((3, "2 of 3 voters stay, quorum 2: just enough"), (5, "survives 1 more failure")):
         for step in differing(size).plan().steps:
             assert step.disruptive == (step.action == "replace-manifest")
             assert (margin in step.margin) == step.disruptive
@@ -64,7 +64,7 @@ def test_a_roll_is_disruptive_and_shows_how_many_stay() -> None:
     [
         (Margin(4, 5), "4 of 5 voters stay, quorum 3: survives 1 more failure"),
         (Margin(6, 7), "6 of 7 voters stay, quorum 4: survives 2 more failures"),
-        (Margin(2, 3), "2 of 3 voters stay, quorum 2: survives 0 more failures"),
+        (Margin(2, 3), "2 of 3 voters stay, quorum 2: just enough"),
         (Margin(1, 2), "1 of 2 voters stay, quorum 2: below quorum"),
     ],
 )

@@ -291,7 +291,7 @@ class Operator:
 def test_the_operator_is_asked_between_members(ground: Ground) -> None:
     operator = Operator(True, True)
     assert not ground.apply(operator).stopped
-    margin = "2 of 3 voters stay, quorum 2: survives 0 more failures"
+    margin = "2 of 3 voters stay, quorum 2: just enough"
     assert operator.asked == [
         f"example: next master-3: to 3.5.36-0 (a follower); {margin}",
         f"example: next master-2: to 3.5.36-0 (the leader, restarted last); {margin}",

@@ -154,7 +154,7 @@ def test_one_grows_to_three_one_learner_after_the_other() -> None:
     assert told(hosts, [entry(1)]) == [*join("m2", "add", 1), *join("m3", "add", 2)]
     _, steps = sequence(hosts, [entry(1)])
     assert [step.needs_acknowledgement for step in steps] == [True, False, True, True, False, False]
-    assert str(steps[2].least) == "2 of 2 voters stay, quorum 2: survives 0 more failures"
+    assert str(steps[2].least) == "2 of 2 voters stay, quorum 2: just enough"
 
 
 def test_three_grow_to_five_without_a_state_that_survives_nothing() -> None:
@@ -229,7 +229,7 @@ def test_a_host_with_its_data_at_another_address_is_re_addressed() -> None:
         ("re-address", "readdress-member", "m3", 3, 3),
     ]
     update, readdress = sequence(hosts, [entry(1), entry(2), entry(3)])[1]
-    assert str(update.least) == "2 of 3 voters stay, quorum 2: survives 0 more failures"
+    assert str(update.least) == "2 of 3 voters stay, quorum 2: just enough"
     assert update.stops
     assert update.needs_acknowledgement
     assert readdress.after == Margin(3, 3)

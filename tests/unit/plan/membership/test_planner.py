@@ -275,7 +275,7 @@ def test_live_members_expected_members_and_differences_are_listed() -> None:
         f"live: master-2 ({ids['master-2']:x}), voter, healthy, https://192.0.2.12:2380: host master-2",
         "live: old (77), voter, not healthy, https://192.0.2.99:2380: no host of the inventory",
         "expected: master-3, https://192.0.2.13:2380: not in the live list",
-        "margin: 2 of 3 voters stay, quorum 2: survives 0 more failures",
+        "margin: 2 of 3 voters stay, quorum 2: just enough",
     ]
     assert refusal.startswith("example: member old (https://192.0.2.99:2380) is live and not in the inventory")
     assert differs == "differs: add master-3"
@@ -294,7 +294,7 @@ def test_a_member_with_other_data_than_a_majority_is_repaired_when_that_is_agree
         *join("master-3"),
     ]
     assert planned.steps[1].disruptive
-    assert planned.steps[1].margin == "2 of 3 voters stay, quorum 2: survives 0 more failures"
+    assert planned.steps[1].margin == "2 of 3 voters stay, quorum 2: just enough"
     (narrow, repair) = planned.consents
     assert (narrow.kind, repair.kind, repair.subject) == ("no-margin", "repair", "master-3")
     assert "is corrupt (its hash (00000bad)" in repair.text
