@@ -140,7 +140,7 @@ def _check_registry(task: Task, cluster: Cluster) -> Maybe[bool]:
         reference=image.digest or image.tag,
     )
     run = partial(run_script, task.host, task.nornir.config, script, deadline=REGISTRY_DEADLINE)
-    done = maybe(lambda: run(purpose="querying the registry"))
+    done = maybe(lambda: run(purpose="check the registry for the image"))
     if isinstance(done, Unknown):
         return done
     answer = last_lines(done.stdout)

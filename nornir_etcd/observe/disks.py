@@ -23,7 +23,7 @@ from nornir_etcd.ssh.transfer import DOWNLOAD_CHUNK, read_part
 from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 DEADLINE = 15.0
-PURPOSE = "reading the WAL"
+PURPOSE = "read the WAL"
 V2_DEADLINE = 120.0
 """Seconds. The tool reads the whole WAL: five files of 64 MB or more."""
 _LIST = 'list() { stat -c "%s %Y %n" "$1"/*.wal; }'
@@ -81,7 +81,7 @@ def disk_at(host: Host, config: Config, folder: str) -> Disk:
         host, config, "\n".join([_LIST, shell_call("list", folder)]), deadline=DEADLINE, purpose=PURPOSE
     )
     rows = [line.split(" ", 2) for line in listed.stdout.decode().splitlines()]
-    read = partial(read_part, host, config, f"{folder.removesuffix('wal')}snap/db", purpose="reading the database")
+    read = partial(read_part, host, config, f"{folder.removesuffix('wal')}snap/db", purpose="read the database")
     committed = last_applied_entry(read)  # before the log, which may grow
     files: list[bytes] = []
     log: RaftLog | None = None

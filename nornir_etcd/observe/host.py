@@ -106,7 +106,7 @@ def _read_closely(task: Task, offset: ClockOffset) -> ClockOffset:
         if offset.most <= CLOCK_LIMIT or offset.least > CLOCK_LIMIT:
             break
         time.sleep(CLOCK_PAUSE)
-        done = maybe(lambda: _survey(task, READ_CLOCK, "reading the host's clock", as_root=False))
+        done = maybe(lambda: _survey(task, READ_CLOCK, "read the host's clock", as_root=False))
         if isinstance(done, Unknown):
             break
         clock = done.stdout.decode(errors="replace")

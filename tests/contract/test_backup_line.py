@@ -106,7 +106,7 @@ def test_an_empty_cluster_displaces_no_backup_until_its_line_is_accepted(cluster
     put(cluster, "defgh")
     second = back_up(cluster)
     assert reasons(first) == reasons(second) == ["the revision went back from 4 to 1"]
-    assert any(f"it does not continue backup {former.id}" in line for line in second.lines)
+    assert any(f"its data does not continue backup {former.id}" in line for line in second.lines)
     assert stored(cluster) == [former.id, second.id]
     assert reasons(back_up(cluster, accept_new_line=True)) == []
     last = back_up(cluster)

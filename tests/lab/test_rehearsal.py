@@ -59,7 +59,8 @@ def test_a_backup_is_proven_on_the_controller_with_a_members_programs_and_on_a_h
         programs = programs_for(nr.filter(name="nobody"), same_minor)  # the copies are used again
         (note,) = workspace.verify().cluster["notes"]
         assert re.fullmatch(r"newest backup: saved .* ago; last test restore: .* ago, took [0-9.]+ m?s", note)
-        with pytest.raises(BackupError, match="node-1 runs none; node-2 runs none; node-3 runs none; install"):
+        reasons = "; ".join(f"node-{number} does not run it" for number in (1, 2, 3))
+        with pytest.raises(BackupError, match=f"{reasons}; install"):
             programs_for(nr, "3.4.23")
     finally:
         nr.close_connections()

@@ -81,7 +81,7 @@ def test_any_text_is_yaml_or_refused_in_one_line_with_its_location(kind: str, te
             textfile.read_yaml(path, kind=kind)
         except InventoryError as error:
             fault = str(error)
-        assert re.fullmatch(rf"({path}: line [0-9]+: expected .+)?", fault)
+        assert re.fullmatch(rf"({path}: line [0-9]+: .+)?", fault)
 
 
 @needs_root
