@@ -21,7 +21,7 @@ HEADER: Final = ("option", "meaning", "default")
 INTRODUCTION: Final = """
 # Commands
 
-Run the commands in a [workspace](../concepts/workspace.md), or pass `--config`. `nornir-etcd COMMAND --help` prints the
+Run the commands in a [workspace](../concepts/workspace.md), or pass `--config`. With `--help`, each command prints the
 same texts as this page. See also [how to write values](values.md) and the [exit codes](exit-codes.md).
 """
 
