@@ -183,9 +183,9 @@ def _authority(work: _Work) -> _Counted:
 
 def _certificates(work: _Work) -> _Counted:
     """Yield the certificates that have reached their hosts. Those of a new member are part of creating it."""
-    actions = (Action.START_MEMBER, Action.ADD_LEARNER, Action.START_LEARNER)
-    starting = {step.host for step in work.cluster.plan if step.action in actions}
-    starting &= {step.host for step in work.cluster.plan if step.action == Action.PREPARE_MEMBER}
+    whole_plan = work._replace(steps=work.cluster.plan)
+    created = whole_plan.hosts(Action.START_MEMBER) & whole_plan.hosts(Action.PREPARE_MEMBER)
+    starting = created | whole_plan.hosts(Action.ADD_LEARNER, Action.START_LEARNER)
     placed = work.hosts(Action.PLACE_FILES) - starting
     for_apiservers = work.hosts(Action.PLACE_APISERVER_FILES) - starting
     members = placed & work.hosts(Action.ISSUE_CERTIFICATE)

@@ -138,7 +138,7 @@ def test_the_runbook_that_writes_a_file_shows_its_diff_and_changes_it_once(works
     assert "etcd" not in workspace.lab.run("node-1", "cat /etc/motd", check=False).stdout
     assert run().startswith("example CHANGED")
     assert workspace.lab.run("node-3", "cat /etc/motd").stdout == "This host runs etcd.\n"
-    assert run().startswith("example UNCHANGED")
+    assert run().count("unchanged  task") == 3
 
 
 @pytest.mark.long

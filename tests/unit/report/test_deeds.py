@@ -47,6 +47,7 @@ def cluster(steps: list[StepReport], outcome: Outcome = Outcome.CHANGED, **field
         ("defragment 2; defragment-offline 3", "defragmented 2 members", "defragment 2 members"),
         ("add-learner 3; promote-member 3; remove-member 4", "added 1 member, removed 1 member", "add 1 member, rem"),
         ("remove-member 3; add-learner 3; promote-member 3", "replaced 1 member", "replace 1 member"),
+        ("place-files 3; add-learner 3; promote-member 3", "added 1 member", "add 1 member"),
         ("replace-etcd-servers 123", "updated 3 API servers", "update 3 API servers"),
         ("make-leader 2", "made master-2 the leader", "make master-2 the leader"),
         ("add-ca; replace-manifest 1", "added a new CA, restarted 1 member", "add a new CA, restart 1 member"),
