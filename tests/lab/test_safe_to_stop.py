@@ -135,19 +135,25 @@ def test_of_three_that_ask_at_once_one_gets_the_hold_and_a_new_leader_does_not_e
 
 
 def test_the_play_of_the_page_restarts_one_host_after_the_other(workspace: Workspace) -> None:
-    """Its member is stopped for 5 s in the place of a reboot."""
+    """In the place of a reboot, a member is stopped until the next host has got a no."""
     lab = workspace.lab
     directory = workspace.directory
-    stop = f"mv {MANIFEST} /root/; sleep 3; (setsid sh -c 'sleep 5; mv /root/etcd.yaml {MANIFEST}' >/dev/null 2>&1 &)"
+    stop = f"mv {MANIFEST} /root/; timeout 60 sh -c 'while crictl ps -q --name ^etcd | grep -q .; do sleep 0.2; done'"
+    start = f"[ ! -f /root/etcd.yaml ] || mv /root/etcd.yaml {MANIFEST}"
+    starts = "; ".join(f"{PROGRAM} lab ssh --name {lab.name} {node} -- '{start}'" for node in NODES)
+    wrapper = directory / "nornir-etcd"
+    wrapper.write_text(f'#!/bin/sh\n{PROGRAM} "$@"\ncode=$?\n[ $code = 0 ] || {{ {starts}; }}\nexit $code\n')
+    wrapper.chmod(0o755)
     command = f"{PROGRAM} lab ssh --name {lab.name} {{{{ inventory_hostname }}}} --"
     play = example("Ansible").replace("~/etcd", str(directory)).replace("delay: 10", "delay: 1")
     reboot = f'ansible.builtin.command: {command} "{stop}"\n      delegate_to: localhost'
     (directory / "play.yaml").write_text(play.replace("ansible.builtin.reboot:\n      become: true", reboot))
     (directory / "members.ini").write_text("[etcd]\n" + "\n".join(NODES))
-    path = f"PATH={PROGRAM.parent}:/usr/bin:/bin:/usr/sbin"
+    path = f"PATH={directory}:{PROGRAM.parent}:/usr/bin:/bin:/usr/sbin"
     run = workspace.finish(workspace.launch("env", path, "ansible-playbook", "-i", "members.ini", "play.yaml"))
     assert run.code == 0, run.out + run.err
-    assert "FAILED - RETRYING: [node-2 -> localhost]: Wait until this host may stop" in run.out
+    for node in NODES[1:]:
+        assert f"FAILED - RETRYING: [{node} -> localhost]: Wait until this host may stop" in run.out
     assert "there is no hold" in ask(workspace, "node-3", "--release", code=0)
 
 
