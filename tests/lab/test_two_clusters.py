@@ -56,7 +56,7 @@ def test_a_cluster_that_was_given_up_comes_home_and_its_data_are_kept(fresh_lab:
 
     command = re.findall("`nornir-etcd (.*)`", remedy)[0].split()
     home = workspace.run(*command)
-    assert re.match("etcd CHANGED: .+; 3 of 3 members healthy", home.out), home.out
+    assert home.out.startswith("etcd CHANGED: added 2 members; 3 of 3 members healthy"), home.out
     assert workspace.verify().findings("cluster.split", "ok")
     for node in ("node-2", "node-3"):
         keys = lab.run(node, f"{ETCDCTL} get --prefix --keys-only /").stdout.split()

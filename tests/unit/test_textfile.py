@@ -81,7 +81,8 @@ def test_any_text_is_yaml_or_refused_in_one_line_with_its_location(kind: str, te
             textfile.read_yaml(path, kind=kind)
         except InventoryError as error:
             fault = str(error)
-        assert re.fullmatch(rf"({path}: line [0-9]+: .+)?", fault)
+        problems = "expected|not valid YAML:|YAML does not allow|the control character|an alias refers|more than"
+        assert re.fullmatch(rf"({path}: line [0-9]+: ({problems}) .+)?", fault)
 
 
 @needs_root

@@ -108,6 +108,9 @@ def test_all_faults_and_warnings_are_one_line_with_a_remedy() -> None:
         verdict = judge_change(dict.fromkeys(NAMES, old), new, dark)
         for text in (*as_lines(verdict.refusals), *verdict.warnings):
             assert LINE.fullmatch(text), text
+        for refusal in verdict.refusals:
+            assert refusal.problem, refusal
+            assert refusal.remedy, refusal
 
 
 # What is left of a step that has begun.
@@ -402,6 +405,7 @@ def test_old_binaries_start_again_only_beside_a_member_of_the_old_minor(
     refused = may_go_back(parse_version(from_), parse_version(to), still_on_old=still_on_old)
     assert (refused is None) == may
     assert refused is None or LINE.fullmatch(str(refused))
+    assert refused is None or refused.problem.startswith(f"cannot go back from {from_} to {to}: ")
 
 
 def test_the_rollback_that_etcd_offers_is_named_if_there_is_one() -> None:
