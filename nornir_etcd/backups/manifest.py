@@ -15,6 +15,7 @@ from typing import Literal, NamedTuple
 from pydantic import BaseModel, ConfigDict, Field
 
 from nornir_etcd.exceptions import BackupDamaged, InventoryError
+from nornir_etcd.report.data.encryption import EncryptionCount
 from nornir_etcd.textfile import decoded
 
 DATABASE = "etcd.db"
@@ -231,3 +232,4 @@ class Proof(_Part):
     at: datetime
     seconds: float  # from the first byte read to the verified keys
     host: str = ""  # where it was restored; empty: on the controller
+    encryption: tuple[EncryptionCount, ...] | None = None  # of the restored values; None if they were not counted
