@@ -146,11 +146,11 @@ def connected(
         yield plugin.connection
 
 
-def one_day_certificates(folder: Path) -> dict[str, str]:
+def one_day_certificates(folder: Path, address: str = "localhost") -> dict[str, str]:
     """Write certificates for one run. If the backup has authentication, its user root may read everything."""
     now = datetime.now(tz=timezone.utc)
     authority = make_authority(_NAME, days=1, now=now)
-    leaf = issue(authority, member_request("root", "localhost", days=1), now=now)
+    leaf = issue(authority, member_request("root", address, days=1), now=now)
     contents = {"cacert": authority.pem, "cert": leaf.certificate_pem, "key": leaf.key_pem}
     for name, content in contents.items():
         (folder / f"{name}.pem").write_bytes(content)

@@ -1,0 +1,186 @@
+"""Reads stored values as objects, with a temporary API server beside the real one.
+
+It is the same program with the same configuration for encryption. So it knows every built-in kind of that release,
+and the keys stay on the host. Its temporary etcd only gets the values that are read. Both only accept the certificate
+of this run, and the hosts remove them when the session ends.
+"""
+
+from __future__ import annotations
+
+import json
+import secrets
+import ssl
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
+from http import HTTPStatus
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from nornir_etcd.etcd.encryption import IDENTITY, KMS, encryption_of
+from nornir_etcd.etcd.urls import url_host
+from nornir_etcd.etcd_client.rpc import call_etcd
+from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.model.objects import Body, ObjectId, metadata
+from nornir_etcd.objects.api import Api, Server
+from nornir_etcd.rehearsal import temporary_etcd
+from nornir_etcd.rehearsal.workplace import Workplace
+from nornir_etcd.ssh.run import start_script
+from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.ssh.transfer import FOLDER
+from nornir_etcd.ssh.tunnel import Tunnel
+
+if TYPE_CHECKING:
+    from etcd3 import MultiEndpointEtcd3Client
+    from nornir.core.configuration import Config
+    from nornir.core.inventory import Host
+
+    from nornir_etcd.objects.control_plane import ControlPlane
+
+START_SECONDS = 120.0
+LIFE_SECONDS = 4 * 3600
+"""After this, a host ends them even if the session hangs. Searching several large backups takes minutes."""
+MEMORY = {"etcd": 128 * 1024, "kube-apiserver": 512 * 1024}
+"""KiB that must be available on the host."""
+_LOOPBACK = "127.0.0.1"
+_SERVED_SECONDS = 15.0
+"""Until a new definition is served."""
+_ETCD_FLAGS = (
+    *temporary_etcd.MEMBER_FLAGS,
+    *temporary_etcd.client_tls_flags("."),
+    "--data-dir=data",
+    "--listen-peer-urls=unix://localhost:2",
+    "--max-request-bytes=33554432",
+    "--unsafe-no-fsync",  # it shares the disk with a member
+    "--heartbeat-interval=20",
+    "--election-timeout=100",
+)
+_APISERVER_FLAGS = (
+    f"--bind-address={_LOOPBACK}",
+    "--secure-port=@PORT@",
+    "--advertise-address=192.0.2.1",  # it must not be loopback, and is not used (RFC 5737)
+    "--endpoint-reconciler-type=none",
+    "--cert-dir=.",
+    "--tls-cert-file=cert.pem",
+    "--tls-private-key-file=key.pem",
+    "--client-ca-file=cacert.pem",
+    "--anonymous-auth=false",
+    "--authorization-mode=AlwaysAllow",
+    "--etcd-cafile=cacert.pem",
+    "--etcd-certfile=cert.pem",
+    "--etcd-keyfile=key.pem",
+    "--etcd-compaction-interval=0",
+    "--service-account-issuer=nornir-etcd",
+    "--service-account-key-file=key.pem",
+    "--service-account-signing-key-file=key.pem",
+    "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook,ValidatingAdmissionPolicy",
+    "--enable-priority-and-fairness=false",
+    "--watch-cache=false",
+)
+_ENCRYPTION = "--encryption-provider-config="
+
+
+class Unreadable(Exception):  # noqa: N818 - a result for one object, which does not end the run
+    """Why a value cannot be read. It never quotes the value."""
+
+
+class Decoder(NamedTuple):
+    """The temporary API server and its etcd. Thread-safe, for different objects."""
+
+    api: Api
+    etcd: MultiEndpointEtcd3Client
+    prefix: bytes
+
+    def read(self, name: ObjectId, value: bytes, api_version: str) -> Body:
+        """Return a value as an object. For a custom resource, its definition must have been read before.
+
+        Raises:
+            Unreadable: no key opens it, or it is damaged.
+            NornirEtcdError: the temporary programs do not answer.
+        """
+        call_etcd(self.etcd, "KV/Txn", START_SECONDS, success=[{"request_put": {"key": name.key(self.prefix), "value": value}}])
+        end = time.monotonic() + (_SERVED_SECONDS if name.is_custom else 0)
+        while (answer := self.api.get(name.url(api_version))).status == HTTPStatus.NOT_FOUND and time.monotonic() < end:
+            time.sleep(0.1)
+        if answer.is_ok:
+            return answer.body
+        server = f"the API server on {self.api.host}"
+        encryption = encryption_of(value)
+        if answer.status != HTTPStatus.INTERNAL_SERVER_ERROR:
+            raise Unreadable(f"{server} cannot read it: HTTP {answer.status}")
+        if encryption.provider == IDENTITY:
+            raise Unreadable(f"{server} cannot read it: it is damaged, or the provider identity is missing there")
+        key = f"the KMS plugin {encryption.key}" if encryption.provider == KMS else f"the {encryption.provider} key {encryption.key}"
+        raise Unreadable(f"it needs {key}, which {server} lacks; add that to its --encryption-provider-config")
+
+
+def plain_object(name: ObjectId, value: bytes) -> Body | None:
+    """Return an object that needs no API server: a custom one in plain text, or one that only shows its deletion.
+
+    The temporary API server would remove a definition that is being deleted.
+    """
+    with suppress(ValueError):
+        body = json.loads(value) if value.startswith(b"{") else None
+        if body and (name.is_custom or metadata(body).get("deletionTimestamp")):
+            return dict(body)
+    return None
+
+
+@contextmanager
+def started_decoder(plane: ControlPlane, member: Host, address: str, config: Config) -> Iterator[Decoder]:
+    """Start the temporary programs, and yield them once they answer.
+
+    Args:
+        plane: the host of the API server.
+        member: a host on which etcd runs; if possible, the same.
+        address: of that host, for the API server on another one.
+        config: Nornir's configuration.
+
+    Raises:
+        NornirEtcdError: they do not start.
+    """
+    address = _LOOPBACK if member is plane.host else address
+    with ExitStack() as opened:
+        place = opened.enter_context(Workplace(0))
+        files = temporary_etcd.one_day_certificates(place.folder, address)
+        urls = [f"--{kind}-client-urls=https://{url_host(address)}:@PORT@" for kind in ("listen", "advertise")]
+        etcd_port = opened.enter_context(_serving(member, config, files, "etcd", [*_ETCD_FLAGS, *urls]))
+        flags = [*_APISERVER_FLAGS, f"--etcd-servers=https://{url_host(address)}:{etcd_port}"]
+        flags += [flag.replace(_ENCRYPTION, f"{_ENCRYPTION}@ROOT@") for flag in plane.flags]
+        port = opened.enter_context(_serving(plane.host, config, files, "kube-apiserver", flags))
+        target = opened.enter_context(closing(Tunnel(member, config))).listen(address, etcd_port)
+        etcd = opened.enter_context(temporary_etcd.connected(files, target, timeout=START_SECONDS))
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_verify_locations(files["cacert"])
+        context.load_cert_chain(files["cert"], files["key"])
+        tunnel = opened.enter_context(closing(Tunnel(plane.host, config)))
+        api = opened.enter_context(closing(Api(Server(plane.host.name, _LOOPBACK, port, context), tunnel)))
+        _await_ready(api)
+        yield Decoder(api, etcd, plane.prefix)
+
+
+@contextmanager
+def _serving(host: Host, config: Config, files: dict[str, str], program: str, flags: list[str]) -> Iterator[int]:
+    """Run a second process of a program on a host, and yield its port."""
+    values = {"folder": f"{FOLDER}/decoder-{secrets.token_hex(4)}", "seconds": LIFE_SECONDS, "kibibytes": MEMORY[program]}
+    functions = load_scripts("ssh/failing.sh", "objects/programs.sh", "objects/decoder.sh", work="undelete", **values)
+    certificates = [Path(files[name]).read_text() for name in ("cacert", "cert", "key")]
+    script = "\n".join([functions, shell_call("serve", program, *certificates, *flags)])
+    channel, port = start_script(host, config, script, deadline=START_SECONDS, purpose=f"start a temporary {program}")
+    try:
+        yield int(port)
+    finally:
+        with suppress(OSError, EOFError):  # the session has ended, and so has the script
+            channel.shutdown_write()
+        channel.status_event.wait(START_SECONDS)  # until everything is removed
+        channel.close()
+
+
+def _await_ready(api: Api) -> None:
+    """Wait until it has created its own objects, which it would otherwise do over those that are read."""
+    end = time.monotonic() + START_SECONDS
+    while not api.get("/readyz").is_ok:
+        if time.monotonic() > end:
+            remedy = "check the host's load, and that a KMS plugin has the same socket on the host as in the container"
+            raise StepFailed("the temporary API server did not become ready", host=api.host, remedy=remedy)
+        time.sleep(0.2)

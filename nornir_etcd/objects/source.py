@@ -1,0 +1,44 @@
+"""What `undelete` needs of etcd's history, and of a backup."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Protocol
+
+
+@dataclass(frozen=True)
+class Version:
+    """A key between two of its changes.
+
+    Attributes:
+        created: the revision that created it.
+        modified: the one that wrote this value.
+        value: as it is stored.
+    """
+
+    created: int
+    modified: int
+    value: bytes = field(repr=False)
+
+
+class Source(Protocol):
+    """The revisions of a database since its last compaction. Keys with a lease do not count.
+
+    Attributes:
+        name: as reports show it.
+        revision: the newest one.
+    """
+
+    name: str
+    revision: int
+
+    def last_alive(self, key: bytes, until: int) -> int:
+        """Return the last revision up to `until` at which a key existed; 0 if there is none."""
+
+    def version(self, key: bytes, revision: int) -> Version | None:
+        """Return a key at a revision; None if it did not exist, or the revision is not kept."""
+
+    def keys(self, prefix: bytes, revision: int) -> Iterable[bytes]:
+        """Return the keys with a prefix at a revision, sorted."""
+
+    def former_keys(self, prefix: bytes) -> Iterable[bytes]:
+        """Return the keys with a prefix that were deleted at some revision. Others may be among them."""

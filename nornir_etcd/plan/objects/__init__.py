@@ -1,0 +1,1 @@
+"""Decides which deleted objects of Kubernetes come back, in which form and in which order."""

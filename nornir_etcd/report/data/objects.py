@@ -1,0 +1,20 @@
+"""An object of Kubernetes that `undelete` has looked at. It has its name, and never its content."""
+
+from typing import Annotated, Literal
+
+from pydantic import Field
+
+from nornir_etcd.report.part import Part
+
+ObjectState = Literal["deleted", "planned", "created", "written", "exists", "left-out", "unreadable", "refused"]
+
+
+class ObjectReport(Part):
+    """An object of Kubernetes, and what `undelete` has done with it."""
+
+    resource: Annotated[str, Field(description="As kubectl takes it, such as secrets or widgets.example.com")]
+    namespace: Annotated[str, Field(description="Empty if it has none")]
+    name: Annotated[str, Field(description="Its name")]
+    state: Annotated[ObjectState, Field(description="deleted: only listed; planned: not created or written yet")]
+    source: Annotated[str, Field(description="The history, the backup or the file that has it")]
+    reason: Annotated[str, Field(description="Why it does not come back, or in what it differs if it does")] = ""
