@@ -1,27 +1,19 @@
 """The keys in a snapshot, or in a copy of member/snap/db, each with what is kept of it."""
 
-import os
 import sqlite3
-import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing
-from itertools import chain, islice
 
-from nornir_etcd.backups.checksum import Checksum, checksum_size
+from nornir_etcd.backups.database_file import DatabaseFile, fill_index
 from nornir_etcd.backups.snapshot import Snapshot
-from nornir_etcd.backups.stream import CHUNK, no_room
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.database import compact_revision, lease_count
 from nornir_etcd.etcd.keys import StoredKey
 from nornir_etcd.etcd.prefixes import Prefixes
 from nornir_etcd.etcd.revisions import revisions
-from nornir_etcd.exceptions import BackupDamaged
 
-_TOGETHER = 300
-"""Rows in one statement, which is twice as fast as executemany. SQLite before 3.32 takes 999 values."""
 _KEYS = """
-    SELECT key, size, revisions, total - size FROM (
-        SELECT key, max(revision), max(size, 0) AS size, count(*) AS revisions, sum(abs(size)) AS total
+    SELECT key, size, revisions, total - size, header FROM (
+        SELECT key, max(revision), max(size, 0) AS size, count(*) AS revisions, sum(abs(size)) AS total, header
         FROM revisions GROUP BY key ORDER BY key
     )
 """
@@ -47,11 +39,8 @@ class Contents:
     """
 
     def __init__(self, snapshot: Snapshot, tell: Callable[[int], None]) -> None:
-        self._descriptor = snapshot.file.fileno()
-        self._name = snapshot.name
-        self._has_checksum = snapshot.has_checksum
-        self._tell = tell
-        self.size = snapshot.size - checksum_size(snapshot.size)
+        self._file = DatabaseFile(snapshot, tell)
+        self.size = self._file.size
         self.revision = self.compact_revision = self.lease_count = 0
         self.prefixes = Prefixes()
 
@@ -62,47 +51,13 @@ class Contents:
             BackupError: the file is damaged, or TMPDIR is full.
             OSError: it cannot be read.
         """
-        try:
-            with closing(sqlite3.connect("")) as index:
-                index.executescript("PRAGMA journal_mode = OFF; CREATE TABLE revisions (key, revision, size)")
-                self._fill(index)
-                (newest,) = index.execute("SELECT max(revision) FROM revisions").fetchone()
-                self.revision = max(newest or 1, self.compact_revision)
-                yield from index.execute(_KEYS)
-        except (ValueError, OverflowError, RecursionError) as error:
-            raise self._damaged(str(error)) from error
-        except sqlite3.Error as error:
-            raise no_room(str(error)) from error
-
-    def _fill(self, index: sqlite3.Connection) -> None:
-        """Read the revisions. Meanwhile, another core compares a snapshot with its SHA-256."""
-        stop = threading.Event()
-        with ThreadPool(1, "checksum") as pool:
-            matches = pool.submit(self._matches_checksum, stop)
-            try:
-                self.compact_revision = compact_revision(self._read)
-                self.lease_count = lease_count(self._read)
-                rows = revisions(self._read, self.size, self.prefixes.learn)
-                while values := list(chain.from_iterable(islice(rows, _TOGETHER))):
-                    index.execute(f"INSERT INTO revisions VALUES {','.join(['(?,?,?)'] * (len(values) // 3))}", values)  # noqa: S608 - only placeholders
-                if not matches.result():
-                    raise self._damaged("a snapshot that does not match its SHA-256")
-            finally:
-                stop.set()
-
-    def _matches_checksum(self, stop: threading.Event) -> bool:
-        checksum = Checksum()
-        while self._has_checksum and not stop.is_set() and (chunk := os.pread(self._descriptor, CHUNK, checksum.size)):
-            checksum.update(chunk)
-        return checksum.is_snapshot or not self._has_checksum
-
-    def _read(self, start: int, size: int) -> bytes:
-        if start > self.size or size > max(CHUNK, self.size - start):  # a damaged page may ask for terabytes
-            return b""
-        if size >= CHUNK:
-            self._tell(start)
-        return os.pread(self._descriptor, size, start)
-
-    def _damaged(self, found: str) -> BackupDamaged:
-        expected = "a backup, a snapshot or a copy of member/snap/db"
-        return BackupDamaged(self._name, expected=expected, found=found, remedy="use another one")
+        file = self._file
+        with file.errors(), closing(sqlite3.connect("")) as index:
+            with file.verified():
+                self.compact_revision = compact_revision(file.read)
+                self.lease_count = lease_count(file.read)
+                rows = revisions(file.read, self.size, self.prefixes.learn)
+                fill_index(index, ("key", "revision", "size", "header"), rows)
+            (newest,) = index.execute("SELECT max(revision) FROM revisions").fetchone()
+            self.revision = max(newest or 1, self.compact_revision)
+            yield from index.execute(_KEYS)

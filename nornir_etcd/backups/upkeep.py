@@ -158,7 +158,7 @@ def verify_snapshot(
         progress = begin(snapshot.file_status(path).st_size)
         with snapshot.open_snapshot(path, name, identities, progress) as opened:
             entries = contents.Contents(opened, lambda _: None)
-            keys = sum(key_size > 0 for _, key_size, _, _ in entries)
+            keys = sum(key_size > 0 for _, key_size, *_ in entries)
     return VerifiedSnapshot(
         opened.name, entries.size, entries.revision, keys, opened.has_checksum, opened.is_big_endian
     )

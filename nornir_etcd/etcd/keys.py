@@ -15,9 +15,10 @@ TOP = "(top level)"
 LONGEST = 300
 """Bytes of a name that are shown. The name of an object has at most 253."""
 
-StoredKey = tuple[bytes, int, int, int]
+StoredKey = tuple[bytes, int, int, int, str | None]
 """What a database keeps of a key: its name; the bytes of its newest revision as an mvccpb.KeyValue, or 0 if it is
-deleted; the number of all its revisions; the bytes of the former ones. A million named tuples would take a second."""
+deleted; the number of all its revisions; the bytes of the former ones; `header_of` its newest value, or None if
+that was not read. A million named tuples would take a second."""
 
 
 class Place(NamedTuple):

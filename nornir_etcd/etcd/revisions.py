@@ -9,11 +9,12 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from nornir_etcd.etcd.database import IS_BRANCH, Meta, Read, bucket_root, read_page
+from nornir_etcd.etcd.encryption import ENCRYPTED, HEAD_BYTES, header_of
 from nornir_etcd.etcd.prefixes import SAMPLE_BYTES
 
-Revision = tuple[bytearray, int, int]
-"""A key, a revision of it, and the bytes of that. They are negative if it deletes the key. sqlite3 takes a bytearray
-several times as fast as bytes."""
+Revision = tuple[bytearray, int, int, str]
+"""A key, a revision of it, the bytes of that, and `header_of` its value. The bytes are negative if it deletes the key.
+sqlite3 takes a bytearray several times as fast as bytes."""
 
 _WINDOW: Final = 1024 * 1024
 _IS_LEAF: Final = 2
@@ -23,6 +24,8 @@ _KEY_FIELD: Final = 0x0A  # field 1, with a length
 _MORE: Final = 0x80  # of a varint
 _VALUE_FIELD: Final = 0x2A  # field 5, with a length
 _MOST_FOLDERS: Final = 50_000
+_BEFORE_VALUE: Final = 48
+"""The most bytes before a value, beside its key: two tags with lengths, and three with numbers."""
 _DAMAGED: Final = "a damaged database of etcd"
 
 
@@ -38,12 +41,13 @@ def revisions(read: Read, length: int, sample: Callable[[bytes, bytes], None]) -
         ValueError: the file is no database of etcd, or damaged.
     """
     sampled: set[bytes] = set()
+    reach = _BEFORE_VALUE + len(ENCRYPTED)
     try:
         meta, root = bucket_root(read, b"key")
         entry = meta.layout.leaf.unpack_from
         entry_size = meta.layout.leaf.size
         revision_at = _REVISION.unpack_from
-        for pages, first, count in _leaves(read, meta, root, length):
+        for pages, first, count in leaves(read, meta, root, length):
             for position in range(first, first + count * entry_size, entry_size):
                 _, offset, key_size, size = entry(pages, position)
                 revision, field, key_length = revision_at(pages, position + offset)
@@ -58,35 +62,41 @@ def revisions(read: Read, length: int, sample: Callable[[bytes, bytes], None]) -
                     if len(sampled) == _MOST_FOLDERS:
                         sampled.clear()
                     sampled.add(folder)
-                    sample(bytes(key), _value(pages[value : value + min(size, len(key) + 2 * SAMPLE_BYTES)]))
-                yield key, revision, size if key_size == _LENGTH else -size
+                    sample(bytes(key), _value(pages, value, size, SAMPLE_BYTES))
+                # To search is several times as fast as to parse, and most values are plain.
+                after_key = value + len(key)
+                may_be_encrypted = pages.find(ENCRYPTED, after_key, after_key + reach) >= 0
+                header = header_of(_value(pages, value, size, HEAD_BYTES)) if may_be_encrypted else ""
+                yield key, revision, size if key_size == _LENGTH else -size, header
     except (struct.error, IndexError) as error:
         raise ValueError(f"{_DAMAGED}: a page points outside of the file") from error
 
 
 def _key(value: bytearray) -> bytearray:
     """Return the key of an mvccpb.KeyValue, which is its first field."""
-    length, start = _varint(value, 1)
+    length, start = varint(value, 1)
     if value[0] != _KEY_FIELD or start + length > len(value):
         raise ValueError(f"{_DAMAGED}: a revision has no key")
     return value[start : start + length]
 
 
-def _value(pair: bytearray) -> bytes:
-    """Return the beginning of the value, from that of an mvccpb.KeyValue. Only numbers are between key and value."""
-    position = 0
-    while position < len(pair):
-        field = pair[position]
-        number, position = _varint(pair, position + 1)
+def _value(pages: bytearray, position: int, size: int, most: int) -> bytes:
+    """Return the beginning of the value in an mvccpb.KeyValue. Only numbers are between key and value."""
+    end = position + size
+    while position < end:
+        field = pages[position]
+        number, position = varint(pages, position + 1)
         if field == _VALUE_FIELD:
-            return bytes(pair[position : position + min(number, SAMPLE_BYTES)])
+            return bytes(pages[position : min(end, position + number, position + most)])
         if field == _KEY_FIELD:
             position += number
     return b""
 
 
-def _varint(data: bytearray, start: int) -> tuple[int, int]:
+def varint(data: bytearray, start: int) -> tuple[int, int]:
     """Return a number of protobuf, and the position after it."""
+    if data[start] < _MORE:
+        return data[start], start + 1
     number = 0
     for position, byte in enumerate(data[start : start + 10]):
         number |= byte % _MORE << 7 * position
@@ -95,7 +105,7 @@ def _varint(data: bytearray, start: int) -> tuple[int, int]:
     raise ValueError(f"{_DAMAGED}: a number in a revision has no end")
 
 
-def _leaves(read: Read, meta: Meta, root: bytes, length: int) -> Iterator[tuple[bytearray, int, int]]:
+def leaves(read: Read, meta: Meta, root: bytes, length: int) -> Iterator[tuple[bytearray, int, int]]:
     """Yield each leaf of the bucket: bytes that contain it, where its elements begin in them, and their number."""
     if not root:
         raise ValueError("a database without etcd's keys")

@@ -8,6 +8,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
+from nornir_etcd.etcd.encryption import header_of
 from nornir_etcd.etcd.keys import StoredKey
 from nornir_etcd.etcd.pages import MOST_KEYS, Page
 from nornir_etcd.etcd.prefixes import SAMPLE_BYTES, Prefixes
@@ -106,7 +107,7 @@ class Scan:
                 self._folder = folder
                 self.prefixes.learn(key, pair.value[:SAMPLE_BYTES])
             former = 0 if pair.mod_revision <= oldest else pair.version - versions.get(key, 1)
-            keys.append((key, size, former + 1, former * size))
+            keys.append((key, size, former + 1, former * size, None if value_size else header_of(pair.value)))
         return page, keys, answer.count
 
     def _versions(self, keys: Sequence[bytes]) -> dict[bytes, int]:

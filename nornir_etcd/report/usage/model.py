@@ -5,6 +5,7 @@ from typing import Annotated
 
 from pydantic import Field
 
+from nornir_etcd.report.data.encryption import EncryptionCount
 from nornir_etcd.report.part import Part
 
 OTHER = "(other)"
@@ -79,6 +80,10 @@ class UsageReport(Part):
     is_lease_count_estimated: Annotated[bool, Field(description="Live, if their list exceeds one answer")] = False
     members: Annotated[list[MemberUsage], Field(description="Only live")] = []
     advice: Annotated[list[str], Field(description="What to do about many leases or watchers")] = []
+    encryption: Annotated[
+        list[EncryptionCount] | None,
+        Field(description="Encrypted values, and plain ones of the same resources and of Secrets; null if not counted"),
+    ] = None
 
     def __repr__(self) -> str:
         return f"<UsageReport {self.source}: {self.total.key_count} keys, {self.total.size} bytes>"

@@ -8,6 +8,7 @@ from typing import Any
 from nornir_etcd.etcd.keys import HELM, TOP, Place, StoredKey, key_text, place_of
 from nornir_etcd.etcd.prefixes import DEFAULT_PREFIXES, Prefixes
 from nornir_etcd.etcd.resources import kubectl_name
+from nornir_etcd.report.usage.encryption import SECRETS, EncryptionTally
 from nornir_etcd.report.usage.model import OTHER, KeyUsage, ResourceUsage, Share, UsageReport
 
 RESOURCES = 50
@@ -27,7 +28,7 @@ class _Sum:
 
     def __init__(self) -> None:
         self.key_count = self.size = self.former_revisions = self.former_size = 0
-        self.busiest: StoredKey = (b"", 0, 0, 0)
+        self.busiest: StoredKey = (b"", 0, 0, 0, "")
         self.groups: dict[str, _Sum] = {}
 
     def add(self, other: "_Sum") -> None:
@@ -39,7 +40,7 @@ class _Sum:
             self.busiest = other.busiest
 
     def count(self, stored: StoredKey) -> None:
-        _, size, revisions, former_size = stored
+        _, size, revisions, former_size, _ = stored
         self.key_count += size > 0
         self.size += size
         if former_size:
@@ -84,10 +85,14 @@ class Tally:
     Args:
         keys: each key once, sorted by name.
         prefixes: it must know the prefix of a key when that is yielded. By default, the usual ones.
+
+    Attributes:
+        encryption: how the values of the keys that exist are stored.
     """
 
     def __init__(self, keys: Iterable[StoredKey], prefixes: Prefixes | None = None) -> None:
         self._prefixes = prefixes or Prefixes()
+        self.encryption = EncryptionTally()
         self._total = _Sum()
         self._namespaces = _Sum()
         self._helm = _Sum()
@@ -101,15 +106,19 @@ class Tally:
         least_size = 0
         least_revisions = 1
         for stored in keys:
-            key, size, revisions, _ = stored
+            key, size, revisions, _, header = stored
             if (its_folder := key[: key.rfind(b"/") + 1]) != folder:
                 self._add(prefix, place, sums)
                 folder = its_folder
                 prefix = self._prefixes.of(folder)
                 place = place_of(key, prefix)
                 sums = _Sum()
-                helm = folder + HELM if place.resource == "secrets" else None
+                helm = folder + HELM if place.resource == SECRETS else None
+                its_prefix = prefix if place.is_kubernetes else b""
+                self.encryption.enter(its_prefix, place.resource, is_certain=self._prefixes.is_certain(its_prefix))
             sums.count(stored)
+            if size and header is not None:
+                self.encryption.count(key, header)
             if helm and key.startswith(helm):
                 self._helm.count(stored)
             if size > least_size:
@@ -152,6 +161,7 @@ class Tally:
             namespaces=self._namespaces.shares(NAMESPACES),
             largest=_ranked(self._largest),
             most_revised=_ranked(self._most_revised),
+            encryption=list(self.encryption.rows()),
             **source,
         )
 
@@ -189,5 +199,5 @@ def _ranked(heap: list[tuple[int, StoredKey]]) -> list[KeyUsage]:
 
 
 def _key_usage(stored: StoredKey) -> KeyUsage:
-    key, size, revisions, former_size = stored
+    key, size, revisions, former_size, _ = stored
     return KeyUsage(key=key_text(key), size=size, revisions=revisions, former_size=former_size)

@@ -38,7 +38,7 @@ MIB = 1024 * 1024
 SEGMENTS = st.sampled_from([b"", b"registry", b"secrets", b"a.b", b"services", b"specs"]) | st.binary(max_size=3)
 NAMES = st.builds(bytes.__add__, st.sampled_from([b"", b"/registry/"]), st.lists(SEGMENTS, max_size=5).map(b"/".join))
 KEYS = st.dictionaries(NAMES, st.tuples(st.integers(1, 2**21), st.integers(0, 5)), max_size=40).map(
-    lambda keys: [(key, size, former + 1, former * size) for key, (size, former) in keys.items()]
+    lambda keys: [(key, size, former + 1, former * size, "") for key, (size, former) in keys.items()]
 )
 
 
@@ -49,7 +49,7 @@ def counted(keys: Iterable[StoredKey], **changes: Any) -> UsageReport:
 
 
 def objects(prefix: str, count: int, size: int, revisions: int = 1) -> list[StoredKey]:
-    return [(f"/registry/{prefix}{n}".encode(), size, revisions, (revisions - 1) * size) for n in range(count)]
+    return [(f"/registry/{prefix}{n}".encode(), size, revisions, (revisions - 1) * size, "") for n in range(count)]
 
 
 def report_of(usage: UsageReport | None, name: str = "example") -> Report:
@@ -110,9 +110,9 @@ def test_resources_and_their_namespaces_add_up_to_all_keys(keys: list[StoredKey]
 
 
 def test_of_very_many_groups_the_largest_are_listed_with_exact_sums() -> None:
-    keys = [(b"/app-%d/tenant/key" % n, 1 + n * 7919 % 3001, 1, 0) for n in range(3000)]
-    keys += [(b"/app-%d" % n, 2, 1, 0) for n in range(3000)]  # small at first, and between all the folders
-    keys += [(b"/registry/pods/team-%d/web" % n, 1 + n * 7919 % 503, 1, 0) for n in range(500)]
+    keys = [(b"/app-%d/tenant/key" % n, 1 + n * 7919 % 3001, 1, 0, "") for n in range(3000)]
+    keys += [(b"/app-%d" % n, 2, 1, 0, "") for n in range(3000)]  # small at first, and between all the folders
+    keys += [(b"/registry/pods/team-%d/web" % n, 1 + n * 7919 % 503, 1, 0, "") for n in range(500)]
     sizes: Counter[str] = Counter()
     for key, size, *_ in keys:
         sizes[place_of(key).resource] += size
@@ -139,7 +139,7 @@ def test_a_small_cluster_gets_no_advice() -> None:
         (objects("acme.io/reports/a`;reboot/", 50, MIB), "`kubectl get reports.acme.io -A`"),
         (objects("configmaps/ci/state", 1, MIB, 500), "state0 has 500 revisions: look for a client that writes it"),
         (objects("leases/kube-node-lease/", 1000, 500, 120), "former revisions stay until etcd is compacted"),
-        ([(b"/app/blob", 50 * MIB, 1, 0)], "not objects of Kubernetes"),
+        ([(b"/app/blob", 50 * MIB, 1, 0, "")], "not objects of Kubernetes"),
     ],
 )
 def test_a_large_resource_gets_the_advice_that_fits(keys: list[StoredKey], words: str) -> None:

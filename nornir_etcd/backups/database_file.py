@@ -1,0 +1,86 @@
+"""Reads a database file into a temporary index, and turns what can go wrong with either into errors."""
+
+import os
+import sqlite3
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from itertools import chain, islice
+
+from nornir_etcd.backups.checksum import Checksum, checksum_size
+from nornir_etcd.backups.snapshot import Snapshot
+from nornir_etcd.backups.stream import CHUNK, no_room
+from nornir_etcd.context.threads import ThreadPool
+from nornir_etcd.exceptions import BackupDamaged
+
+_MOST_VALUES = 999
+"""In one statement of SQLite before 3.32."""
+
+
+class DatabaseFile:
+    """The pages of a snapshot, or of a copy of member/snap/db.
+
+    Args:
+        snapshot: the database.
+        tell: called with the bytes of the file that have been read.
+
+    Attributes:
+        size: bytes of the database, without its checksum.
+    """
+
+    def __init__(self, snapshot: Snapshot, tell: Callable[[int], None]) -> None:
+        self._descriptor = snapshot.file.fileno()
+        self._name = snapshot.name
+        self._has_checksum = snapshot.has_checksum
+        self._tell = tell
+        self.size = snapshot.size - checksum_size(snapshot.size)
+
+    def read(self, start: int, size: int) -> bytes:
+        """Return a part of the file; less at its end."""
+        if start > self.size or size > max(CHUNK, self.size - start):  # a damaged page may ask for terabytes
+            return b""
+        if size >= CHUNK:
+            self._tell(start)
+        return os.pread(self._descriptor, size, start)
+
+    @contextmanager
+    def errors(self) -> Iterator[None]:
+        """Raise a BackupError if the file is found to be damaged, or if TMPDIR has no room for the index."""
+        try:
+            yield
+        except (ValueError, OverflowError, RecursionError) as error:
+            raise self._damaged(str(error)) from error
+        except sqlite3.Error as error:
+            raise no_room(str(error)) from error
+
+    @contextmanager
+    def verified(self) -> Iterator[None]:
+        """Let another core compare a snapshot with its SHA-256 meanwhile, and raise BackupDamaged if it differs."""
+        stop = threading.Event()
+        with ThreadPool(1, "checksum") as pool:
+            matches = pool.submit(self._matches_checksum, stop)
+            try:
+                yield
+                if not matches.result():
+                    raise self._damaged("a snapshot that does not match its SHA-256")
+            finally:
+                stop.set()
+
+    def _matches_checksum(self, stop: threading.Event) -> bool:
+        checksum = Checksum()
+        while self._has_checksum and not stop.is_set() and (chunk := os.pread(self._descriptor, CHUNK, checksum.size)):
+            checksum.update(chunk)
+        return checksum.is_snapshot or not self._has_checksum
+
+    def _damaged(self, found: str) -> BackupDamaged:
+        expected = "a backup, a snapshot or a copy of member/snap/db"
+        return BackupDamaged(self._name, expected=expected, found=found, remedy="use another one")
+
+
+def fill_index(index: sqlite3.Connection, columns: tuple[str, ...], rows: Iterable[Iterable[object]]) -> None:
+    """Create the table `revisions`. Many rows in one statement are twice as fast as executemany."""
+    index.executescript(f"PRAGMA journal_mode = OFF; CREATE TABLE revisions ({','.join(columns)})")
+    row = f"({','.join('?' * len(columns))})"
+    rest = iter(rows)
+    while values := list(chain.from_iterable(islice(rest, _MOST_VALUES // len(columns)))):
+        index.execute(f"INSERT INTO revisions VALUES {','.join([row] * (len(values) // len(columns)))}", values)  # noqa: S608 - only placeholders

@@ -1,0 +1,72 @@
+"""Values are counted by provider and key: live, in a snapshot, and by the proof of a backup."""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+import pytest
+
+from nornir_etcd.backups.encrypted_values import count_encryption
+from nornir_etcd.backups.snapshot import open_snapshot
+from tests.contract.etcd_cluster import EtcdCluster
+from tests.contract.releases import RELEASES, programs
+from tests.contract.test_usage import client_of, live, offline, put, usage_in
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from pathlib import Path
+
+    from etcd3 import MultiEndpointEtcd3Client
+
+    from nornir_etcd.report.data.encryption import EncryptionCount
+
+pytestmark = pytest.mark.contract
+
+PLAIN = b"k8s\0plain"
+LONG = "/registry/secrets/shop/" + "n" * 253
+COUNTS = [
+    ("secrets", "aescbc", "new", 201, "/registry/secrets/ci/000"),
+    ("secrets", "identity", "", 2, "/registry/secrets/shop/decrypted"),
+    ("secrets", "kms", "vault", 1, LONG),
+    ("configmaps", "identity", "", 1, "/registry/configmaps/ci/plain"),
+    ("configmaps", "secretbox", "box", 1, "/registry/configmaps/shop/encrypted"),
+]
+
+
+def encrypted(header: str) -> bytes:
+    return f"k8s:enc:{header}:".encode() + os.urandom(400)
+
+
+def write_values(client: MultiEndpointEtcd3Client) -> None:
+    """Write what `COUNTS` has. No value that exists is under the key `old`."""
+    for name in ("rotated", "decrypted", "deleted"):
+        put(client, f"/registry/secrets/shop/{name}".encode(), encrypted("aescbc:v1:old"))
+    for number in range(200):
+        put(client, b"/registry/secrets/ci/%03d" % number, encrypted("aescbc:v1:new"))
+    put(client, b"/registry/secrets/shop/rotated", encrypted("aescbc:v1:new"))
+    put(client, b"/registry/secrets/shop/decrypted", PLAIN)
+    client.delete(b"/registry/secrets/shop/deleted")
+    put(client, b"/registry/secrets/shop/quoting", b"k8s\0" + encrypted("aescbc:v1:old"))
+    put(client, LONG.encode(), encrypted("kms:v2:vault"))
+    put(client, b"/registry/configmaps/ci/plain", PLAIN)
+    put(client, b"/registry/configmaps/shop/encrypted", encrypted("secretbox:v1:box"))
+    put(client, b"/registry/pods/shop/k8s:enc:aescbc:v1:old:", PLAIN)
+    put(client, b"/vault/secrets/shop/foreign", b"of another program")
+
+
+def rows(counts: Iterable[EncryptionCount]) -> list[tuple[str, str, str, int, str]]:
+    return [(row.resource, row.provider, row.key, row.count, row.example) for row in counts]
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_only_the_newest_revision_of_a_key_that_exists_counts(release: str, tmp_path: Path) -> None:
+    cluster = EtcdCluster(tmp_path)
+    cluster.nodes[0].binary = programs(release, tmp_path) / "etcd"
+    with cluster, client_of(cluster) as client:
+        assert usage_in(live(cluster)).encryption == []
+        write_values(client)
+        assert rows(usage_in(live(cluster)).encryption) == COUNTS
+        assert rows(offline(client, tmp_path).encryption) == COUNTS
+    with open_snapshot(tmp_path / "snapshot.db", "file", list, lambda _: None) as snapshot:
+        assert rows(count_encryption(snapshot, lambda _: None)) == COUNTS
