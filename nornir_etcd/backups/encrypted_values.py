@@ -4,8 +4,8 @@ from collections.abc import Callable
 
 from nornir_etcd.backups.contents import Contents
 from nornir_etcd.backups.snapshot import Snapshot
-from nornir_etcd.report.data.encryption import EncryptionCount
-from nornir_etcd.report.usage.tally import Tally
+from nornir_etcd.etcd.encryption_counts import EncryptionCount, EncryptionTally
+from nornir_etcd.etcd.keys import place_of
 
 
 def count_encryption(snapshot: Snapshot, tell: Callable[[int], None]) -> tuple[EncryptionCount, ...]:
@@ -20,4 +20,13 @@ def count_encryption(snapshot: Snapshot, tell: Callable[[int], None]) -> tuple[E
         OSError: it cannot be read.
     """
     contents = Contents(snapshot, tell)
-    return Tally(contents, contents.prefixes).encryption.rows()
+    tally = EncryptionTally(contents.prefixes)
+    folder = None
+    for key, size, _, _, header in contents:
+        if size and header is not None:
+            if (its_folder := key[: key.rfind(b"/") + 1]) != folder:
+                folder = its_folder
+                prefix = contents.prefixes.of(folder)
+                tally.enter(prefix, place_of(key, prefix))
+            tally.count(key, header)
+    return tally.rows()

@@ -14,8 +14,8 @@ from typing import Literal, NamedTuple
 
 from pydantic import BaseModel, ConfigDict, Field
 
+from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.exceptions import BackupDamaged, InventoryError
-from nornir_etcd.report.data.encryption import EncryptionCount
 from nornir_etcd.textfile import decoded
 
 DATABASE = "etcd.db"

@@ -5,10 +5,10 @@ from collections.abc import Container, Iterable
 from heapq import heappush, heappushpop
 from typing import Any
 
+from nornir_etcd.etcd.encryption_counts import SECRETS, EncryptionTally
 from nornir_etcd.etcd.keys import HELM, TOP, Place, StoredKey, key_text, place_of
 from nornir_etcd.etcd.prefixes import DEFAULT_PREFIXES, Prefixes
 from nornir_etcd.etcd.resources import kubectl_name
-from nornir_etcd.report.usage.encryption import SECRETS, EncryptionTally
 from nornir_etcd.report.usage.model import OTHER, KeyUsage, ResourceUsage, Share, UsageReport
 
 RESOURCES = 50
@@ -85,14 +85,11 @@ class Tally:
     Args:
         keys: each key once, sorted by name.
         prefixes: it must know the prefix of a key when that is yielded. By default, the usual ones.
-
-    Attributes:
-        encryption: how the values of the keys that exist are stored.
     """
 
     def __init__(self, keys: Iterable[StoredKey], prefixes: Prefixes | None = None) -> None:
         self._prefixes = prefixes or Prefixes()
-        self.encryption = EncryptionTally()
+        self._encryption = EncryptionTally(self._prefixes)
         self._total = _Sum()
         self._namespaces = _Sum()
         self._helm = _Sum()
@@ -114,11 +111,10 @@ class Tally:
                 place = place_of(key, prefix)
                 sums = _Sum()
                 helm = folder + HELM if place.resource == SECRETS else None
-                its_prefix = prefix if place.is_kubernetes else b""
-                self.encryption.enter(its_prefix, place.resource, is_certain=self._prefixes.is_certain(its_prefix))
+                self._encryption.enter(prefix, place)
             sums.count(stored)
             if size and header is not None:
-                self.encryption.count(key, header)
+                self._encryption.count(key, header)
             if helm and key.startswith(helm):
                 self._helm.count(stored)
             if size > least_size:
@@ -161,7 +157,7 @@ class Tally:
             namespaces=self._namespaces.shares(NAMESPACES),
             largest=_ranked(self._largest),
             most_revised=_ranked(self._most_revised),
-            encryption=list(self.encryption.rows()),
+            encryption=list(self._encryption.rows()),
             **source,
         )
 

@@ -1,18 +1,37 @@
-"""Adds up values by provider and key of their encryption, in memory that does not grow with their number."""
+"""Adds up values by provider and key of their encryption, in memory that does not grow. Pure: no I/O.
+
+The counts have names of keys, and never keys or values.
+"""
 
 from collections import Counter
 from dataclasses import dataclass
+from typing import Annotated
+
+from pydantic import BaseModel, ConfigDict, Field
 
 from nornir_etcd.etcd.encryption import Encryption, encryption_of
-from nornir_etcd.etcd.keys import key_text
-from nornir_etcd.report.data.encryption import EncryptionCount
-from nornir_etcd.report.usage.model import OTHER
+from nornir_etcd.etcd.keys import Place, key_text
+from nornir_etcd.etcd.prefixes import Prefixes
 
 SECRETS = "secrets"
+OTHER = "(other)"
 MOST_ROWS = 500
 """Of Secrets, and again of all other resources, which may be hundreds and come first in the order of keys."""
 UNKNOWN = "(unknown)"
 """The provider of a value that begins as an encrypted one, and names no provider and key. No API server reads it."""
+
+
+class EncryptionCount(BaseModel):
+    """The objects of one resource that are stored under one provider and key."""
+
+    model_config = ConfigDict(extra="forbid", frozen=True)
+
+    resource: Annotated[str, Field(description="As kubectl names it, such as secrets")]
+    provider: Annotated[str, Field(description="aescbc, aesgcm, secretbox or kms; identity for plain text")]
+    key: Annotated[str, Field(description="Name of the key or KMS plugin, up to its first colon; empty for identity")]
+    count: Annotated[int, Field(ge=1, description="Objects that exist; their former revisions are not counted")]
+    example: Annotated[str, Field(description="The name of one of them in etcd")]
+    prefix: Annotated[str, Field(description="The --etcd-prefix of their API servers")] = "/registry"
 
 
 @dataclass(slots=True)
@@ -26,9 +45,13 @@ class EncryptionTally:
 
     What exceeds `MOST_ROWS` is in one last row. Its resource, provider and key are `OTHER`, and it has no prefix:
     nothing can be concluded from it.
+
+    Args:
+        prefixes: it must know the prefix of a folder when that is entered.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, prefixes: Prefixes) -> None:
+        self._prefixes = prefixes
         self._kept: dict[tuple[bytes, str], dict[str, _Values]] = {}
         self._used_rows: Counter[bool] = Counter()
         self._rest: _Values | None = None
@@ -36,17 +59,12 @@ class EncryptionTally:
         self._are_secrets = False
         self._values: dict[str, _Values] = {}
 
-    def enter(self, prefix: bytes, resource: str, *, is_certain: bool) -> None:
-        """Name the resource of the next keys. Keys are sorted, so the plain ones of the last can be forgotten.
-
-        Args:
-            prefix: that of its API servers; empty for keys of other programs.
-            resource: as kubectl names it.
-            is_certain: whether an API server writes there. Other programs have folders called `secrets` too.
-        """
-        self._are_secrets = is_certain and resource == SECRETS
-        if (prefix, resource) != self._resource:
-            self._resource = prefix, resource
+    def enter(self, prefix: bytes, place: Place) -> None:
+        """Name the folder of the next keys. Keys are sorted, so the plain ones of the last resource can be dropped."""
+        prefix = prefix if place.is_kubernetes else b""
+        self._are_secrets = place.resource == SECRETS and self._prefixes.is_certain(prefix)  # not another program's
+        if (prefix, place.resource) != self._resource:
+            self._resource = prefix, place.resource
             self._values = self._kept.get(self._resource, {})
 
     def count(self, key: bytes, header: str) -> None:
