@@ -1,0 +1,145 @@
+"""The values in a snapshot, or in a copy of member/snap/db, by key and revision."""
+
+from __future__ import annotations
+
+import sqlite3
+import struct
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
+from typing import NamedTuple
+
+from nornir_etcd.backups.database_file import DatabaseFile, fill_index
+from nornir_etcd.backups.snapshot import Snapshot
+from nornir_etcd.etcd.database import IS_BRANCH, bucket_root, compact_revision
+from nornir_etcd.etcd.revisions import leaves, varint
+
+_COLUMNS = ("key", "revision", "step", "created", "has_lease", "page", "start", "size")
+_NAMES = """
+    SELECT key, created, has_lease FROM revisions AS this
+    WHERE key >= ? AND created > 0 AND NOT EXISTS (
+        SELECT 1 FROM revisions WHERE key = this.key AND (revision, step) > (this.revision, this.step)
+    ) {end} ORDER BY key
+"""
+_VERSIONS = "SELECT revision, created, page, start, size FROM revisions WHERE key = ? ORDER BY revision DESC, step DESC"
+_REVISION = struct.Struct(">QxQ")
+"""A revision and the position in its transaction. A `t` follows if it deletes the key."""
+_KEY, _CREATED, _VALUE, _LEASE = 0x0A, 0x10, 0x2A, 0x30
+"""Tags of an mvccpb.KeyValue (api/mvccpb/kv.proto). Its other fields are numbers."""
+_IN_ROOT = 0
+"""Instead of a page. A small bucket has none of its own."""
+
+
+class _Pair(NamedTuple):
+    key: bytearray
+    created: int
+    has_lease: bool
+    start: int  # of the value
+    size: int
+
+
+class StoredValues:
+    """A context manager that reads the database once, and then finds keys and values in it.
+
+    Its index is a temporary file without a name, so that memory does not grow. That has names of keys and where their
+    values are, and no values. Use it in one thread, while the snapshot is open.
+
+    Args:
+        snapshot: the database.
+        tell: called with the bytes of the file that have been read, on entering.
+
+    Attributes:
+        revision: the newest one of the database, after entering.
+
+    Raises:
+        BackupError: on entering and in each method, if the file is damaged or TMPDIR is full.
+        OSError: it cannot be read.
+    """
+
+    def __init__(self, snapshot: Snapshot, tell: Callable[[int], None]) -> None:
+        self._file = DatabaseFile(snapshot, tell)
+        self._quiet_file = DatabaseFile(snapshot, lambda _: None)
+        self.revision = 0
+
+    def __enter__(self) -> StoredValues:  # noqa: PYI034 - Python 3.10 has no Self
+        with ExitStack() as opened, self._file.errors():
+            self._index = opened.enter_context(closing(sqlite3.connect("")))
+            with self._file.verified():
+                fill_index(self._index, _COLUMNS, self._rows())
+                self._index.execute("CREATE INDEX by_key ON revisions (key, revision, step)")
+            (newest,) = self._index.execute("SELECT max(revision) FROM revisions").fetchone()
+            self.revision = max(newest or 1, compact_revision(self._file.read))
+            opened.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._index.close()
+
+    def names(self, prefix: bytes) -> Iterator[tuple[bytes, int, bool]]:
+        """Yield the keys with a prefix that exist, sorted, each with its create_revision and whether it has a lease."""
+        stem = prefix.rstrip(b"\xff")
+        ends = [stem[:-1] + bytes([stem[-1] + 1])] if stem else []
+        query = _NAMES.format(end="AND key < ?" if ends else "")
+        with self._file.errors():
+            for key, created, has_lease in self._index.execute(query, [prefix, *ends]):
+                yield key, created, bool(has_lease)
+
+    def versions(self, key: bytes) -> Iterator[tuple[int, int, bytes | None]]:
+        """Yield mod_revision, create_revision and value of all revisions of a key that are kept, the newest first.
+
+        A deletion has the create_revision 0 and the value None.
+        """
+        with self._file.errors():
+            for revision, created, page, start, size in self._index.execute(_VERSIONS, [key]):
+                yield revision, created, self._value(page, start, size) if created else None
+
+    def _value(self, page: int, start: int, size: int) -> bytes:
+        if page == _IN_ROOT:
+            return self._root[start : start + size]
+        value = self._quiet_file.read(page * self._meta.page_size + start, size)
+        if len(value) != size:
+            raise ValueError("a database of etcd that was truncated while it was read")
+        return value
+
+    def _rows(self) -> Iterator[tuple[bytearray, int, int, int, int, int, int, int]]:
+        """Yield `_COLUMNS` for each revision. The start of a value counts from that of its page."""
+        try:
+            self._meta, self._root = bucket_root(self._file.read, b"key")
+            head = self._meta.layout.head
+            entry = self._meta.layout.leaf
+            for pages, first, count in leaves(self._file.read, self._meta, self._root, self._file.size):
+                begin = first - head.size
+                page = head.unpack_from(pages, begin)[0] if head.unpack_from(self._root)[1] & IS_BRANCH else _IN_ROOT
+                for position in range(first, first + count * entry.size, entry.size):
+                    _, offset, key_size, size = entry.unpack_from(pages, position)
+                    if key_size not in {_REVISION.size, _REVISION.size + 1}:
+                        raise ValueError(f"a damaged database of etcd: a revision has {key_size} bytes")
+                    revision, step = _REVISION.unpack_from(pages, position + offset)
+                    key, created, has_lease, start, length = _pair(pages, position + offset + key_size, size)
+                    created = created if key_size == _REVISION.size else 0
+                    yield key, revision, step, created, int(has_lease), page, start - begin, length
+        except (struct.error, IndexError) as error:
+            raise ValueError("a damaged database of etcd: a page points outside of the file") from error
+
+
+def _pair(pages: bytearray, position: int, size: int) -> _Pair:
+    """Return what an mvccpb.KeyValue has, without copying its value."""
+    end = position + size
+    key = bytearray()
+    created = lease = length = 0
+    start = position
+    while position < end:
+        tag = pages[position]
+        number, position = varint(pages, position + 1)
+        if tag == _KEY:
+            key = pages[position : position + number]
+            position += number
+        elif tag == _VALUE:
+            start, length = position, number
+            position += number
+        elif tag == _CREATED:
+            created = number
+        elif tag == _LEASE:
+            lease = number
+    if not key or position != end or end > len(pages):
+        raise ValueError("a damaged database of etcd: a revision is incomplete")
+    return _Pair(key, created, bool(lease), start, length)
