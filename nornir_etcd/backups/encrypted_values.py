@@ -1,0 +1,32 @@
+"""Counts the values in a snapshot by the provider and key with which API servers have encrypted them."""
+
+from collections.abc import Callable
+
+from nornir_etcd.backups.contents import Contents
+from nornir_etcd.backups.snapshot import Snapshot
+from nornir_etcd.etcd.encryption_counts import EncryptionCount, EncryptionTally
+from nornir_etcd.etcd.keys import place_of
+
+
+def count_encryption(snapshot: Snapshot, tell: Callable[[int], None]) -> tuple[EncryptionCount, ...]:
+    """Return how the keys that exist are stored. For the rows, see `EncryptionTally`. Nothing is decrypted.
+
+    Args:
+        snapshot: the database.
+        tell: called with the bytes of the file that have been read.
+
+    Raises:
+        BackupError: the file is damaged, or TMPDIR is full.
+        OSError: it cannot be read.
+    """
+    contents = Contents(snapshot, tell)
+    tally = EncryptionTally(contents.prefixes)
+    folder = None
+    for key, size, _, _, header in contents:
+        if size and header is not None:
+            if (its_folder := key[: key.rfind(b"/") + 1]) != folder:
+                folder = its_folder
+                prefix = contents.prefixes.of(folder)
+                tally.enter(prefix, place_of(key, prefix))
+            tally.count(key, header)
+    return tally.rows()
