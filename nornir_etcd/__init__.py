@@ -56,6 +56,7 @@ if TYPE_CHECKING:
     from nornir_etcd.runbooks.nightly import nightly
     from nornir_etcd.runbooks.recover import recover
     from nornir_etcd.runbooks.restore import restore
+    from nornir_etcd.runbooks.undelete import undelete
     from nornir_etcd.runbooks.upgrade import upgrade
     from nornir_etcd.runbooks.usage import usage
     from nornir_etcd.runbooks.verify import verify
@@ -111,6 +112,7 @@ __all__ = [
     "restore",
     "runbook",
     "safe_to_stop",
+    "undelete",
     "upgrade",
     "usage",
     "verify",

@@ -6,7 +6,7 @@ import sqlite3
 import struct
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from nornir_etcd.backups.database_file import DatabaseFile, fill_index
 from nornir_etcd.backups.snapshot import Snapshot
@@ -16,10 +16,12 @@ from nornir_etcd.etcd.revisions import leaves, varint
 _COLUMNS = ("key", "revision", "step", "created", "has_lease", "page", "start", "size")
 _NAMES = """
     SELECT key, created, has_lease FROM revisions AS this
-    WHERE key >= ? AND created > 0 AND NOT EXISTS (
-        SELECT 1 FROM revisions WHERE key = this.key AND (revision, step) > (this.revision, this.step)
+    WHERE key >= :start AND revision <= :revision AND created > 0 AND NOT EXISTS (
+        SELECT 1 FROM revisions
+        WHERE key = this.key AND revision <= :revision AND (revision, step) > (this.revision, this.step)
     ) {end} ORDER BY key
 """
+_DELETED = "SELECT DISTINCT key FROM revisions WHERE key >= :start AND created = 0 {end} ORDER BY key"
 _VERSIONS = "SELECT revision, created, page, start, size FROM revisions WHERE key = ? ORDER BY revision DESC, step DESC"
 _REVISION = struct.Struct(">QxQ")
 """A revision and the position in its transaction. A `t` follows if it deletes the key."""
@@ -49,6 +51,7 @@ class StoredValues:
 
     Attributes:
         revision: the newest one of the database, after entering.
+        compact_revision: the oldest one that it keeps whole; 0 if it was never compacted.
 
     Raises:
         BackupError: on entering and in each method, if the file is damaged or TMPDIR is full.
@@ -58,7 +61,7 @@ class StoredValues:
     def __init__(self, snapshot: Snapshot, tell: Callable[[int], None]) -> None:
         self._file = DatabaseFile(snapshot, tell)
         self._quiet_file = DatabaseFile(snapshot, lambda _: None)
-        self.revision = 0
+        self.revision = self.compact_revision = 0
 
     def __enter__(self) -> StoredValues:  # noqa: PYI034 - Python 3.10 has no Self
         with ExitStack() as opened, self._file.errors():
@@ -67,21 +70,32 @@ class StoredValues:
                 fill_index(self._index, _COLUMNS, self._rows())
                 self._index.execute("CREATE INDEX by_key ON revisions (key, revision, step)")
             (newest,) = self._index.execute("SELECT max(revision) FROM revisions").fetchone()
-            self.revision = max(newest or 1, compact_revision(self._file.read))
+            self.compact_revision = compact_revision(self._file.read)
+            self.revision = max(newest or 1, self.compact_revision)
             opened.pop_all()
         return self
 
     def __exit__(self, *_: object) -> None:
         self._index.close()
 
-    def names(self, prefix: bytes) -> Iterator[tuple[bytes, int, bool]]:
-        """Yield the keys with a prefix that exist, sorted, each with its create_revision and whether it has a lease."""
+    def names(self, prefix: bytes, revision: int = 0) -> Iterator[tuple[bytes, int, bool]]:
+        """Yield the keys with a prefix, sorted, each with its create_revision and whether it has a lease.
+
+        They exist at a revision that is kept, by default at the newest.
+        """
+        rows = self._with_prefix(_NAMES, prefix, revision or self.revision)
+        return ((key, created, bool(has_lease)) for key, created, has_lease in rows)
+
+    def deleted_names(self, prefix: bytes) -> Iterator[bytes]:
+        """Yield the keys with a prefix whose deletion is kept, sorted. They may exist again."""
+        return (key for (key,) in self._with_prefix(_DELETED, prefix, self.revision))
+
+    def _with_prefix(self, query: str, prefix: bytes, revision: int) -> Iterator[Any]:
         stem = prefix.rstrip(b"\xff")
-        ends = [stem[:-1] + bytes([stem[-1] + 1])] if stem else []
-        query = _NAMES.format(end="AND key < ?" if ends else "")
+        end = stem and stem[:-1] + bytes([stem[-1] + 1])
+        query = query.format(end="AND key < :end" if end else "")
         with self._file.errors():
-            for key, created, has_lease in self._index.execute(query, [prefix, *ends]):
-                yield key, created, bool(has_lease)
+            yield from self._index.execute(query, {"start": prefix, "end": end, "revision": revision})
 
     def versions(self, key: bytes) -> Iterator[tuple[int, int, bytes | None]]:
         """Yield mod_revision, create_revision and value of all revisions of a key that are kept, the newest first.

@@ -165,6 +165,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
     values = {name: value for name, value in values.items() if name not in own}
     is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks") or hasattr(runbook, "steps")
     only_reads = values.get("dry_run") or (is_shipped and "dry_run" not in signature(runbook).parameters)
+    needs_hosts = "dry_run" in values or not source_file(values)  # a file alone can only be counted
     logging.lastResort = logging.NullHandler()  # messages from Nornir and paramiko belong only in the log
     style = session.exit_style
     interrupted = False
@@ -176,7 +177,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
             stream = Lines(session.output or [], whole=session.verbose or bool(session.only_changes))
             with (
                 executor_for(session.processes, session.dask) as executor,
-                session.nornir(UNCHANGED if only_reads else CONTINUES, needs_hosts=not source_file(values)) as nr,
+                session.nornir(UNCHANGED if only_reads else CONTINUES, needs_hosts=needs_hosts) as nr,
             ):
                 fleet = {"executor": executor, "results": stream if stream.paths else None}
                 arguments = arguments_for(runbook, nr, session, {**values, **fleet}) | own

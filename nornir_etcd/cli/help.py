@@ -10,7 +10,7 @@ COMMAND_GROUPS = {
     "Start": ("init", "adopt", "hosts", "deploy"),
     "Look": ("verify", "usage", "safe-to-stop", "report", "checks"),
     "Routine": ("backup", "certs", "upgrade", "members", "maintain", "nightly"),
-    "Disaster": ("restore", "recover"),
+    "Disaster": ("undelete", "restore", "recover"),
 }
 """The commands of `nornir-etcd` by heading, in the order of its help. All others follow under `MORE`."""
 MORE = "More"

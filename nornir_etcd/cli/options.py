@@ -227,11 +227,13 @@ def arguments_for(
         arguments["last"] = last_run.read(session.only_changes)
     if file := source_file(values):
         arguments["source"] = file.absolute()  # the run's working directory is the workspace
+    if folder := get("to_folder"):
+        arguments["to_folder"] = Path(folder).absolute()
     return {name: arguments[name] for name in parameters if name in arguments}
 
 
 def source_file(values: Mapping[str, Any]) -> Path | None:
-    """Return the file that `usage --from` names, if it names one."""
+    """Return the file that --from names, if it names one."""
     return Path(source) if (source := values.get("source")) and not names_backup(source) else None
 
 

@@ -42,7 +42,8 @@ def _arguments() -> dict[str, Parameter]:
     arguments = {}
     for runbook in commands().values():
         for argument in _annotated(runbook).values():
-            if (option := option_of(argument.annotation)) and option.text:
+            option = option_of(argument.annotation)
+            if option and option.text and (option.is_shared or argument.name not in arguments):
                 arguments[argument.name] = argument
     return arguments
 
@@ -75,7 +76,7 @@ def offered(runbook: Callable[..., Any]) -> list[Parameter]:
     for name, argument in arguments.items():
         if (own := option_of(argument.annotation)) and not own.text:
             continue
-        if own or name in shipped:  # functions of users need no annotations
+        if own or (name in shipped and _is_shared(shipped[name])):  # functions of users need no annotations
             options[name] = argument if own else shipped[name]
     options.setdefault("events", shipped["events"])
     if taken := sorted(session.keys() & set(own_arguments(runbook))):
@@ -87,6 +88,11 @@ def offered(runbook: Callable[..., Any]) -> list[Parameter]:
     earlier = [name for name in EARLIER.get(runbook.__name__, ()) if name not in options]
     hidden = [_typer_option((shipped | session)[name], hidden=True) for name in earlier]
     return [*map(_typer_option, options.values()), *hidden]
+
+
+def _is_shared(parameter: Parameter) -> bool:
+    option = option_of(parameter.annotation)
+    return option is not None and option.is_shared
 
 
 def _names(parameter: Parameter) -> list[str]:
@@ -104,6 +110,9 @@ def _typer_option(parameter: Parameter, *, hidden: bool = False) -> Parameter:
     default = {str: "", bool: False}.get(kind) if option.kind else parameter.default
     default = ... if default is Parameter.empty else default  # Typer's mark for a required option
     text = option.text
+    if option.is_operand:
+        operand = typer.Argument(None, metavar=option.value, help=text, show_default=False)
+        return parameter.replace(kind=Parameter.KEYWORD_ONLY, default=operand, annotation=kind)
     if _is_list(option.value):
         kind = list[str] | None
         default = None

@@ -16,9 +16,9 @@ _FOLDERS = {resource.decode(): folder.decode() for folder, resource in RENAMED.i
 _IN_OWN_FOLDER = ("apiextensions.k8s.io", "apiregistration.k8s.io")
 """The built-in groups whose name is in their keys, as that of a custom resource is."""
 _BUILT_IN = frozenset(
-    f"{name}.k8s.io"
-    for name in """admissionregistration certificates coordination discovery events flowcontrol.apiserver
-    internal.apiserver networking node rbac.authorization resource scheduling storage storagemigration""".split()
+    """admissionregistration.k8s.io certificates.k8s.io coordination.k8s.io discovery.k8s.io events.k8s.io
+    flowcontrol.apiserver.k8s.io internal.apiserver.k8s.io networking.k8s.io node.k8s.io rbac.authorization.k8s.io
+    resource.k8s.io scheduling.k8s.io storage.k8s.io storagemigration.k8s.io""".split()  # noqa: SIM905 - a long list
 )
 """The other built-in groups that have a dot."""
 

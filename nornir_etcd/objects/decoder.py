@@ -25,6 +25,7 @@ from nornir_etcd.model.objects import Body, ObjectId, metadata
 from nornir_etcd.objects.api import Api, Server
 from nornir_etcd.rehearsal import temporary_etcd
 from nornir_etcd.rehearsal.workplace import Workplace
+from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import start_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.transfer import FOLDER
@@ -42,6 +43,8 @@ LIFE_SECONDS = 4 * 3600
 """After this, a host ends them even if the session hangs. Searching several large backups takes minutes."""
 MEMORY = {"etcd": 128 * 1024, "kube-apiserver": 512 * 1024}
 """KiB that must be available on the host."""
+_WORK = "undelete"
+_STDERR = 4096
 _LOOPBACK = "127.0.0.1"
 _SERVED_SECONDS = 15.0
 """Until a new definition is served."""
@@ -71,7 +74,7 @@ _APISERVER_FLAGS = (
     "--etcd-keyfile=key.pem",
     "--etcd-compaction-interval=0",
     "--service-account-issuer=nornir-etcd",
-    "--service-account-key-file=key.pem",
+    "--service-account-key-file=cert.pem",
     "--service-account-signing-key-file=key.pem",
     "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook,ValidatingAdmissionPolicy",
     "--enable-priority-and-fairness=false",
@@ -80,7 +83,7 @@ _APISERVER_FLAGS = (
 _ENCRYPTION = "--encryption-provider-config="
 
 
-class Unreadable(Exception):  # noqa: N818 - a result for one object, which does not end the run
+class Unreadable(Exception):
     """Why a value cannot be read. It never quotes the value."""
 
 
@@ -98,7 +101,12 @@ class Decoder(NamedTuple):
             Unreadable: no key opens it, or it is damaged.
             NornirEtcdError: the temporary programs do not answer.
         """
-        call_etcd(self.etcd, "KV/Txn", START_SECONDS, success=[{"request_put": {"key": name.key(self.prefix), "value": value}}])
+        call_etcd(
+            self.etcd,
+            "KV/Txn",
+            START_SECONDS,
+            success=[{"request_put": {"key": name.key(self.prefix), "value": value}}],
+        )
         end = time.monotonic() + (_SERVED_SECONDS if name.is_custom else 0)
         while (answer := self.api.get(name.url(api_version))).status == HTTPStatus.NOT_FOUND and time.monotonic() < end:
             time.sleep(0.1)
@@ -110,8 +118,9 @@ class Decoder(NamedTuple):
             raise Unreadable(f"{server} cannot read it: HTTP {answer.status}")
         if encryption.provider == IDENTITY:
             raise Unreadable(f"{server} cannot read it: it is damaged, or the provider identity is missing there")
-        key = f"the KMS plugin {encryption.key}" if encryption.provider == KMS else f"the {encryption.provider} key {encryption.key}"
-        raise Unreadable(f"it needs {key}, which {server} lacks; add that to its --encryption-provider-config")
+        kind = "KMS plugin" if encryption.provider == KMS else f"{encryption.provider} key"
+        remedy = "add it to that server's --encryption-provider-config"
+        raise Unreadable(f"it needs the {kind} {encryption.key}, which {server} lacks; {remedy}")
 
 
 def plain_object(name: ObjectId, value: bytes) -> Body | None:
@@ -162,8 +171,12 @@ def started_decoder(plane: ControlPlane, member: Host, address: str, config: Con
 @contextmanager
 def _serving(host: Host, config: Config, files: dict[str, str], program: str, flags: list[str]) -> Iterator[int]:
     """Run a second process of a program on a host, and yield its port."""
-    values = {"folder": f"{FOLDER}/decoder-{secrets.token_hex(4)}", "seconds": LIFE_SECONDS, "kibibytes": MEMORY[program]}
-    functions = load_scripts("ssh/failing.sh", "objects/programs.sh", "objects/decoder.sh", work="undelete", **values)
+    values = {
+        "folder": f"{FOLDER}/decoder-{secrets.token_hex(4)}",
+        "seconds": LIFE_SECONDS,
+        "kibibytes": MEMORY[program],
+    }
+    functions = load_scripts("ssh/failing.sh", "objects/programs.sh", "objects/decoder.sh", work=_WORK, **values)
     certificates = [Path(files[name]).read_text() for name in ("cacert", "cert", "key")]
     script = "\n".join([functions, shell_call("serve", program, *certificates, *flags)])
     channel, port = start_script(host, config, script, deadline=START_SECONDS, purpose=f"start a temporary {program}")
@@ -173,7 +186,10 @@ def _serving(host: Host, config: Config, files: dict[str, str], program: str, fl
         with suppress(OSError, EOFError):  # the session has ended, and so has the script
             channel.shutdown_write()
         channel.status_event.wait(START_SECONDS)  # until everything is removed
+        reason = last_lines(channel.recv_stderr(_STDERR)) if channel.exit_status > 0 else ""
         channel.close()
+        if reason:  # it explains why the program has not answered
+            raise StepFailed(reason.rpartition(f"{_WORK}: ")[2], host=host.name, remedy="run the same command again")
 
 
 def _await_ready(api: Api) -> None:

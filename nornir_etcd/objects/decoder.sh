@@ -50,13 +50,15 @@ serve() {
     launch "$original" "$@" >log 2>&1 </dev/null &
     child=$!
     until is_used "$port"; do
-        # Not its last line: an error in the configuration for encryption may quote a key.
-        kill -0 "$child" 2>/dev/null || fail "$wanted" "a second one does not start: $(reason)"
+        check_alive
         sleep 0.1 2>/dev/null || sleep 1
     done
     echo "$port"
     timeout "$seconds" cat >/dev/null
+    check_alive
 }
+check_alive() { kill -0 "$child" 2>/dev/null || fail "the temporary $wanted has exited" "$(reason)"; }
+# An error in the configuration for encryption may quote a key.
 reason() {
     if tail -n 3 log | grep -qi 'encryption'; then echo 'it rejects the configuration for encryption'
     else tail -n 1 log | cut -c 1-400; fi

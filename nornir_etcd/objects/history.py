@@ -51,6 +51,7 @@ class History:
     """
 
     name = NAME
+    is_remote = True
 
     def __init__(self, client: MultiEndpointEtcd3Client, timeout: float) -> None:
         self._client = client
@@ -95,8 +96,9 @@ class History:
         revisions = probes(self.revision, self.oldest, COARSE)
         ends = {"key": prefix, "range_end": _end_of(prefix)}
         counts = list(self._counts({**ends, "revision": revision} for revision in revisions))
-        peaks = {older for older, before, after in zip(revisions[1:], counts[1:], counts, strict=False) if before > after}
-        return {key for revision in peaks | ({self.oldest} if counts[-1] else set()) for key in self.keys(prefix, revision)}
+        peaks = {revisions[older] for older in range(1, len(revisions)) if counts[older] > counts[older - 1]}
+        peaks |= {self.oldest} if counts[-1] else set()
+        return {key for revision in peaks for key in self.keys(prefix, revision)}
 
     def existing(self, keys: Sequence[bytes]) -> set[bytes]:
         """Return those of some keys that exist now."""

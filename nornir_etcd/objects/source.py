@@ -21,15 +21,17 @@ class Version:
 
 
 class Source(Protocol):
-    """The revisions of a database since its last compaction. Keys with a lease do not count.
+    """The revisions of a database since its last compaction.
 
     Attributes:
         name: as reports show it.
         revision: the newest one.
+        is_remote: whether each question waits for a network. Only then it is asked from several threads.
     """
 
     name: str
     revision: int
+    is_remote: bool
 
     def last_alive(self, key: bytes, until: int) -> int:
         """Return the last revision up to `until` at which a key existed; 0 if there is none."""
@@ -38,7 +40,7 @@ class Source(Protocol):
         """Return a key at a revision; None if it did not exist, or the revision is not kept."""
 
     def keys(self, prefix: bytes, revision: int) -> Iterable[bytes]:
-        """Return the keys with a prefix at a revision, sorted."""
+        """Return the keys with a prefix at a revision, sorted, without those that have a lease."""
 
     def former_keys(self, prefix: bytes) -> Iterable[bytes]:
         """Return the keys with a prefix that were deleted at some revision. Others may be among them."""

@@ -64,7 +64,7 @@ def _live_usage(situation: Situation) -> UsageReport:
         PkiError: the controller has no client certificate.
         RemoteError: the tunnel to the member cannot be opened.
     """
-    member = _reader(situation.state, situation.run.scope)
+    member = reading_member(situation.state, situation.run.scope)
     now = datetime.now(tz=timezone.utc)
     client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
     timeout = member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR
@@ -122,7 +122,7 @@ def progress_callback(
     return tell
 
 
-def _reader(state: ClusterState, scope: frozenset[str]) -> MemberState:
+def reading_member(state: ClusterState, scope: frozenset[str]) -> MemberState:
     """Return the member to read. Without a quorum, any that answers still has its keys."""
     selected = state.on(scope)
     # The observation is not deep, so it only has a refusal of the user if a key or the status was denied.

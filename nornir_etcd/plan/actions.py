@@ -11,7 +11,7 @@ from typing import Literal
 
 Touches = Literal["controller", "etcd", "membership", "nothing", "image", "files", "manifest", "data", "running"]
 """What an action changes. controller: the controller's folder, or the store of backups. etcd: the leader or a
-downgrade, by an RPC to the member itself, or kubeadm's configuration. membership: the member list, by an RPC to another
+downgrade, by an RPC to the member itself, or objects of Kubernetes. membership: the member list, by an RPC to another
 member. nothing: it only waits for a member. image: an image on a host, or a copy of data. files: certificates on a
 host, or the API server there. manifest: restarts a member. data: stops a member, and renames or rewrites its data.
 running: the database, the alarms or the role of a member that keeps running, by an RPC.
@@ -128,6 +128,8 @@ class Action(str, Enum):
     FINISH_DEFRAGMENTATION = "finish-defragmentation", "data", "none"  # starts a member that such a step has stopped
     DISARM_NOSPACE = "disarm-nospace", "running", "none"
     MAKE_LEADER = "make-leader", "running", "take-over"  # its host takes over; with move-leader, its host hands over
+    CREATE_OBJECTS = "create-objects", "etcd", "none"  # deleted ones, through the API server
+    WRITE_OBJECTS = "write-objects", "controller", "none"  # deleted ones, as files
 
 
 DEFRAGMENTS = (Action.DEFRAGMENT, Action.DEFRAGMENT_OFFLINE)

@@ -24,6 +24,7 @@ from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport
 from nornir_etcd.report.fleet import FLEET, detailed, worst_first
+from nornir_etcd.report.objects import object_table
 from nornir_etcd.report.problems import Problem, headline, member_names, problems, work_besides_problem
 from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.summary import run_name, summary, wrong
@@ -157,6 +158,7 @@ def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Rend
         blocks += _usage(
             cluster.usage, [cause, *cluster.notes], tables=verbose or report.runbook == "usage", full=verbose
         )
+    blocks.append(_objects(cluster, full=verbose or report.dry_run))
     if cluster.plan:
         full = verbose or report.dry_run
         blocks += [[_plan(cluster, full=full)], *_failures(cluster.plan, cause)]
@@ -181,6 +183,10 @@ def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Rend
     heading = Text.assemble((cluster.name, "bold"), " ", (word.upper(), STYLES[word]), f": {cause}")
     parts = [part for block in blocks if block for part in (*block, Text())]
     return Group(heading, _indented(Group(*parts if in_heading else (Text(), *parts))))
+
+
+def _objects(cluster: ClusterData, *, full: bool) -> list[RenderableType]:
+    return [TableView(*object_table(cluster.objects, full=full), ("from",), ("count",))] if cluster.objects else []
 
 
 def _usage(usage: UsageReport, shown: Sequence[str], *, tables: bool, full: bool) -> Iterator[list[RenderableType]]:

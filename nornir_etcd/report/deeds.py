@@ -213,7 +213,20 @@ def _others(work: _Work) -> _Counted:
     yield from ((deed, 1) for actions, deed in _BY_CLUSTERS.items() if work.of(*actions))
     for step in work.of(Action.MAKE_LEADER)[-1:]:
         yield Deed("make", "made", f"{step.host} the leader", f"{step.host} the leader of {{}} clusters"), 1
+    yield from _objects(work)
     yield from _tasks(work)
+
+
+def _objects(work: _Work) -> _Counted:
+    """Yield the objects that have come back, also if their step has failed for others."""
+    cluster = work.cluster
+    states = Counter(row.state for row in cluster.objects or ())
+    are_planned = any(step.status is StepStatus.PLANNED for step in work.steps)
+    count = states["planned"] if are_planned else states["created"] + states["written"]
+    if any(step.action == Action.WRITE_OBJECTS for step in cluster.plan):
+        yield Deed("write", "wrote", "1 object to a file", "{} objects to files"), count
+    else:
+        yield _deed("bring back", "brought back", "object"), count
 
 
 def _tasks(work: _Work) -> _Counted:

@@ -19,6 +19,7 @@ from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import StepReport
 from nornir_etcd.report.fleet import worst_first
+from nornir_etcd.report.objects import object_table
 from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.usage import text as usage_text
 from nornir_etcd.report.usage import treemap
@@ -96,6 +97,7 @@ def page_environment() -> Environment:
         "task_output": task_output,
         "treemap": treemap,
         "usage_text": usage_text,
+        "object_table": object_table,
     }
     functions = (authority_line, cell_text, is_calm, problems.ordered_problems, remedy_parts, severity_counts, timeline)
     templates.globals |= {function.__name__: function for function in functions}

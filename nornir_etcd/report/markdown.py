@@ -13,6 +13,7 @@ from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport
 from nornir_etcd.report.exit_codes import EXIT_CODES
 from nornir_etcd.report.figures import duration, since
+from nornir_etcd.report.objects import object_table
 from nornir_etcd.report.problems import Problem, headline, problems, work_besides_problem
 from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.summary import run_name, summary_line, wrong
@@ -68,6 +69,7 @@ def _cluster(cluster: ClusterData, now: datetime) -> Iterator[str]:
     if cluster.members:
         yield text_table(*member_table(cluster.members)).replace("| unhealthy |", "| **unhealthy** |")
     yield from _usage(cluster.usage) if cluster.usage else ()
+    yield from ("### Objects", text_table(*object_table(cluster.objects, full=True))) if cluster.objects else ()
     if cluster.plan:
         yield "### Plan"
         yield text_table(["plan", "step", "host", "why"], map(_step, cluster.plan))

@@ -187,6 +187,9 @@ def _without_problems(clusters: Sequence[ClusterData]) -> str:
 def _other_work(clusters: Sequence[ClusterData]) -> str:
     """Return the number of steps that have no words of their own, or that there were none. Empty after `verify`."""
     statuses = [step.status for cluster in clusters for step in cluster.plan]
+    if not statuses and clusters and all(cluster.objects is not None for cluster in clusters):
+        deleted = sum(row.state == "deleted" for cluster in clusters for row in cluster.objects or ())
+        return f"found {plural(deleted, 'deleted object')}" if deleted else "found nothing to bring back"
     if planned := statuses.count(StepStatus.PLANNED):
         return f"would run {plural(planned, 'step')}"
     if done := statuses.count(StepStatus.DONE):

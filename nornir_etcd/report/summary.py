@@ -107,6 +107,8 @@ def summary(report: ReportData) -> list[tuple[str, Severity | None]]:
     count = sum(len(cluster.changed_hosts) + _removed(cluster) for cluster in report.clusters)
     saved = sum((step.action, step.status) == (Action.SAVE_BACKUP, StepStatus.DONE) for step in report.plan)
     changed = f", {plural(saved, 'backup')} saved" if saved and not count else f", {count or 'nothing'} changed"
+    if created := sum(row.state == "created" for cluster in report.clusters for row in cluster.objects or ()):
+        changed = f", {plural(created, 'object')} created"
     if report.dry_run:
         planned = sum(step.action != TASK or step.status is StepStatus.PLANNED for step in report.plan)
         nothing = ", nothing planned" if any(cluster.stopped for cluster in report.clusters) else ", nothing to change"

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report import figures
 from nornir_etcd.report.data.member import CertificateReport, MemberReport
+from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport
 from nornir_etcd.report.problems import ordered_problems
@@ -36,6 +37,11 @@ def _certificates(report: ReportData) -> Iterator[dict[str, Any]]:
 
 def _plan(report: ReportData) -> Iterator[dict[str, Any]]:
     return ({"cluster": cluster.name, **dict(step)} for cluster in report.clusters for step in cluster.plan)
+
+
+def _objects(report: ReportData) -> Iterator[dict[str, Any]]:
+    for cluster in report.clusters:
+        yield from ({"cluster": cluster.name, **dict(row)} for row in cluster.objects or ())
 
 
 def _usage(report: ReportData) -> Iterator[dict[str, Any]]:
@@ -76,6 +82,7 @@ TABLES = {
         [name for name in StepReport.model_fields if name != "log"],
         ("status", "action", "host", "reason", "seconds"),
     ),
+    "objects": _Layout(_objects, list(ObjectReport.model_fields), ("state", "namespace", "resource", "name", "reason")),
     "usage": _Layout(
         _usage,
         ("resource", "namespace", *list(Share.model_fields)[1:], "live"),

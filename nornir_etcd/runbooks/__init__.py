@@ -18,6 +18,7 @@ from nornir_etcd.runbooks.move_leader import move_leader
 from nornir_etcd.runbooks.nightly import nightly
 from nornir_etcd.runbooks.recover import recover
 from nornir_etcd.runbooks.restore import restore
+from nornir_etcd.runbooks.undelete import undelete
 from nornir_etcd.runbooks.upgrade import upgrade
 from nornir_etcd.runbooks.usage import usage
 from nornir_etcd.runbooks.verify import verify
@@ -38,6 +39,7 @@ __all__ = [
     "nightly",
     "recover",
     "restore",
+    "undelete",
     "upgrade",
     "usage",
     "verify",

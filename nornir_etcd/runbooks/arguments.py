@@ -27,6 +27,8 @@ class Option(NamedTuple):
         name: the option, if it is not called like the argument.
         kind: the type of the option, if it is not that of the argument.
         python: the same for programs, which pass something else.
+        is_operand: whether its values follow the command without an option.
+        is_shared: whether a user's function that has an argument of this name gets the option too.
     """
 
     text: str
@@ -34,6 +36,8 @@ class Option(NamedTuple):
     name: str = ""
     kind: Any = None
     python: str = ""
+    is_operand: bool = False
+    is_shared: bool = True
 
 
 Hosts = Annotated[

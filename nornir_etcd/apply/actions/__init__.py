@@ -4,7 +4,16 @@ Functions for steps on the controller get the step's `Work`, the others also a t
 the host of a voter if the step changes the membership. Each module registers the actions of one subject.
 """
 
-from nornir_etcd.apply.actions import apiserver, certificates, deployment, maintenance, members, restore, upgrade  # noqa: F401
+from nornir_etcd.apply.actions import (  # noqa: F401
+    apiserver,
+    certificates,
+    deployment,
+    maintenance,
+    members,
+    objects,
+    restore,
+    upgrade,
+)
 from nornir_etcd.apply.actions.work import CONDITIONS, FUNCTIONS, Work
 
 __all__ = ["CONDITIONS", "FUNCTIONS", "Work"]

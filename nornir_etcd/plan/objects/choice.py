@@ -186,9 +186,8 @@ def _with_volume(item: Item, items: Mapping[ObjectId, Item], present: Present, *
         return replace(item, body=without_volume(item.body)).noting(f"its volume {name} {obstacle}: {_NO_DATA}")
     if not volume["spec"].get("claimRef", {}).get("uid"):
         return item.noting(f"it gets its volume {name} again")
-    if creates:
-        return replace(item, volume=volume).noting(f"it gets its volume {name} again, whose claimRef is changed")
-    return item.noting(f"to get its volume {name} again, remove uid from the claimRef of that volume")
+    changed = replace(item, volume=volume).noting(f"it gets its volume {name} again, whose claimRef is changed")
+    return changed if creates else item.noting(f"to get its volume {name} again, remove uid from that one's claimRef")
 
 
 def _obstacle(claim: ObjectId, volume: Body) -> str:

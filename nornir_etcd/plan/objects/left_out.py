@@ -6,7 +6,7 @@ from nornir_etcd.model.objects import Body, ObjectId, Stored, metadata, owner_re
 
 NEVER = frozenset(
     """csinodes csistoragecapacities events ipaddresses leasecandidates leases masterleases peerserverleases ranges
-    resourceslices volumeattachments""".split()
+    resourceslices volumeattachments""".split()  # noqa: SIM905 - a long list
 )
 """The resources that only describe what runs now. They are neither read nor listed."""
 MOSTLY_REMADE = frozenset(("pods", "replicasets", "controllerrevisions", "endpoints", "endpointslices"))

@@ -9,6 +9,7 @@ from pydantic import ConfigDict, Field
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import CertificateReport, MemberReport
+from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
 from nornir_etcd.report.part import Part
 from nornir_etcd.report.refusal import RefusalReport
@@ -98,6 +99,9 @@ class ClusterData(Part):
     renewal_due_at: Annotated[
         datetime | None, Field(description="When the next certificate is due; only set by certs and certs renew")
     ] = None
+    objects: Annotated[
+        list[ObjectReport] | None, Field(description="What undelete has found, and done with it; otherwise null")
+    ] = None
 
     @property
     def stopped(self) -> bool:
@@ -106,7 +110,9 @@ class ClusterData(Part):
 
     @property
     def changed(self) -> bool:
-        """Whether any host was changed, or a member was removed. Backups and files on the controller do not count."""
+        """Whether a host was changed, a member removed or an object created. Files on the controller do not count."""
+        if any(row.state == "created" for row in self.objects or ()):
+            return True
         leaving = (step for step in self.plan if step.action in (Action.REMOVE_MEMBER, Action.CLEAR_MEMBER))
         return bool(self.changed_hosts) or any(step.status is StepStatus.DONE for step in leaving)
 

@@ -1,0 +1,59 @@
+"""Asks the API server what the cluster has of the objects that deleted ones refer to."""
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from nornir_etcd.exceptions import StepFailed, argument
+from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, ObjectId, Stored, metadata
+from nornir_etcd.objects.api import METADATA, Api
+from nornir_etcd.objects.history import History
+from nornir_etcd.objects.reader import each
+from nornir_etcd.plan.objects.choice import BEFORE_OWNERS, CLAIMS, PENDING_OWNERS, VOLUMES, Present, owners_of
+
+
+def check_same_cluster(api: Api, cluster: History, prefix: bytes) -> None:
+    """Check that an API server stores its objects in this etcd.
+
+    Raises:
+        StepFailed: it does not.
+    """
+    name = ObjectId(NAMESPACES, "", "kube-system")
+    served = metadata(api.find(name.url("v1")) or {})
+    stored = cluster.version(name.key(prefix), cluster.revision)
+    has_uid = stored and (stored.value.startswith(b"k8s:enc:") or str(served.get("uid")).encode() in stored.value)
+    if not (stored and has_uid and str(stored.modified) == served.get("resourceVersion")):
+        remedy = f"name a host of this cluster's control plane with {argument('via')}"
+        raise StepFailed("its API server does not use this etcd", host=api.host, remedy=remedy)
+
+
+def living(api: Api, catalogue: Catalogue, names: Iterable[ObjectId]) -> dict[ObjectId, Body]:
+    """Return those of some objects that exist, also if they are being deleted."""
+    urls = {name: name.url(resource.api_version) for name in names if (resource := catalogue.named(name.resource))}
+    return {name: body for name, body in zip(urls, each(api.find, urls.values()), strict=True) if body}
+
+
+def without_owners_yet(api: Api, namespaces: Iterable[str]) -> Iterator[Stored]:
+    """Yield the objects that an interrupted run has created before their owners."""
+    for collection in (ObjectId(resource, namespace, "") for namespace in namespaces for resource in BEFORE_OWNERS):
+        answer = api.get(collection.url("v1"), METADATA)  # one unreadable object makes it fail
+        for body in (answer.body.get("items") or ()) if answer.is_ok else ():
+            if PENDING_OWNERS in (metadata(body).get("annotations") or {}):
+                yield Stored(collection._replace(name=metadata(body)["name"]), "an earlier run", body, exists=True)
+
+
+def read_present(api: Api, catalogue: Catalogue, objects: Sequence[Stored]) -> Present:
+    """Return the owners and volumes of some objects."""
+    bodies = [stored for stored in objects if stored.body]
+    known = catalogue.with_definitions(stored.body for stored in bodies if stored.id.resource == DEFINITIONS)
+    owners = {owner for stored in bodies for owner, _ in owners_of(stored.body, stored.id.namespace, known) if owner}
+    claims = (stored.body.get("spec", {}) for stored in bodies if stored.id.resource == CLAIMS)
+    volumes = {ObjectId(VOLUMES, "", spec["volumeName"]) for spec in claims if spec.get("volumeName")}
+    existing = living(api, catalogue, owners | volumes)
+    staying = {name: metadata(body) for name, body in existing.items() if not metadata(body).get("deletionTimestamp")}
+    uids = {name: fields["uid"] for name, fields in staying.items() if name in owners}
+    return Present(known, uids, {name.name: body for name, body in existing.items() if name in volumes})
+
+
+def terminating_namespaces(api: Api, catalogue: Catalogue, namespaces: Iterable[str]) -> list[str]:
+    """Return those of some namespaces that are being deleted."""
+    existing = living(api, catalogue, (ObjectId(NAMESPACES, "", namespace) for namespace in namespaces))
+    return sorted(name.name for name, body in existing.items() if metadata(body).get("deletionTimestamp"))

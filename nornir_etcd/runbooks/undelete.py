@@ -1,0 +1,88 @@
+"""`undelete`: bring back deleted objects of Kubernetes, while the cluster keeps running."""
+
+from collections.abc import Iterable
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
+
+from nornir_etcd.runbooks.arguments import Confirm, DryRun, EventListener, Hosts, Option, Overrides
+from nornir_etcd.runbooks.calling import command
+from nornir_etcd.runbooks.usage import names_backup
+
+if TYPE_CHECKING:
+    from nornir.core import Nornir
+
+    from nornir_etcd.run.command import Command
+
+
+@command
+def undelete(
+    nr: "Nornir",
+    *,
+    objects: Annotated[
+        str | Iterable[str] | None,
+        Option(
+            "A namespace such as shop, or an object such as secret/db. With --namespace, also a whole resource.",
+            "[OBJECT]...",
+            kind=list[str] | None,
+            python='A namespace such as "shop", an object such as "secret/db", or a list of these. With `namespace`, '
+            "also a whole resource. None: only list what was deleted.",
+            is_operand=True,
+            is_shared=False,
+        ),
+    ] = None,
+    namespace: Annotated[str, Option("The namespace of the objects.", "NAME", "-n", is_shared=False)] = "",
+    hosts: Hosts = None,
+    overrides: Overrides = None,
+    dry_run: DryRun = None,
+    source: Annotated[
+        str | Path | None,
+        Option(
+            "Only read this backup: its ID, newest, or a snapshot (plain, compressed, in an archive or folder).",
+            "BACKUP",
+            "--from",
+            str | None,
+            'Only read this backup: its ID, "newest", or the path of a snapshot.',
+            is_shared=False,
+        ),
+    ] = None,
+    to_folder: Annotated[
+        str | Path | None,
+        Option("Write the objects as YAML for kubectl, and create nothing.", "DIR", kind=Path | None, is_shared=False),
+    ] = None,
+    via: Annotated[
+        str,
+        Option("Use the API server on this host of the inventory. Default: that of a member.", "HOST", is_shared=False),
+    ] = "",
+    confirm: Confirm = None,
+    events: EventListener = None,
+) -> "Command":
+    """Bring back deleted objects of Kubernetes. The cluster keeps running, and keeps all later writes.
+
+    Takes them from etcd's history, or else from the newest backup that has them, as they were before their deletion
+    began. Creates them through the API. Changes nothing that exists, except the claimRef of a released volume. If an
+    object is refused, run the same command again to continue. Without objects, only lists what was deleted.
+    """
+    from nornir_etcd.exceptions import InventoryError, argument
+    from nornir_etcd.phases.undelete import run_undelete
+    from nornir_etcd.plan import guards
+    from nornir_etcd.plan.objects.planner import plan_undelete
+    from nornir_etcd.plan.objects.request import Request, targets_in
+    from nornir_etcd.plan.planner import Planner
+    from nornir_etcd.run.command import Command, Locks
+    from nornir_etcd.run.preflight import Preflight
+
+    targets = targets_in([objects] if isinstance(objects, str) else list(objects or ()), namespace or "")
+    if to_folder and not targets:
+        raise InventoryError(f"{argument('to_folder')}: name the namespace or the objects to write")
+    saved = Path(source).expanduser() if source and not names_backup(source) else source or None
+    folder = Path(to_folder).expanduser() if to_folder else None
+    planner = Planner(plan_undelete, refuses=guards.UNCLEAR_CLUSTER, needs_hosts=False)
+    return Command(
+        "undelete",
+        inputs=(Request(targets, namespace or "", saved, folder, via or ""),),
+        deep="never",
+        plans=planner if targets else None,
+        preflight=Preflight(without_tls=None, access=None, checks=()),
+        locks=Locks(respects_hold=False) if targets and folder is None else None,  # it disturbs no member
+        sequence=run_undelete,
+    )
