@@ -124,6 +124,7 @@ def _temporary() -> list[Row]:
             "by a reboot",
         ),
         (f"{transfer.FOLDER}/*.part", 0o600, "An upload: an image, programs or a snapshot.", stale),
+        (f"{transfer.FOLDER}/decoder-*", 0o700, "The temporary etcd and API server of `undelete`.", "after reading"),
         (f"{transfer.FOLDER}/rehearsal-*", 0o700, "A backup's rehearsal on `etcd_rehearsal_host`.", "when that ends"),
         (f"{PREFIX}*", None, "A file that is being written, near its target.", "when it is renamed to the target"),
         ("*.nornir-etcd-copy", None, "A file that is being moved to another file system.", "when it is renamed"),

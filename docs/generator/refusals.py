@@ -53,7 +53,7 @@ CODES: Final = {
         "confirm.empty": "A cluster that has backups would start empty. Confirm with `--accept-empty`.",
         "confirm.no_margin": "One more failure would stop the cluster. Confirm with `--accept-no-margin`.",
         "confirm.repair": "A member would lose its data and join again. Confirm with `--yes`.",
-        "confirm.restore": "The cluster's data would be replaced. Confirm with `--confirm CLUSTER`.",
+        "confirm.restore": "Data would be replaced, or objects created. Confirm with `--confirm CLUSTER`.",
     },
     "Selection and plan": {
         "selection.partial": "The change needs more hosts than you have selected.",
@@ -154,8 +154,11 @@ CODES: Final = {
         "defragment.release": "The database is full, and its release has no safe way to shrink it.",
         "database.full": "The database is too large for its quota even after maintenance.",
     },
-    "Backup, restore and recover": {
+    "Backup, undelete, restore and recover": {
         "backup.store": "The store cannot take the backup.",
+        "undelete.source": "The objects cannot be read: no source has them, or no API server can be used.",
+        "undelete.terminating": "The namespace is still being deleted.",
+        "undelete.unreadable": "None of the objects can be read, for example because a key for encryption is missing.",
         "restore.source": "There is no usable backup or snapshot.",
         "restore.choice": "The backups have several lines. Choose a backup with `--backup`.",
         "restore.candidate": "One of the backups to choose from: the last one of a line.",

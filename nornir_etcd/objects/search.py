@@ -50,7 +50,7 @@ class Search(NamedTuple):
     Attributes:
         reader: turns their values into objects.
         cluster: shows what exists now.
-        reads_existing: whether objects that exist are wanted too.
+        reads_existing: whether an object that is named is wanted although it exists again.
     """
 
     reader: Reader
@@ -62,7 +62,7 @@ class Search(NamedTuple):
         moment = next(iter(self.reader.before_deletion(source, [wish.name], until)), None)
         if moment is None:
             return None
-        itself = [] if wish.resource else self._marked([moment.stored])
+        itself = [] if wish.resource else [self._itself(moment.stored, wish)]
         if wish.is_namespace:
             folders = self._folders(source, moment.revision, wish)
             names = self._names(source, folders, moment.revision)
@@ -112,17 +112,15 @@ class Search(NamedTuple):
 
     def _read(self, source: Source, names: list[ObjectId], revision: int) -> list[Stored]:
         missing = self._missing(names)
-        if self.reads_existing:
-            return self._marked(self.reader.at(source, names, revision))
         existing = (Stored(name, source.name, exists=True) for name in sorted(set(names) - set(missing)))
         return [*self.reader.at(source, missing, revision), *existing]
 
-    def _marked(self, objects: list[Stored]) -> list[Stored]:
-        """Return objects with whether they exist. Those that do lose their content, unless it is wanted."""
-        missing = set(self._missing(stored.id for stored in objects))
-        unread = objects if self.reads_existing else [Stored(stored.id, stored.source) for stored in objects]
-        pairs = zip(objects, unread, strict=True)
-        return [stored if stored.id in missing else replace(existing, exists=True) for stored, existing in pairs]
+    def _itself(self, stored: Stored, wish: Wish) -> Stored:
+        """Return the object of a wish with whether it exists. It then loses its content, unless that is wanted."""
+        if self._missing([stored.id]):
+            return stored
+        is_wanted = self.reads_existing and not wish.is_namespace
+        return replace(stored if is_wanted else Stored(stored.id, stored.source), exists=True)
 
     def _older(self, source: Source, folders: list[bytes], names: list[ObjectId], moment: Moment) -> Iterator[Stored]:
         """Yield what was deleted shortly before a namespace was, on purpose or not."""

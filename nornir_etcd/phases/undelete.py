@@ -111,7 +111,7 @@ def _with_objects(session: Session, situation: Situation) -> Situation:
     with ExitStack() as temporary:
         decoder = cache(partial(_decoder, temporary, situation, plane))
         reader = Reader(plane.prefix, catalogue, cluster, decoder, check)
-        search = Search(reader, cluster, reads_existing=request.folder is not None and request.source is not None)
+        search = Search(reader, cluster, reads_existing=request.folder is not None)
         findings = find_objects(search, request, partial(_openers, situation))
     names = findings.objects.keys()
     namespaces = {name.name if name.resource == NAMESPACES else name.namespace for name in names} - {""}

@@ -40,7 +40,7 @@ class Consent(NamedTuple):
 
     Attributes:
         kind: no-margin: one more failure during the change would stop the cluster. repair: a member loses its data.
-            restore: the cluster gets the data of a backup. empty: a cluster with backups starts without data.
+            restore: the cluster gets former data. empty: a cluster with backups starts without data.
         subject: cluster or host.
         text: what happens, in a sentence.
     """

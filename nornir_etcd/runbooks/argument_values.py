@@ -70,7 +70,7 @@ def _overrides(value: object) -> object:
 
 _READERS: dict[str, Callable[[object], object]] = {
     **dict.fromkeys(("hosts", "lost"), _names),
-    **dict.fromkeys(("check", "skip", "without", "objects"), _words),
+    **dict.fromkeys(("check", "skip", "without"), _words),
     **dict.fromkeys(("canary", "batch", "max_failures"), _count),
     "min_severity": lambda value: value.lower() if isinstance(value, str) else value,
     "overrides": _overrides,

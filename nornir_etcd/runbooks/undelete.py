@@ -17,7 +17,6 @@ if TYPE_CHECKING:
 @command
 def undelete(
     nr: "Nornir",
-    *,
     objects: Annotated[
         str | Iterable[str] | None,
         Option(
@@ -30,6 +29,7 @@ def undelete(
             is_shared=False,
         ),
     ] = None,
+    *,
     namespace: Annotated[str, Option("The namespace of the objects.", "NAME", "-n", is_shared=False)] = "",
     hosts: Hosts = None,
     overrides: Overrides = None,
@@ -71,7 +71,7 @@ def undelete(
     from nornir_etcd.run.command import Command, Locks
     from nornir_etcd.run.preflight import Preflight
 
-    targets = targets_in([objects] if isinstance(objects, str) else list(objects or ()), namespace or "")
+    targets = targets_in(objects, namespace or "")
     if to_folder and not targets:
         raise InventoryError(f"{argument('to_folder')}: name the namespace or the objects to write")
     saved = Path(source).expanduser() if source and not names_backup(source) else source or None

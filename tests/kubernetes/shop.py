@@ -52,17 +52,16 @@ def key_of(name: str) -> str:
     return base64.b64encode(name.encode().ljust(32, b"-")).decode()
 
 
-def encrypt(lab: Lab, hosts: Sequence[str], *keys: str) -> None:
+def encrypt(lab: Lab, hosts: Sequence[str], *keys: str, flags: Sequence[str] = ()) -> None:
     """Let the API servers encrypt Secrets and Widgets with the first of these keys."""
     provider = {"aesgcm": {"keys": [{"name": name, "secret": key_of(name)} for name in keys]}}
     resources = [{"resources": ["secrets", "widgets.example.com"], "providers": [provider, {"identity": {}}]}]
     config = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": resources}
     for host in hosts:
         lab.node(host).write(CONFIG, yaml.safe_dump(config))
-        flag = f"    - --encryption-provider-config={CONFIG}"
-        lab.run(
-            host, f"grep -q encryption-provider {MANIFEST} || sed -i '/^    - kube-apiserver$/a\\{flag}' {MANIFEST}"
-        )
+        lines = "\\n".join(f"    - {flag}" for flag in (f"--encryption-provider-config={CONFIG}", *flags))
+        add = f"sed -i 's#^    - kube-apiserver$#&\\n{lines}#' {MANIFEST}"
+        lab.run(host, f"grep -q encryption-provider {MANIFEST} || {add}")
     for host in hosts:
         ready = (
             "pgrep -f '^kube-apiserver .*encryption-provider' && curl -fsk --noproxy '*' https://127.0.0.1:6443/readyz"

@@ -23,6 +23,7 @@ def test_a_control_plane_is_adopted_upgraded_repaired_and_restored_under_writes(
         upgrade(plane)
         renew(plane)
         repair(plane)
+        undelete(plane)
         assert plane.containers("kube-apiserver") == apiservers
         assert plane.writer.lost() == set()
         restore(plane)
@@ -77,6 +78,17 @@ def repair(plane: Plane) -> None:
         run = plane.run("members", "apply", "--yes", "--accept-no-margin")
     assert max(pauses.values()) < NO_OUTAGE
     assert "3 of 3 members healthy" in run.out
+
+
+def undelete(plane: Plane) -> None:
+    plane.kubectl("create secret generic mistake --from-literal=password=kept")
+    plane.run("backup", "create")  # the history may be compacted at any moment
+    plane.kubectl("delete secret mistake")
+    with plane.step("undelete") as pauses:
+        run = plane.run("undelete", "secret/mistake", "--namespace", "default", "--confirm", "etcd")
+    assert max(pauses.values()) < NO_OUTAGE
+    assert [(row["name"], row["state"]) for row in run.cluster["objects"]] == [("mistake", "created")]
+    assert plane.kubectl("get secret mistake --output jsonpath={.data.password}") == "a2VwdA=="
 
 
 def restore(plane: Plane) -> None:

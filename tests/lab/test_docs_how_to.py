@@ -70,8 +70,10 @@ ELSEWHERE = {
     ("how-to/schedule.md", "With cron"): "test_docs_schedule.py",
     ("how-to/schedule.md", "Every night"): "test_docs_schedule.py",
     ("incidents/expired-certificates.md", ""): "test_certs_life.py",
+    ("incidents/undelete.md", ""): "../kubernetes/test_undelete.py",
+    ("incidents/undelete.md", "Single objects, and files"): "../kubernetes/test_undelete.py",
 }
-"""Sections whose commands another file of this folder runs."""
+"""Sections whose commands another file runs."""
 NOT_TYPED = {
     ("start.md", "Install"): "test_wheel.py installs the package",
     ("start.md", "Try it in the lab"): "it creates a lab of its own",

@@ -21,6 +21,7 @@ UPGRADES = "tests/lab/test_upgrade.py::"
 
 UNDER_A_WRITER = {
     **dict.fromkeys(("apiservers", "backup", "certs_renew", "members_apply", "restore", "upgrade"), REAL),
+    "undelete": REAL,
     **dict.fromkeys(("certs", "deploy", "maintain", "move_leader", "nightly"), OWN),
     "certs_rotate_ca": ROTATION,
     "recover": RECOVERY,

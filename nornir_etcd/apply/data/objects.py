@@ -13,11 +13,11 @@ from pathlib import Path
 
 import yaml
 
-from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.exceptions import StepFailed, argument
 from nornir_etcd.model.objects import DEFINITIONS, Body, ObjectId, metadata, owner_references
 from nornir_etcd.objects.api import Answer, Api
 from nornir_etcd.objects.reader import each
-from nornir_etcd.plan.objects.bodies import without_cluster_ip
+from nornir_etcd.plan.objects.bodies import is_like, without_cluster_ip
 from nornir_etcd.plan.objects.choice import BEFORE_OWNERS, PENDING_OWNERS, VOLUMES, Item
 from nornir_etcd.plan.objects.planner import failure
 from nornir_etcd.plan.objects.rejection import rejection
@@ -27,7 +27,7 @@ ROUNDS = 3
 """A refused object is tried again: a controller may still have to create its account, or serve its definition."""
 ROUND_PAUSE = 1.0
 _SERVED_SECONDS = 30.0
-_AGAIN = "run the same command again, which leaves the others as they are"
+_AGAIN = "when that is solved, run the same command again"
 
 
 @dataclass
@@ -66,7 +66,7 @@ def create_objects(work: Undeletion) -> None:
     early = (item for item in planned.values() if item.id.resource in BEFORE_OWNERS and (item.owners or not item.body))
     each(lambda item: _give_owners(work, item), [item for item in early if work.items[item.id].state != "refused"])
     if failed := work.with_state("refused", "unreadable"):
-        raise StepFailed(failure(failed), host=work.api.host, remedy=f"then {_AGAIN}")
+        raise StepFailed(failure(failed), host=work.api.host, remedy=_AGAIN)
 
 
 def _create(work: Undeletion, item: Item) -> None:
@@ -100,8 +100,8 @@ def _outcome(work: Undeletion, item: Item, answer: Answer) -> Item:
     # Admission and allocators answer before the storage does, so a conflict may have another status.
     if (existing := work.api.get(url)).is_ok and not metadata(existing.body).get("deletionTimestamp"):
         work.uids[item.id] = metadata(existing.body)["uid"]
-        is_same = all(existing.body.get(name) == part for name, part in item.body.items() if name != "metadata")
-        return replace(item, state="exists", reason="" if is_same else "it was created meanwhile, and differs")
+        differs = f"it was created meanwhile, and differs; to get the former one, name it with {argument('to_folder')}"
+        return replace(item, state="exists", reason="" if is_like(item.body, existing.body) else differs)
     return replace(item, state="refused", reason=rejection(answer.message, item.body))
 
 
@@ -185,7 +185,7 @@ def write_objects(work: Undeletion, folder: Path) -> None:
     write_private_files(*files.items())
     work.items.update({item.id: replace(item, state="written") for item in planned})
     if failed := work.with_state("unreadable"):
-        raise StepFailed(failure(failed), remedy="then run the same command again")
+        raise StepFailed(failure(failed), remedy=_AGAIN)
 
 
 def file_name(item: Item) -> str:

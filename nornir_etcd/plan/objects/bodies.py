@@ -16,6 +16,7 @@ _SET_BY_SERVER = (
     "selfLink",
     "ownerReferences",
 )
+_MARKS = ("labels", "annotations")
 _JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
 _BINDING = ("pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller")
 _PROVISIONING = (
@@ -51,8 +52,9 @@ def without_cluster_ip(service: Body) -> Body:
 
 
 def _remove(fields: Body | None, names: Iterable[str]) -> None:
-    for name in names if fields else ():
-        (fields or {}).pop(name, None)
+    if fields:
+        for name in names:
+            fields.pop(name, None)
 
 
 def _job(body: Body, _former: Body) -> str:
@@ -94,10 +96,23 @@ def _secret(body: Body, _former: Body) -> str:
     return "it gets a new token: the former one ends with its ServiceAccount"
 
 
+def _account(body: Body, _former: Body) -> str:
+    has_settings = body.keys() - {"apiVersion", "kind", "metadata", "secrets"} or metadata(body).get("annotations")
+    is_default = metadata(body).get("name") == "default"
+    return "Kubernetes may create it first, without its settings" if is_default and has_settings else ""
+
+
+def is_like(body: Body, existing: Body) -> bool:
+    """Whether an object that exists has all that a body would have given it."""
+    marks = (metadata(body).get(name, {}).items() <= metadata(existing).get(name, {}).items() for name in _MARKS)
+    return all(marks) and all(existing.get(name) == part for name, part in body.items() if name != "metadata")
+
+
 _EDITS: dict[str, Callable[[Body, Body], str]] = {
     "jobs": _job,
     "pods": _pod,
     "persistentvolumeclaims": _claim,
     "persistentvolumes": _volume,
     "secrets": _secret,
+    "serviceaccounts": _account,
 }

@@ -56,6 +56,7 @@ def plan_undelete(desired: Desired, state: ClusterState, _store: StoreContent) -
 
 def failure(items: Sequence[Item]) -> str:
     """Return the first of the objects that do not come back, with its reason."""
+    items = sorted(items, key=lambda item: bool(item.owners))  # an owner explains its dependents
     others = f" (and {plural(len(items) - 1, 'other object')})" if len(items) > 1 else ""
     return f"{items[0].id}{others} did not come back: {items[0].reason}"
 

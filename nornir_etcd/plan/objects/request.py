@@ -1,12 +1,13 @@
 """What the operator wants back. Pure: no I/O."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.objects import NAMESPACES
+from nornir_etcd.notation.lists import items_in
 from nornir_etcd.settings.problems import shortened
 
 _NAMESPACE = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
@@ -43,7 +44,7 @@ class Request(NamedTuple):
     via: str = ""
 
 
-def targets_in(words: Sequence[str], namespace: str) -> tuple[Target, ...]:
+def targets_in(objects: str | Iterable[str] | None, namespace: str) -> tuple[Target, ...]:
     """Return the targets that some words name. A single word is a namespace, or a resource if a namespace is given.
 
     Raises:
@@ -53,7 +54,7 @@ def targets_in(words: Sequence[str], namespace: str) -> tuple[Target, ...]:
     problems = []
     if namespace and not re.fullmatch(_NAMESPACE, namespace):
         problems.append(f"{argument('namespace')}: expected the name of a namespace, found {shortened(namespace)}")
-    for word in words:
+    for word in _words(objects):
         resource, slash, name = word.partition("/")
         if slash and re.fullmatch(_RESOURCE, resource) and re.fullmatch(_NAME, name):
             targets.append(Target(resource, name))
@@ -66,3 +67,10 @@ def targets_in(words: Sequence[str], namespace: str) -> tuple[Target, ...]:
     if problems:
         raise InventoryError(*problems)
     return tuple(dict.fromkeys(targets))
+
+
+def _words(objects: object) -> list[str]:
+    if objects is None:
+        return []
+    texts = objects if isinstance(objects, Iterable) and not isinstance(objects, str) else [objects]
+    return [word for text in map(str, texts) for word in items_in(text) or [text]]

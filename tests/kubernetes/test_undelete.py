@@ -1,0 +1,305 @@
+"""`undelete` on a real control plane."""
+
+from __future__ import annotations
+
+import base64
+import json
+import stat
+import sys
+import time
+from typing import TYPE_CHECKING, Any
+
+import pytest
+import yaml
+
+from nornir_etcd.lab.kubernetes import control_plane
+from nornir_etcd.ssh.transfer import FOLDER
+from tests.kubernetes.conftest import share_processor
+from tests.kubernetes.plane import HOSTS, Plane, eventually
+from tests.kubernetes.shop import DEFINITIONS, PASSWORD, POD, VOLUMES, Shop, encrypt, key_of
+from tests.lab import pages
+from tests.lab.conftest import lab_of, need_root
+from tests.needs import kubernetes_programs
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from tests.lab.workspace import Run
+
+pytestmark = [pytest.mark.lab, pytest.mark.long]
+ADMISSION = "/apis/admissionregistration.k8s.io/v1"
+ETCDCTL = (
+    "crictl exec $(crictl ps -q --name '^etcd$') etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt "
+    "--cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key"
+)
+
+
+def test_a_namespace_of_500_objects_comes_back_as_it_was_while_no_write_fails(plane: Plane) -> None:
+    plane.build()
+    encrypt(plane.lab, HOSTS, "key1")
+    plane.adopt()
+    shop = Shop(plane.lab, plane.directory)
+    shop.fill(50)
+    plane.run("backup", "create")  # the history may be compacted at any moment
+    before = shop.content()
+    assert len(before) > 500
+    shop.delete()
+    listing, bringing = split(pages.sections("incidents/undelete.md")[""])
+    with plane.writing() as writer:
+        assert "whose claimRef is changed" in " ".join(pages.play(listing, plane.workspace.directory).split())
+        assert shop.ask("GET", "/api/v1/namespaces/shop")[0] == 404
+        writer.last_errors.clear()
+        with plane.step("undelete"):
+            pages.play(bringing, plane.workspace.directory, {"example": "etcd"})
+        assert writer.last_errors == {}
+        assert writer.lost() == set()
+    shop.await_bound("data")
+    assert shop.content() == before
+    running = "get pods --namespace shop --field-selector status.phase=Running --output name"
+    assert len(eventually(lambda: plane.kubectl(running).split(), "the Pod of the Deployment")) == 1
+    assert plane.run("undelete", "shop").cluster["outcome"] == "unchanged"
+    assert_nothing_is_left(plane, HOSTS)
+
+
+def split(blocks: list[pages.Block]) -> tuple[list[pages.Block], list[pages.Block]]:
+    """Return the commands that change nothing, and the rest with the name of the lab's cluster in its output."""
+    return blocks[:1], [block._replace(text=block.text.replace("example", "etcd")) for block in blocks[1:]]
+
+
+def assert_nothing_is_left(plane: Plane, hosts: tuple[str, ...] = HOSTS[:1]) -> None:
+    for host in hosts:
+        assert plane.lab.run(host, f"ls -A {FOLDER} 2>/dev/null; pgrep -fa '^/proc/[0-9]' || true").stdout == ""
+    secrets = [PASSWORD, base64.b64encode(PASSWORD.encode()).decode(), key_of("key1")]
+    for path in plane.workspace.directory.rglob("*"):
+        if path.is_file() and "out" not in path.parts and "backups" not in path.parts:
+            assert not any(secret.encode() in path.read_bytes() for secret in secrets), path
+
+
+@pytest.fixture(scope="module")
+def small(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Plane]:
+    """One host, whose API server never compacts: the tests do that."""
+    need_root()
+    with lab_of("-undelete", hosts=1, kubernetes=kubernetes_programs()) as lab:
+        share_processor()
+        plane = Plane(lab, tmp_path_factory.mktemp("undelete"))
+        control_plane.build(lab, version=plane.release, size=1)
+        encrypt(lab, HOSTS[:1], "key1", flags=["--etcd-compaction-interval=0"])
+        plane.adopt()
+        yield plane
+
+
+@pytest.fixture
+def shop(small: Plane, request: pytest.FixtureRequest) -> Shop:
+    """A namespace with the name of the test."""
+    made = Shop(small.lab, small.directory, request.node.name.replace("_", "-")[5:35].strip("-"))
+    made.begin()
+    return made
+
+
+def undelete(plane: Plane, *words: str, code: int = 0) -> Run:
+    run = plane.workspace.run("undelete", *words, "--confirm", "etcd")
+    assert run.code == code, run.out + run.err
+    assert PASSWORD not in run.out + run.err + json.dumps(run.report)
+    return run
+
+
+def rows(run: Run) -> dict[str, Any]:
+    return {f"{row['resource']}/{row['name']}": row for row in run.cluster["objects"]}
+
+
+def states(run: Run, *names: str) -> list[str]:
+    return [rows(run)[name]["state"] for name in names]
+
+
+def compact(plane: Plane) -> None:
+    status = json.loads(plane.lab.run("node-1", f"{ETCDCTL} endpoint status --write-out json").stdout)
+    plane.lab.run("node-1", f"{ETCDCTL} compact --physical {status[0]['Status']['header']['revision']}")
+
+
+def secret(shop: Shop, name: str = "db", owner: Any = None, password: str = PASSWORD) -> None:
+    shop.create("Secret", name, owner, stringData={"password": password})
+
+
+def password(shop: Shop, name: str = "db") -> str:
+    return base64.b64decode(shop.get("Secret", name)["data"]["password"]).decode()
+
+
+def test_jobs_pods_and_claims_are_treated_by_their_state(small: Plane, shop: Shop) -> None:
+    template = {"spec": POD | {"restartPolicy": "Never"}}
+    shop.create("Job", "done", spec={"template": template, "completions": 0})
+    shop.create("Job", "waiting", spec={"template": template, "suspend": True})
+    shop.create("ResourceQuota", "quota", spec={"hard": {"count/configmaps": "5", "pods": "5"}})
+    eventually(lambda: shop.get("ResourceQuota", "quota")["status"].get("used"), "the quota's status")
+    eventually(lambda: shop.ask("GET", shop.path("ServiceAccount", "default"))[0] == 200, "the account")
+    shop.must("PATCH", shop.path("ServiceAccount", "default"), {"imagePullSecrets": [{"name": "registry"}]})
+    shop.create("Pod", "bare", spec=POD)
+    shop.claim("kept", shop.create("Widget", "operator"))
+    shop.claim("lost")
+    service = shop.create("Service", "web", spec={"ports": [{"port": 80}]})
+    shop.create("ConfigMap", "obsolete")
+    eventually(lambda: shop.get("Job", "done")["status"].get("completionTime"), "the Job's end")
+    shop.must("DELETE", shop.path("ConfigMap", "obsolete"))
+    shop.delete()
+    shop.must("DELETE", f"{VOLUMES}/{shop.name}-lost")
+    taken = {"ports": [{"port": 80}], "clusterIP": service["spec"]["clusterIP"]}
+    shop.must("POST", "/api/v1/namespaces/default/services", {"metadata": {"name": "other"}, "spec": taken})
+
+    run = undelete(small, shop.name)
+    assert states(run, "jobs/done", "configmaps/obsolete") == ["left-out"] * 2
+    assert states(run, "jobs/waiting", "pods/bare", "resourcequotas/quota", "services/web") == ["created"] * 4
+    assert shop.ask("GET", shop.path("Job", "done"))[0] == 404
+    assert "its data does not come back" in rows(run)["persistentvolumeclaims/lost"]["reason"]
+    assert "another cluster IP" in rows(run)["services/web"]["reason"]
+    account = rows(run)["serviceaccounts/default"]
+    assert "imagePullSecrets" in shop.get("ServiceAccount", "default") or "differs" in account["reason"]
+    shop.await_bound("kept")
+    claim = shop.get("PersistentVolumeClaim", "kept")
+    assert claim["spec"]["volumeName"] == f"{shop.name}-kept"
+    assert claim["metadata"]["ownerReferences"][0]["uid"] == shop.get("Widget", "operator")["metadata"]["uid"]
+    assert states(undelete(small, "cm/obsolete", "-n", shop.name), "configmaps/obsolete") == ["created"]
+
+
+def test_after_a_compaction_the_newest_backup_that_has_it_is_used(small: Plane, shop: Shop) -> None:
+    secret(shop, password="older")  # noqa: S106 - a test's
+    older = small.run("backup", "create").cluster["backup"]["id"]
+    shop.must("PATCH", shop.path("Secret", "db"), {"stringData": {"password": PASSWORD}})
+    shop.create("ConfigMap", "held")
+    shop.must("PATCH", shop.path("ConfigMap", "held"), {"metadata": {"finalizers": ["example.com/hold"]}})
+    newer = small.run("backup", "create").cluster["backup"]["id"]
+    shop.must("DELETE", f"/api/v1/namespaces/{shop.name}")
+    eventually(lambda: shop.ask("GET", shop.path("Secret", "db"))[0] == 404, "the deletion")
+    assert undelete(small, shop.name, code=3).cluster["refused"][0]["code"] == "undelete.terminating"
+    compact(small)
+    small.run("backup", "create")  # it has the namespace as Terminating
+    shop.must("PATCH", shop.path("ConfigMap", "held"), {"metadata": {"finalizers": None}})
+    eventually(lambda: shop.ask("GET", f"/api/v1/namespaces/{shop.name}")[0] == 404, "no namespace")
+
+    listed = undelete(small, "--from", newer, "-n", shop.name)
+    assert states(listed, f"namespaces/{shop.name}", "secrets/db") == ["deleted"] * 2
+    assert rows(undelete(small, shop.name))["secrets/db"]["source"] == f"backup {newer}"
+    assert password(shop) == PASSWORD
+    assert states(undelete(small, "secret/db", "-n", shop.name, "--from", older), "secrets/db") == ["exists"]
+    assert password(shop) == PASSWORD
+    assert "is not in etcd's history or " in undelete(small, "mistyped", code=3).cluster["refusals"][0]
+
+
+def test_a_backup_from_after_the_deletion_keeps_the_history(small: Plane, shop: Shop) -> None:
+    secret(shop)
+    shop.delete()
+    path = small.run("backup", "create").cluster["backup"]["path"]
+    compact(small)
+    assert states(undelete(small), f"namespaces/{shop.name}") == ["deleted"]
+    run = undelete(small, "secret/db", "-n", shop.name, "--from", path)
+    assert {name: row["state"] for name, row in rows(run).items()} == dict.fromkeys(
+        (f"namespaces/{shop.name}", "secrets/db"), "created"
+    )
+    assert password(shop) == PASSWORD
+
+
+def test_a_refused_object_is_named_and_the_same_command_continues(small: Plane, shop: Shop) -> None:
+    widget = shop.create("Widget", "operator", spec={"password": PASSWORD})
+    secret(shop, owner=widget)
+    shop.deployment("web", owner=widget)
+    shop.create("ConfigMap", "other")
+    shop.delete()
+    rule = {"apiGroups": ["example.com"], "apiVersions": ["*"], "operations": ["CREATE"], "resources": ["widgets"]}
+    validation = {"expression": "false", "messageExpression": "'not today: ' + object.spec.password"}
+    policy = {"matchConstraints": {"resourceRules": [rule]}, "validations": [validation]}
+    binding = {"policyName": "no", "validationActions": ["Deny"]}
+    shop.must("POST", f"{ADMISSION}/validatingadmissionpolicies", {"metadata": {"name": "no"}, "spec": policy})
+    shop.must("POST", f"{ADMISSION}/validatingadmissionpolicybindings", {"metadata": {"name": "no"}, "spec": binding})
+    trial = {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "trial"}}
+
+    def is_allowed() -> bool:
+        return shop.ask("POST", "/apis/example.com/v1/namespaces/default/widgets?dryRun=All", trial)[0] == 201
+
+    eventually(lambda: not is_allowed(), "the policy")
+    run = undelete(small, shop.name, code=3)
+    names = ("widgets.example.com/operator", "deployments/web", "secrets/db", "configmaps/other")
+    assert states(run, *names) == ["refused", "refused", "refused", "created"]
+    assert "not today: (hidden)" in rows(run)[names[0]]["reason"]
+    assert "not today" in run.cluster["plan"][0]["error"]
+
+    shop.must("DELETE", f"{ADMISSION}/validatingadmissionpolicybindings/no")
+    eventually(is_allowed, "no policy")
+    assert states(undelete(small, shop.name), *names) == ["created", "created", "created", "exists"]
+    uid = shop.get("Widget", "operator")["metadata"]["uid"]
+    for metadata in (shop.get("Secret", "db")["metadata"], shop.get("Deployment", "web")["metadata"]):
+        assert [owner["uid"] for owner in metadata["ownerReferences"]] == [uid]
+        assert "nornir-etcd/owners" not in metadata.get("annotations", {})
+    assert_nothing_is_left(small)
+
+
+def test_an_object_brings_what_it_has_owned_from_python(small: Plane, shop: Shop) -> None:
+    secret(shop, owner=shop.create("Widget", "operator"))
+    shop.create("ConfigMap", "unrelated")
+    role = "/apis/rbac.authorization.k8s.io/v1/clusterroles"
+    shop.must("POST", role, {"metadata": {"name": "shop:Reader"}})
+    for path in (shop.path("Widget", "operator"), shop.path("ConfigMap", "unrelated"), f"{role}/shop:Reader"):
+        shop.must("DELETE", path)
+    eventually(lambda: shop.ask("GET", shop.path("Secret", "db"))[0] == 404, "the garbage collector")
+
+    assert small.workspace.run("undelete", "widget/operator", "-n", shop.name).cluster["refused"][0]["code"] == (
+        "confirm.restore"
+    )
+    program = (
+        "import nornir_etcd; objects = ['Widget/operator', 'clusterrole/shop:Reader']; "
+        f"report = nornir_etcd.undelete(nornir_etcd.load_workspace(), objects, namespace={shop.name!r}, confirm='etcd'); "
+        "print(report.changed, sorted((row['name'], row['state']) for row in report.table('objects')))"
+    )
+    printed = small.workspace.finish(small.workspace.launch(sys.executable, "-c", program))
+    assert printed.out.strip() == "True [('db', 'created'), ('operator', 'created'), ('shop:Reader', 'created')]"
+    assert password(shop) == PASSWORD
+    assert states(undelete(small, "configmaps", "-n", shop.name), "configmaps/unrelated") == ["created"]
+
+
+def test_files_are_private_and_kubectl_takes_them(small: Plane, shop: Shop) -> None:
+    secret(shop)
+    shop.must("DELETE", shop.path("Secret", "db"))
+    blocks = pages.sections("incidents/undelete.md")["Single objects, and files"]
+    pages.play(blocks, small.workspace.directory, {"shop": shop.name})
+    assert shop.ask("GET", shop.path("Secret", "db"))[0] == 404
+    (file,) = (small.workspace.directory / "out").glob("*.yaml")
+    assert [stat.S_IMODE(path.stat().st_mode) for path in (file.parent, file)] == [0o700, 0o600]
+    assert "uid" not in yaml.safe_load(file.read_text())["metadata"]
+    small.lab.node("node-1").write("/root/secret.yaml", file.read_text())
+    small.kubectl("create --filename /root/secret.yaml")
+    assert password(shop) == PASSWORD
+    assert_nothing_is_left(small)
+
+
+def test_the_objects_of_a_definition_come_back_with_it(small: Plane, shop: Shop) -> None:
+    shop.create("Widget", "first", spec={"size": 1})
+    shop.must("DELETE", f"{DEFINITIONS}/widgets.example.com")
+    eventually(lambda: shop.ask("GET", f"{DEFINITIONS}/widgets.example.com")[0] == 404, "no definition")
+    assert states(undelete(small, "crd/widgets.example.com"), "widgets.example.com/first") == ["created"]
+    assert shop.get("Widget", "first")["spec"] == {"size": 1}
+
+
+def test_hosts_keep_nothing_if_the_controller_is_killed(small: Plane, shop: Shop) -> None:
+    secret(shop)
+    shop.must("DELETE", shop.path("Secret", "db"))
+    running = "pgrep -fc '^/proc/[0-9].*--secure-port' || true"
+    process = small.workspace.start("undelete", "secret/db", "-n", shop.name, "--dry-run")
+    end = time.monotonic() + 60
+    while small.lab.run("node-1", running).stdout.strip() == "0":
+        assert time.monotonic() < end
+    process.kill()
+    small.workspace.finish(process)
+    eventually(lambda: not small.lab.run("node-1", f"ls -A {FOLDER} 2>/dev/null || true").stdout, "a clean host")
+    assert_nothing_is_left(small)
+
+
+def test_a_missing_key_is_named_beforehand(small: Plane, shop: Shop) -> None:
+    secret(shop)
+    shop.create("ConfigMap", "plain")
+    shop.delete()
+    encrypt(small.lab, HOSTS[:1], "key2")  # the running API server keeps the former file
+    try:
+        run = undelete(small, shop.name, "--dry-run")
+        assert states(run, "secrets/db", "configmaps/plain") == ["unreadable", "planned"]
+        assert "needs the aesgcm key key1" in rows(run)["secrets/db"]["reason"]
+        alone = undelete(small, "secret/db", "-n", shop.name, "--to-folder", "out", code=3)
+        assert alone.cluster["refused"][0]["code"] == "undelete.unreadable"
+    finally:
+        encrypt(small.lab, HOSTS[:1], "key1")
