@@ -12,6 +12,7 @@ from nornir_etcd.backups.containers import _MOST_PADDING, _MOST_ZIP_DIRECTORY
 from nornir_etcd.backups.snapshot import _SPARE_BYTES
 from nornir_etcd.images import archive, blob
 from nornir_etcd.notation import quantities
+from nornir_etcd.objects import finding, listing, reader, search
 from nornir_etcd.report import document, saved
 from nornir_etcd.run import groups
 from nornir_etcd.settings import inline
@@ -90,6 +91,15 @@ def _archives() -> dict[str, str]:
     }
 
 
+def _objects() -> dict[str, str]:
+    return {
+        "objects of a namespace or a definition": f"{search.MOST_OBJECTS:,}",
+        "all objects that a run reads": _size(reader.MOST_BYTES),
+        "backups that are searched without `--from`": f"the newest {finding.MOST_BACKUPS}",
+        "deleted objects that are listed": f"the first {listing.MOST_LISTED:,}",
+    }
+
+
 def page() -> str:
     """Return the page."""
     return blocks(
@@ -104,4 +114,6 @@ def page() -> str:
         "## Snapshots and archives",
         table(HEADER, _archives().items()),
         "A database has its size in its first page, so one that is too large is refused before it is unpacked.",
+        "## undelete",
+        table(HEADER, _objects().items()),
     )

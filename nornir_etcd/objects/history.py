@@ -29,14 +29,15 @@ COARSE = 10
 """The search finds a key that existed for this fraction of the revisions since its deletion: one by name, or any."""
 
 
-def probes(newest: int, oldest: int, fraction: int = FINE) -> list[int]:
-    """Return revisions from the newest to the oldest, at distances that grow. The coarse ones are among the fine."""
-    revisions = []
-    distance = 0
-    while newest - distance > oldest:
-        revisions.append(newest - distance)
-        distance += max(1, distance // FINE)
-    return [*revisions[:: FINE // fraction], oldest] if newest >= oldest else []
+def probes(newest: int, oldest: int, *fractions: int) -> list[int]:
+    """Return revisions from the newest to the oldest: at first each one, then at distances that grow."""
+    revisions = {oldest}
+    for fraction in fractions:
+        distance = 0
+        while newest - distance > oldest:
+            revisions.add(newest - distance)
+            distance += max(1, (distance - TOGETHER) // fraction)
+    return sorted(revisions, reverse=True)
 
 
 class History:
@@ -61,7 +62,7 @@ class History:
 
     def last_alive(self, key: bytes, until: int) -> int:
         """See `Source`."""
-        revisions = probes(self.revision, self.oldest)
+        revisions = probes(self.revision, self.oldest, FINE, COARSE)  # it must find what `former_keys` has
         revisions = [until, *(revision for revision in revisions if revision < until)] if until >= self.oldest else []
         alive = 0
         while revisions:

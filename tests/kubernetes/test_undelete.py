@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 ETCDCTL = (
-    "crictl exec $(crictl ps -q --name '^etcd$') etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt "
+    "chroot /proc/$(pgrep -x etcd)/root etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt "
     "--cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key"
 )
 
@@ -71,7 +71,7 @@ def assert_nothing_is_left(plane: Plane, hosts: tuple[str, ...] = HOSTS[:1]) -> 
         assert plane.lab.run(host, f"ls -A {FOLDER} 2>/dev/null; pgrep -fa '^/proc/[0-9]' || true").stdout == ""
     secrets = [PASSWORD, base64.b64encode(PASSWORD.encode()).decode(), key_of("key1")]
     for path in plane.workspace.directory.rglob("*"):
-        if path.is_file() and "out" not in path.parts and "backups" not in path.parts:
+        if path.is_file() and "files" not in path.parts and "backups" not in path.parts:
             assert not any(secret.encode() in path.read_bytes() for secret in secrets), path
 
 
@@ -126,6 +126,7 @@ def password(shop: Shop, name: str = "db") -> str:
 
 def test_jobs_pods_and_claims_are_treated_by_their_state(small: Plane, shop: Shop) -> None:
     template = {"spec": POD | {"restartPolicy": "Never"}}
+    shop.create("ConfigMap", "obsolete")
     shop.create("Job", "done", spec={"template": template, "completions": 0})
     shop.create("Job", "waiting", spec={"template": template, "suspend": True})
     shop.create("ResourceQuota", "quota", spec={"hard": {"count/configmaps": "5", "pods": "5"}})
@@ -136,7 +137,6 @@ def test_jobs_pods_and_claims_are_treated_by_their_state(small: Plane, shop: Sho
     shop.claim("kept", shop.create("Widget", "operator"))
     shop.claim("lost")
     service = shop.create("Service", "web", spec={"ports": [{"port": 80}]})
-    shop.create("ConfigMap", "obsolete")
     eventually(lambda: shop.get("Job", "done")["status"].get("completionTime"), "the Job's end")
     shop.must("DELETE", shop.path("ConfigMap", "obsolete"))
     shop.delete()
@@ -244,7 +244,8 @@ def test_an_object_brings_what_it_has_owned_from_python(small: Plane, shop: Shop
     )
     program = (
         "import nornir_etcd; objects = ['Widget/operator', 'clusterrole/shop:Reader']; "
-        f"report = nornir_etcd.undelete(nornir_etcd.load_workspace(), objects, namespace={shop.name!r}, confirm='etcd'); "
+        "nr = nornir_etcd.load_workspace(); "
+        f"report = nornir_etcd.undelete(nr, objects, namespace={shop.name!r}, confirm='etcd'); "
         "print(report.changed, sorted((row['name'], row['state']) for row in report.table('objects')))"
     )
     printed = small.workspace.finish(small.workspace.launch(sys.executable, "-c", program))
@@ -257,9 +258,9 @@ def test_files_are_private_and_kubectl_takes_them(small: Plane, shop: Shop) -> N
     secret(shop)
     shop.must("DELETE", shop.path("Secret", "db"))
     blocks = pages.sections("incidents/undelete.md")["Single objects, and files"]
-    pages.play(blocks, small.workspace.directory, {"shop": shop.name})
+    pages.play(blocks, small.workspace.directory, {"shop": shop.name, "out/": "files/"})
     assert shop.ask("GET", shop.path("Secret", "db"))[0] == 404
-    (file,) = (small.workspace.directory / "out").glob("*.yaml")
+    (file,) = (small.workspace.directory / "files").glob("*.yaml")
     assert [stat.S_IMODE(path.stat().st_mode) for path in (file.parent, file)] == [0o700, 0o600]
     assert "uid" not in yaml.safe_load(file.read_text())["metadata"]
     small.lab.node("node-1").write("/root/secret.yaml", file.read_text())
@@ -299,7 +300,7 @@ def test_a_missing_key_is_named_beforehand(small: Plane, shop: Shop) -> None:
         run = undelete(small, shop.name, "--dry-run")
         assert states(run, "secrets/db", "configmaps/plain") == ["unreadable", "planned"]
         assert "needs the aesgcm key key1" in rows(run)["secrets/db"]["reason"]
-        alone = undelete(small, "secret/db", "-n", shop.name, "--to-folder", "out", code=3)
+        alone = undelete(small, "secret/db", "-n", shop.name, "--to-folder", "files", code=3)
         assert alone.cluster["refused"][0]["code"] == "undelete.unreadable"
     finally:
         encrypt(small.lab, HOSTS[:1], "key1")

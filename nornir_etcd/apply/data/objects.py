@@ -172,7 +172,8 @@ def write_objects(work: Undeletion, folder: Path) -> None:
     planned = work.with_state("planned")
     try:
         if not folder.is_dir():
-            make_private_folder(folder)
+            make_private_folder(folder.parent)
+            folder.mkdir(mode=0o700)
             ignore(folder)
     except OSError as error:
         raise StepFailed(f"{folder} cannot be created", found=error.strerror or str(error)) from error

@@ -112,7 +112,7 @@ def choose(objects: Iterable[Stored], present: Present, *, creates: bool = True)
     def decide(name: ObjectId, dependents: tuple[ObjectId, ...]) -> Item:
         if name not in decided:
             ancestors = [owner for owner, _ in owners[name] if owner in items and owner not in (*dependents, name)]
-            fates = {owner: decide(owner, (*dependents, name)) for owner in ancestors if owner}
+            fates = {owner: decide(owner, (*dependents, name)) for owner in ancestors}
             decided[name] = _with_owners(items[name], owners[name], fates, present, creates=creates)
         return decided[name]
 

@@ -1,0 +1,96 @@
+"""A member's history and a snapshot of it answer alike, and as the writes say."""
+
+from __future__ import annotations
+
+import random
+from typing import TYPE_CHECKING
+
+import pytest
+
+from nornir_etcd.etcd_client.lease import grant
+from nornir_etcd.etcd_client.maintenance_rpc import compact
+from nornir_etcd.etcd_client.rpc import call_etcd
+from nornir_etcd.exceptions import EtcdRefused
+from nornir_etcd.model.objects import ObjectId
+from nornir_etcd.objects.history import FINE, History, probes
+from nornir_etcd.objects.listing import deleted_objects
+from nornir_etcd.objects.saved import Saved
+from tests.contract.backups import TIMEOUT, database
+from tests.contract.etcd_cluster import EtcdCluster
+from tests.contract.releases import RELEASES, programs
+from tests.contract.test_stored_values import stored
+from tests.contract.test_usage import client_of
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+pytestmark = pytest.mark.contract
+FOLDER = b"/registry/secrets/shop/"
+KEYS = [b"%s%d" % (FOLDER, number) for number in range(12)]
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_both_sources_have_each_key_as_it_was(release: str, tmp_path: Path) -> None:
+    etcd = EtcdCluster(tmp_path)
+    etcd.nodes[0].binary = programs(release, tmp_path) / "etcd"
+    dice = random.Random(1)  # noqa: S311 - repeatable
+    with etcd, client_of(etcd) as client:
+        for key in (b"/registry/secrets/shop0/a", b"/registry/secrets/shop-2/a"):
+            client.put(key, b"another namespace")
+        grant(client, 7, ttl=600, timeout=TIMEOUT)
+        lease = {"key": FOLDER + b"leased", "lease": 7}
+        revision = call_etcd(client, "KV/Txn", TIMEOUT, success=[{"request_put": lease}]).header.revision
+        states: dict[int, dict[bytes, bytes]] = {revision: {}}
+        for revision in range(revision + 1, 200):  # noqa: B020 - it continues the count
+            state = states[revision] = dict(states[revision - 1])
+            key = dice.choice(KEYS)
+            if key in state and dice.random() < 0.6:
+                client.delete(key)
+                del state[key]
+            else:
+                state[key] = b"%d" % revision
+                client.put(key, state[key])
+        oldest = 60
+        compact(client, revision=oldest, timeout=TIMEOUT)
+        history = History(client, TIMEOUT)
+        assert (history.oldest, history.revision) == (oldest, revision)
+        with stored(database(client), tmp_path) as values:
+            for source in (history, Saved("file", values)):
+                for until in (revision, 150, oldest, oldest - 1):
+                    for key in KEYS:
+                        alive = max((at for at in range(oldest, until + 1) if key in states[at]), default=0)
+                        assert source.last_alive(key, until) == alive
+                        version = source.version(key, until)
+                        assert (version and version.value) == (states[until].get(key) if until >= oldest else None)
+                    if until >= oldest:
+                        assert list(source.keys(FOLDER, until)) == sorted(states[until])
+                assert set(source.former_keys(FOLDER)) >= set(KEYS) - states[revision].keys()
+        compact(client, revision=revision, timeout=TIMEOUT)
+        with pytest.raises(EtcdRefused, match="compacted while it was read; run the same command again"):
+            history.version(KEYS[0], oldest)
+
+
+def test_a_large_folder_is_read_whole_and_its_deleted_keys_are_listed(tmp_path: Path) -> None:
+    keys = sorted(b"/registry/configmaps/shop/%x" % (number * 7919) for number in range(5000))
+    unlisted = [b"/registry/pods/shop/web", b"/registry/masterleases/10.0.0.1", b"/registry/health", b"/other/a/b"]
+    with EtcdCluster(tmp_path) as etcd, client_of(etcd) as client:
+        for start in range(0, len(keys) + len(unlisted), 100):
+            puts = [{"request_put": {"key": key}} for key in (keys + unlisted)[start : start + 100]]
+            revision = call_etcd(client, "KV/Txn", TIMEOUT, success=puts).header.revision
+        compact(client, revision=revision, timeout=TIMEOUT)
+        for key in (keys[0], keys[-1], *unlisted):
+            client.delete(key)
+        history = History(client, TIMEOUT)
+        assert list(history.keys(b"/registry/configmaps/shop/", revision)) == keys
+        deleted = [ObjectId("configmaps", "shop", key.rpartition(b"/")[2].decode()) for key in (keys[0], keys[-1])]
+        assert list(deleted_objects(history, history, b"/registry/", "")) == deleted
+        assert list(deleted_objects(history, history, b"/registry/", "other")) == []
+
+
+def test_few_revisions_are_sampled_and_none_is_far_from_the_next() -> None:
+    newest = 10**7
+    revisions = probes(newest, 1, FINE)
+    assert len(revisions) < 1500
+    assert revisions[-1] == 1
+    for later, earlier in zip(revisions, revisions[1:], strict=False):  # noqa: RUF007 - as clear as pairwise
+        assert 0 < later - earlier <= max(1, (newest - later) // FINE)

@@ -1,0 +1,203 @@
+"""Which deleted objects come back, in which form and in which order."""
+
+from __future__ import annotations
+
+import base64
+import json
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from nornir_etcd.apply.data.objects import file_name
+from nornir_etcd.exceptions import InventoryError, StepFailed
+from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId, Resource, Stored, id_of
+from nornir_etcd.objects.finding import wish_for
+from nornir_etcd.objects.search import Wish
+from nornir_etcd.plan.objects.choice import CLAIMS, VOLUMES, Item, Present, choose
+from nornir_etcd.plan.objects.rejection import rejection
+from nornir_etcd.plan.objects.request import Target, targets_in
+
+CATALOGUE = Catalogue(
+    (
+        Resource("", "v1", "namespaces", "Namespace", is_namespaced=False, aliases=("ns",)),
+        Resource("", "v1", "services", "Service", is_namespaced=True, aliases=("svc",)),
+        Resource("", "v1", "pods", "Pod", is_namespaced=True),
+        Resource("apps", "v1", "deployments", "Deployment", is_namespaced=True, aliases=("deploy",)),
+        Resource("batch", "v1", "jobs", "Job", is_namespaced=True),
+        Resource("networking.k8s.io", "v1", "ingresses", "Ingress", is_namespaced=True),
+        Resource("example.com", "v1", "widgets", "Widget", is_namespaced=True),
+        Resource("serving.knative.dev", "v1", "services", "Service", is_namespaced=True, aliases=("ksvc",)),
+    )
+)
+WIDGETS = "widgets.example.com"
+VERSIONS = {"Widget": "example.com/v1", "Job": "batch/v1", "Pod": "v1"}
+
+
+def stored(resource: str, name: str = "a", owners: tuple[str, ...] = (), **fields: Any) -> Stored:
+    references = [
+        {"apiVersion": VERSIONS.get(kind, "apps/v1"), "kind": kind, "name": owner, "uid": "old", "controller": True}
+        for kind, _, owner in (text.partition("/") for text in owners)
+    ]
+    metadata = {"name": name, "uid": "old", "ownerReferences": references, **fields.pop("metadata", {})}
+    namespace = "" if resource in {VOLUMES, DEFINITIONS, "namespaces"} else "shop"
+    return Stored(ObjectId(resource, namespace, name), "backup", {"metadata": metadata, **fields})
+
+
+def chosen(*objects: Stored, creates: bool = True, **present: Any) -> dict[str, Item]:
+    return {str(item.id): item for item in choose(objects, Present(CATALOGUE, **present), creates=creates)}
+
+
+@pytest.mark.parametrize(
+    ("key", "name"),
+    [
+        (b"/registry/services/specs/shop/web", ObjectId("services", "shop", "web")),
+        (b"/registry/ingress/shop/web", ObjectId("ingresses", "shop", "web")),
+        (b"/registry/minions/node.example.com", ObjectId("nodes", "", "node.example.com")),
+        (b"/registry/example.com/widgets/shop/a", ObjectId(WIDGETS, "shop", "a")),
+        (b"/registry/apiextensions.k8s.io/customresourcedefinitions/a.b.c", ObjectId(DEFINITIONS, "", "a.b.c")),
+    ],
+)
+def test_a_key_and_its_object_name_each_other(key: bytes, name: ObjectId) -> None:
+    assert id_of(b"/registry/", key) == name
+    assert name.key(b"/registry/") == key
+
+
+@pytest.mark.parametrize(
+    ("word", "namespace", "wish"),
+    [
+        ("shop", "", Wish(ObjectId("namespaces", "", "shop"))),
+        ("shop", "shop", Wish(ObjectId("namespaces", "", "shop"))),
+        ("ns/shop", "other", Wish(ObjectId("namespaces", "", "shop"))),
+        ("Deployment.apps/web", "shop", Wish(ObjectId("deployments", "shop", "web"))),
+        ("services/web", "shop", Wish(ObjectId("services", "shop", "web"))),
+        ("ksvc/web", "shop", Wish(ObjectId("services.serving.knative.dev", "shop", "web"))),
+        ("gone.example.com/a", "shop", Wish(ObjectId("gone.example.com", "shop", "a"))),
+        ("svc", "shop", Wish(ObjectId("namespaces", "", "shop"), "services")),
+    ],
+)
+def test_objects_are_named_as_for_kubectl(word: str, namespace: str, wish: Wish) -> None:
+    (target,) = targets_in(word, namespace)
+    assert wish_for(target, namespace, CATALOGUE) == wish
+
+
+@pytest.mark.parametrize(
+    ("target", "namespace", "message"),
+    [
+        (Target("deploy", "web"), "", "deploy/web is in a namespace"),
+        (Target("secrte", "db"), "shop", "has no resource secrte"),
+        (Target("ns"), "shop", "namespaces are in no namespace"),
+    ],
+)
+def test_an_unclear_target_is_refused(target: Target, namespace: str, message: str) -> None:
+    with pytest.raises(StepFailed, match=message):
+        wish_for(target, namespace, CATALOGUE)
+
+
+@given(st.text() | st.from_regex(r"[a-z]{1,3}/[./%a]{0,3}", fullmatch=True), st.sampled_from(["", "shop"]))
+def test_no_word_names_anything_outside_its_folder(word: str, namespace: str) -> None:
+    try:
+        targets = targets_in(word, namespace)
+    except InventoryError:
+        return
+    assert not any("/" in target.resource + target.name or target.name in {".", ".."} for target in targets)
+
+
+@given(st.lists(st.text(st.characters(exclude_categories=["Cs"]), min_size=1, max_size=253), unique=True))
+def test_each_object_has_a_file_of_its_own_in_the_folder(names: list[str]) -> None:
+    files = {file_name(Item(ObjectId("roles", "shop", name), "", "planned")) for name in names}
+    assert len({file.lower() for file in files}) == len(names)
+    assert all("/" not in file and len(file.encode()) < 240 for file in files)
+
+
+def test_what_others_need_comes_first_and_what_would_refuse_them_last() -> None:
+    order = ["namespaces", "serviceaccounts", "secrets", "limitranges", "deployments", "resourcequotas"]
+    assert [item.id.resource for item in chosen(*map(stored, reversed(order))).values()] == order
+
+
+def test_an_owner_comes_after_its_secrets_and_before_its_other_objects() -> None:
+    owned = [stored(resource, owners=("Widget/a",)) for resource in ("serviceaccounts", "secrets")]
+    items = chosen(*owned, stored(WIDGETS, status={"ready": True}))
+    assert list(items) == ["secrets/a", f"{WIDGETS}/a", "serviceaccounts/a"]
+    assert list(items["secrets/a"].owners) == [ObjectId(WIDGETS, "shop", "a")]
+    assert items[f"{WIDGETS}/a"].body == {"metadata": {"name": "a"}, "status": {"ready": True}}
+
+
+def test_owners_in_a_circle_end() -> None:
+    items = chosen(stored(WIDGETS, "a", ("Widget/b",)), stored(WIDGETS, "b", ("Widget/a",)))
+    assert sorted(len(item.owners) for item in items.values()) == [0, 1]
+
+
+def test_an_object_follows_an_owner_that_is_left_out_or_unreadable_and_loses_one_that_is_gone() -> None:
+    locked = Stored(ObjectId(WIDGETS, "shop", "locked"), "backup", problem="it needs a key")
+    owners = {"scratch": "Pod/web", "hidden": "Widget/locked", "orphan": "Widget/gone"}
+    secrets = [stored("secrets", name, (owner,)) for name, owner in owners.items()]
+    items = chosen(locked, stored("pods", "web", ("ReplicaSet/web",)), *secrets)
+    assert [items[f"secrets/{name}"].state for name in owners] == ["left-out", "unreadable", "planned"]
+    assert items["secrets/orphan"].reason == "without its owner, Widget gone, which does not exist"
+    assert items["secrets/orphan"].owners == {}
+
+
+@pytest.mark.parametrize(
+    ("deleted", "state"),
+    [
+        (stored("replicasets", owners=("Deployment/web",)), "left-out"),
+        (stored("replicasets"), "planned"),
+        (stored("jobs", owners=("CronJob/nightly",)), "left-out"),
+        (stored("jobs", status={"conditions": [{"type": "Failed", "status": "True"}]}), "left-out"),
+        (stored("pods", status={"phase": "Succeeded"}), "left-out"),
+        (stored("endpoints", metadata={"managedFields": [{"manager": "kube-controller-manager"}]}), "left-out"),
+        (stored("endpoints"), "planned"),
+        (stored("endpointslices"), "planned"),
+        (stored("secrets", metadata={"deletionTimestamp": "2026-01-01T00:00:00Z"}), "left-out"),
+    ],
+)
+def test_only_what_is_made_again_or_has_ended_is_left_out(deleted: Stored, state: str) -> None:
+    assert [item.state for item in chosen(deleted).values()] == [state]
+
+
+def volume(policy: str = "Retain", **reference: str) -> dict[str, Any]:
+    claim = {"namespace": "shop", "name": "a", "uid": "old", **reference}
+    return {"metadata": {"name": "disk"}, "spec": {"persistentVolumeReclaimPolicy": policy, "claimRef": claim}}
+
+
+@pytest.mark.parametrize(
+    ("present", "keeps", "changes", "reason"),
+    [
+        (volume(), True, True, "whose claimRef is changed"),
+        (volume(uid=""), True, False, "it gets its volume disk again"),
+        (volume(name="other"), False, False, "belongs to another claim now: its data does not come back"),
+        (volume("Delete"), False, False, "is being deleted: its data does not come back"),
+        (None, False, False, "is gone: its data does not come back"),
+    ],
+)
+def test_a_claim_only_takes_a_volume_that_still_names_it(present: Any, keeps: bool, changes: bool, reason: str) -> None:
+    volumes = {"disk": present} if present else {}
+    (item,) = chosen(stored(CLAIMS, spec={"volumeName": "disk"}), volumes=volumes).values()
+    assert ("volumeName" in item.body["spec"], bool(item.volume)) == (keeps, changes)
+    assert reason in item.reason
+
+
+def test_a_claim_keeps_a_volume_that_comes_back_with_it() -> None:
+    items = chosen(stored(CLAIMS, spec={"volumeName": "disk"}), stored(VOLUMES, "disk", spec=volume()["spec"]))
+    first, second = items.values()
+    assert first.body["spec"]["claimRef"] == {"namespace": "shop", "name": "a"}
+    assert second.body["spec"] == {"volumeName": "disk"}
+
+
+def test_no_representation_has_the_content() -> None:
+    secret = stored("secrets", data={"password": "c2VzYW1l"})
+    assert "c2VzYW1l" not in repr((secret, chosen(secret), [item.report for item in chosen(secret).values()]))
+
+
+@given(st.text(st.characters(exclude_categories=["C", "Z"]), min_size=12))
+def test_a_rejection_never_quotes_a_secret(text: str) -> None:
+    encoded = base64.b64encode(text.encode()).decode()
+    message = f"denied: {text} {encoded} {json.dumps(text, ensure_ascii=False)}"
+    assert rejection(message, {"data": {"password": encoded}}) == 'denied: (hidden) (hidden) "(hidden)"'
+
+
+def test_a_rejection_keeps_the_field_and_the_rule() -> None:
+    message = 'Widget "a" is invalid: spec.pin: Invalid value: 123: must be at least 1000'
+    assert rejection(message, {"spec": {"pin": 123}}) == message.replace("123", "(hidden)")
