@@ -148,7 +148,11 @@ def _other() -> list[tuple[str, str, str]]:
             "Rejects a member's clients while it is defragmented (`etcd_divert_clients`).",
             f"{AFTER_STEP}; if it stays, it stops rejecting by itself",
         ),
-        ("the ConfigMap `kubeadm-config`", "Edited with `--update-kubeadm-config`: image tag or endpoints.", "never"),
+        (
+            "the ConfigMap `kubeadm-config`",
+            "Edited with `--update-kubeadm-config`: image tag, endpoints or address of the metrics.",
+            "never",
+        ),
         (f"the user and group {code(SERVICE.user)}", "They run the service (`etcd_user`).", BY_YOU),
         ("images in the container runtime", "Pulled or loaded for a member.", BY_YOU),
         ("temporary containers", "They run etcd's tools, and rehearsals.", AFTER_STEP),

@@ -104,6 +104,7 @@ CODES: Final = {
         "file.unwritable": "A file of the plan cannot be written.",
         "file.uneditable": "A file cannot be edited safely.",
         "flag.rejected": "etcd would not start with a flag.",
+        "metrics.address": "etcd could not listen at `etcd_metrics_address`: the host lacks it, or the port is taken.",
         "image.differs": "The same tag is not the same image on all hosts.",
     },
     "Who runs etcd": {

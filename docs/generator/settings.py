@@ -58,7 +58,7 @@ GROUPS: Final = {
     "Release and image": "etcd_version registry* etcd_image container_runtime etcd_programs",
     "Deployment": "etcd_deploy_mode etcd_data_dir kube_base_dir etcd_*_path etcd_user etcd_free_*",
     "Flags of etcd": "etcd_quota_backend_bytes etcd_snapshot_count etcd_heartbeat_interval etcd_election_timeout "
-    "etcd_tls_min_version etcd_extra_args",
+    "etcd_tls_min_version etcd_metrics_address etcd_extra_args",
     "Certificates": "generate_certs_dir ca_dir etcd_ca etcd_extra_sans etcd_key_type etcd_cert_days etcd_ca_days "
     "etcd_renew_days etcd_ca_passphrase_* cert_signer cfssl_*",
     "API servers": "etcd_apiserver_*",
@@ -90,6 +90,7 @@ TYPES: Final[dict[object, str]] = {
     addresses.image: "image reference",
     addresses.initial_cluster: "NAME=URL,...",
     addresses.member_address: "IP address or DNS name",
+    addresses.metrics_address: "`member`, `all` or IP address",
     addresses.subject_alternative_names: "list",
     backups.backup_location: "path on the controller, or URL",
     backups.store_url: "URL",

@@ -10,7 +10,14 @@ from nornir.core.task import Result, Task
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import definition_diff
-from nornir_etcd.model.kubeadm_config import KEY, NAME, with_etcd_servers, with_image_tag
+from nornir_etcd.model.kubeadm_config import (
+    KEY,
+    NAME,
+    shared_metrics_address,
+    with_etcd_servers,
+    with_image_tag,
+    with_metrics_address,
+)
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import shell_call
@@ -60,6 +67,12 @@ def update_kubeadm_config(task: Task, cluster: Cluster) -> Result:
 def update_kubeadm_servers(task: Task, cluster: Cluster) -> Result:
     """Write all members into the ConfigMap, as the endpoints of API servers. Works like `update_kubeadm_config`."""
     return _edit(task, cluster, lambda text: with_etcd_servers(text, [member.client_url for member in cluster.members]))
+
+
+def update_kubeadm_metrics(task: Task, cluster: Cluster) -> Result:
+    """Write etcd_metrics_address into the ConfigMap, as a flag of etcd. Works like `update_kubeadm_config`."""
+    settings = [member.settings for member in cluster.members]
+    return _edit(task, cluster, lambda text: with_metrics_address(text, shared_metrics_address(settings)))
 
 
 def _edit(task: Task, cluster: Cluster, edited: Callable[[str], str]) -> Result:

@@ -168,6 +168,16 @@ class Form:
         raise NotImplementedError
 
     @staticmethod
+    def has_host_network(text: str) -> bool:  # noqa: ARG004 - for the forms with containers
+        """Whether etcd can listen at the addresses of its host."""
+        return True
+
+    @staticmethod
+    def probed_hosts(text: str, port: int) -> tuple[str, ...]:  # noqa: ARG004 - only a kubelet probes
+        """Return the hosts at which probes expect a port. An empty one stands for the node's address."""
+        return ()
+
+    @staticmethod
     def image(text: str) -> str:
         """Return the image, or `etcd:` and the release of the program; empty if the text does not show it."""
         raise NotImplementedError

@@ -7,7 +7,17 @@ from nornir_etcd.forms.base import Form
 from nornir_etcd.runtimes import Runtime, runtime
 from nornir_etcd.texts import config_file, pod_edit, yaml_text
 from nornir_etcd.texts.arguments import Hidden, flag_name, given_flags, variable_name
-from nornir_etcd.texts.pod import Mount, container, container_mounts, content, mappings_in, pod, words_of, wrapper_of
+from nornir_etcd.texts.pod import (
+    Mount,
+    container,
+    container_mounts,
+    content,
+    mappings_in,
+    pod,
+    probed_hosts,
+    words_of,
+    wrapper_of,
+)
 
 TRUSTED_CA = "nornir-etcd/trusted-ca"
 """The annotation that identifies the CAs with which a Pod was started: the SHA-256 of `ca.pem` in etcd's folder. etcd
@@ -79,6 +89,14 @@ class StaticPod(Form):
     @staticmethod
     def mounts(text: str) -> tuple[Mount, ...]:
         return container_mounts(pod(text)["spec"], container(pod(text), "etcd"))
+
+    @staticmethod
+    def has_host_network(text: str) -> bool:
+        return bool(pod(text)["spec"].get("hostNetwork"))
+
+    @staticmethod
+    def probed_hosts(text: str, port: int) -> tuple[str, ...]:
+        return probed_hosts(container(pod(text), "etcd"), port)
 
     @staticmethod
     def image(text: str) -> str:

@@ -103,6 +103,10 @@ class Service(Form):
         return ON_THE_HOST
 
     @staticmethod
+    def has_host_network(text: str) -> bool:
+        return service.has_host_network(text)
+
+    @staticmethod
     def image(text: str) -> str:
         release = service.release_of(text)
         return service.noted(text, IMAGE) or (f"etcd:{release}" if release else "")

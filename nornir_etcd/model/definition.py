@@ -21,6 +21,7 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.forms import reader_of, static_pod, systemd
 from nornir_etcd.forms.static_pod import StaticPod
 from nornir_etcd.forms.systemd import Service
+from nornir_etcd.model.metrics_urls import FLAG, LOOPBACK, metrics_address, metrics_urls
 from nornir_etcd.model.paths import layout
 from nornir_etcd.settings.addresses import initial_cluster_entries, ip
 from nornir_etcd.texts import yaml_text
@@ -82,7 +83,8 @@ def template_variables(
         "paths": layout(settings),
         "listen_client_urls": client_urls,
         "listen_peer_urls": peer_urls,
-        "metrics_url": METRICS_URL,
+        # It may be a list. Workspaces have copies of the templates of earlier releases, which use this name.
+        "metrics_url": metrics_urls(metrics_address(settings) or LOOPBACK),
         "metrics_port": METRICS_PORT,
         "trusted_ca": fingerprint(trusted),
         "initial_cluster": start.initial_cluster,
@@ -243,8 +245,19 @@ def require_safeguards(definition: str, member: Member, trusted: bytes | None) -
         InventoryError: one is missing, or the text does not start etcd.
     """
     try:
-        missing = member.form.missing_safeguard(definition, fingerprint(trusted))
+        missing = member.form.missing_safeguard(definition, fingerprint(trusted)) or _ignored_address(
+            definition, member
+        )
     except ValueError as error:
         missing = str(error)
     if missing:
         raise InventoryError(f"{member.name}: template {member.form.template}: {missing}")
+
+
+def _ignored_address(definition: str, member: Member) -> str:
+    """Return that a text does not follow etcd_metrics_address; empty if it does."""
+    address = metrics_address(member.settings)
+    urls = command_flags(definition).get(FLAG, "") if address else ""
+    if not address or metrics_urls(address, urls) == urls:
+        return ""
+    return f'its --{FLAG} does not follow etcd_metrics_address; write {{{{ metrics_url | flag("{FLAG}") }}}}'

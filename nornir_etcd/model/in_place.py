@@ -15,6 +15,7 @@ from nornir_etcd.forms import reader_of
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.definition import command_flags, image_of
 from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.metrics_in_place import metrics_flag
 from nornir_etcd.model.own_urls import lost_addresses, own_flags, url_flags
 from nornir_etcd.model.sibling import exchange
 from nornir_etcd.model.uneditable import Uneditable, by_hand
@@ -59,7 +60,7 @@ def kept(member: MemberState) -> str:
         present = _present_flags(member, text)
         if present is None:  # it starts as it did before
             return text
-        changes = _changes(member, present).flags
+        changes = _changes(member, present).flags | metrics_flag(member, text, present)
         differing = {name: value for name, value in changes.items() if not _has_flag(present, name, value)}
         release = "" if _has_release(member, text) else member.settings.etcd_version
         if release and config_file.FLAG in present and not member.hidden_by:

@@ -21,6 +21,7 @@ from nornir_etcd.model.definition import (
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.host_paths import FILES, host_flags
 from nornir_etcd.model.in_place import as_found, with_urls
+from nornir_etcd.model.metrics_in_place import metrics_flag
 from nornir_etcd.model.own_urls import PEER_URLS, url_flags
 from nornir_etcd.model.sibling import joining_urls, sibling_text
 from nornir_etcd.model.uneditable import Uneditable
@@ -70,6 +71,7 @@ def joining(member: MemberState, members: Iterable[MemberState], start: FirstSta
             raise Uneditable(member.name, fault)
         text = with_urls(sibling_text(sibling, member), joining_urls(url_flags(sibling.definition), member), member)
         text = re.sub(_STARTUP, r"\g<1>/livez", text)
+    text = with_urls(text, metrics_flag(member, text, url_flags(text)), member)
     return text if start is None else started_text(text, member, start)
 
 

@@ -96,6 +96,7 @@ class Action(str, Enum):
     ROLL_BACK_MEMBER = "roll-back-member", "manifest", "restart"
     ENABLE_DOWNGRADE = "enable-downgrade", "etcd", "none"
     UPDATE_KUBEADM_CONFIG = "update-kubeadm-config", "etcd", "none"  # the image tag in the ConfigMap kubeadm-config
+    UPDATE_KUBEADM_METRICS = "update-kubeadm-metrics", "etcd", "none"  # the address of the metrics in that ConfigMap
     ADD_LEARNER = "add-learner", "membership", "none"
     START_LEARNER = "start-learner", "manifest", "none"
     PROMOTE_MEMBER = "promote-member", "membership", "none"

@@ -3,9 +3,10 @@
 from collections.abc import Iterable
 from ipaddress import ip_address
 
-from nornir_etcd.etcd.urls import PEER_PORT
+from nornir_etcd.etcd.urls import METRICS_PORT, PEER_PORT
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.metrics_urls import ALL, metrics_address
 from nornir_etcd.model.observation import Listener
 from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.state import ClusterState
@@ -18,10 +19,12 @@ def conflicts(listeners: Iterable[Listener], member: Member) -> list[Listener]:
 
 
 def _conflicts(listener: Listener, member: Member) -> bool:
-    """Whether it would conflict with etcd: it listens on all addresses, on loopback or on the member's address."""
+    """Whether it would conflict with etcd: it listens on all addresses, on loopback or on one of the member's."""
     address = ip_address(listener.address)
     address = getattr(address, "ipv4_mapped", None) or address
     if address.is_unspecified or address.is_loopback:
+        return True
+    if listener.port == METRICS_PORT and metrics_address(member.settings) in (ALL, str(address)):
         return True
     try:
         return address == ip_address(member.address)

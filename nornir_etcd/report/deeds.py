@@ -56,7 +56,9 @@ _BY_CLUSTERS = {
     (Action.COMPACT,): _once("compact", "compacted", "the history"),
     (Action.DISARM_NOSPACE,): _once("disarm", "disarmed", "the alarm NOSPACE"),
     (Action.DISARM_ALARM,): _once("disarm", "disarmed", "an alarm"),
-    (Action.UPDATE_KUBEADM_CONFIG, Action.UPDATE_KUBEADM_SERVERS): _once("update", "updated", "kubeadm-config"),
+    (Action.UPDATE_KUBEADM_CONFIG, Action.UPDATE_KUBEADM_SERVERS, Action.UPDATE_KUBEADM_METRICS): _once(
+        "update", "updated", "kubeadm-config"
+    ),
 }
 _ROTATION = {
     Action.ADD_CA: _once("add", "added", "a new CA"),

@@ -14,6 +14,7 @@ from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.access import access_refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.extra_flags import flag_refusals
+from nornir_etcd.plan.deployment.metrics import metrics_refusals
 from nornir_etcd.plan.deployment.stopped import start_refusals
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan
@@ -60,7 +61,8 @@ def preflighted(
     state = cluster_state(desired.cluster, observation)
     if required.access and (refusal := required.access(state, plan)):
         return Plan(refusals=(refusal,), final=True), []
-    if would_not_start := (*start_refusals(state, plan), *flag_refusals(desired, plan)):
+    unbound = metrics_refusals(desired, state, plan)
+    if would_not_start := (*start_refusals(state, plan), *flag_refusals(desired, plan), *unbound):
         return Plan(refusals=would_not_start, final=True), []
     if plan.final:
         return plan, []

@@ -40,6 +40,9 @@ def deploy(
         Callable[[str], bool] | None,
         Option("", python="Called with a question before an empty cluster starts that has backups. True confirms."),
     ] = None,
+    update_kubeadm_config: Annotated[
+        bool, Option("Also write etcd_metrics_address into kubeadm's configuration, for later joins and upgrades.")
+    ] = False,
     offer: Offer = None,
     canary: Canary = 0,
     batch: Batch = 0,
@@ -56,24 +59,26 @@ def deploy(
     """
     from nornir_etcd.checks import SUBJECTS
     from nornir_etcd.phases.apiservers import offer_all_members
-    from nornir_etcd.phases.other_tools import backups_of_others
+    from nornir_etcd.phases.other_tools import backups_of_others, kubeadm_metrics
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.apiserver.endpoints import apiserver_lines
-    from nornir_etcd.plan.apiserver.planner import with_kubeadm_servers
+    from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
     from nornir_etcd.plan.data.backup import backed_up
     from nornir_etcd.plan.deploy import plan_deploy
+    from nornir_etcd.plan.deployment.metrics import with_kubeadm_metrics
     from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
     from nornir_etcd.run.command import Command, Locks
     from nornir_etcd.run.preflight import Preflight, ready_to_start
 
     return Command(
         "deploy",
-        reads=(backups_of_others,),
+        inputs=(KubeadmConfig(gets_metrics=update_kubeadm_config),),
+        reads=(backups_of_others, kubeadm_metrics),
         plans=Planner(
             resumes=guards.interrupted_restart,
             refuses=(guards.uneditable_settings, *guards.UNCLEAR_CLUSTER),
             decides=plan_deploy,
-            completes=(guards.beside_other_tools, with_kubeadm_servers, backed_up),
+            completes=(guards.beside_other_tools, with_kubeadm_servers, with_kubeadm_metrics, backed_up),
             for_some_hosts="deploy --hosts {}",
             rounds=MANY_ROUNDS,
         ),

@@ -62,6 +62,20 @@ def member_address(value: object) -> str:
     return text
 
 
+def metrics_address(value: object) -> str:
+    """Return `member`, `all`, or an IP address. etcd binds to no DNS name (checkBindURLs in embed/config.go)."""
+    expected = "member, all or an IP address of the host"
+    if not isinstance(value, str):
+        raise Unwanted(expected)
+    if value.lower() in {"member", "all"}:
+        return value.lower()
+    address = ip(value.strip("[]"))
+    if address is None:
+        has_port = re.search(r"://|^[^:]*:[0-9]+$|\]:", value)
+        raise Unwanted(expected, "write only the address: the port is always 2381" if has_port else "")
+    return "all" if address.is_unspecified else member_address(value)
+
+
 def is_loopback(text: str) -> bool:
     """Return whether an address is a loopback address."""
     address = ip(text)

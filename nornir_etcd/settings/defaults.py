@@ -277,3 +277,7 @@ class Settings(BaseModel):
     (its last day)."""
     etcd_sudo_password_env: EnvironmentVariable | None = None
     """Environment variable on the controller with the sudo password for the host."""
+    etcd_metrics_address: Annotated[str, BeforeValidator(addresses.metrics_address)] | None = None
+    """Where the member serves `/metrics` besides loopback, on port 2381 and without TLS. `member`: at etcd_address.
+    `all`: at all IPv4 and IPv6 addresses. Or an IP address of the host; `127.0.0.1` means only loopback. Default: only
+    loopback, and an adopted cluster keeps what it has."""

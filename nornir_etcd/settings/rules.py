@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.flag_values import MODE, RETENTION, never_compacts
 from nornir_etcd.etcd.flags import refused_with_tls_min
-from nornir_etcd.settings.addresses import image_tag
+from nornir_etcd.settings.addresses import image_tag, ip
 from nornir_etcd.settings.backups import S3
 
 if TYPE_CHECKING:
@@ -58,6 +58,9 @@ def broken(settings: Settings) -> Problems:
     yield from _versions_and_times(settings)
     yield from _folders(settings)
     yield from _keys_that_would_be_read(settings)
+    if settings.etcd_metrics_address == "member" and not ip(settings.etcd_address):
+        text = f"expected all or an IP address, found 'member'; etcd cannot listen at the name {settings.etcd_address}"
+        yield ("etcd_metrics_address", "etcd_address"), text
     if settings.etcd_preset == "cfssl":
         yield from _paths_of_deploy(settings)
         yield from _files_of_the_api_server(settings)

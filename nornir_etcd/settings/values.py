@@ -185,7 +185,8 @@ def _flag_name(value: object) -> str:
         raise Unwanted(expected, "put a colon and a space between name and value")
     matched(_FLAG, name, expected)
     if name in OWN_FLAGS:
-        raise Unwanted("flags that nornir-etcd does not set itself", "use the variable for it, if there is one")
+        variable = "etcd_metrics_address" if name == "listen-metrics-urls" else "the variable for it, if there is one"
+        raise Unwanted("flags that nornir-etcd does not set itself", f"use {variable}")
     if name in REFUSED_FLAGS:
         raise Unwanted("flags that keep data and members safe", REFUSED_FLAGS[name])
     return name

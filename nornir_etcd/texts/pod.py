@@ -120,6 +120,15 @@ def mappings_in(spec: dict[str, Any], key: str) -> list[dict[str, Any]]:
     return [item for item in listed if isinstance(item, dict)] if isinstance(listed, list) else []
 
 
+def probed_hosts(container: dict[str, Any], port: int) -> tuple[str, ...]:
+    """Return the hosts of a container's probes of a port, which they may name. Without one, it is empty."""
+    names = [each.get("name") for each in mappings_in(container, "ports") if each.get("containerPort") == port]
+    probes = [container.get(f"{kind}Probe") for kind in ("startup", "liveness", "readiness")]
+    targets = [probe.get(way) for probe in probes if isinstance(probe, dict) for way in ("httpGet", "tcpSocket")]
+    of_port = [target for target in targets if isinstance(target, dict) and target.get("port") in (port, *names)]
+    return tuple(dict.fromkeys(str(target.get("host") or "") for target in of_port))
+
+
 def words_of(container: dict[str, Any]) -> list[str]:
     """Return a container's command and args as one list, with `$$` replaced by `$`.
 

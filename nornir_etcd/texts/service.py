@@ -175,6 +175,12 @@ def docker_options(text: str) -> str:
     return unit.without_comments(text).partition(_DOCKER_RUN)[2] if _DOCKER_RUN in text else ""
 
 
+def has_host_network(text: str) -> bool:
+    """Whether etcd runs on the host itself, or in a container with the host's network."""
+    options = docker_options(text)
+    return not options or bool(re.search(r"""--net(?:work)?[= ]+["']?host(?![\w.-])""", options))
+
+
 def docker_mounts(options: str) -> tuple[Mount, ...]:
     """Return the folders of the host in the options of `docker run`."""
     return tuple(Mount(path, source) for source, path in re.findall(_VOLUME, options))

@@ -4,7 +4,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.work import Work, carries_out
 from nornir_etcd.apply.deployment.write import roll_back_member
-from nornir_etcd.apply.kubeadm_config import update_kubeadm_config
+from nornir_etcd.apply.kubeadm_config import update_kubeadm_config, update_kubeadm_metrics
 from nornir_etcd.apply.upgrade.member import await_version, enable_downgrade, upgrade_member
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.rehearsal.upgrade import rehearse_upgrade
@@ -75,3 +75,14 @@ def _enable_downgrade(task: Task, work: Work) -> Result:
 def _update_kubeadm_config(task: Task, work: Work) -> Result:
     """Write the new image tag into the ConfigMap kubeadm-config."""
     return update_kubeadm_config(task, work.cluster)
+
+
+@carries_out(
+    Action.UPDATE_KUBEADM_METRICS,
+    needs="etcd_metrics_address is the same on all members, and is no address of a single host",
+    proof="the API server has accepted the ConfigMap",
+    undo="remove listen-metrics-urls from etcd.local.extraArgs in the ConfigMap kubeadm-config",
+)
+def _update_kubeadm_metrics(task: Task, work: Work) -> Result:
+    """Write the address of the metrics into the ConfigMap kubeadm-config."""
+    return update_kubeadm_metrics(task, work.cluster)

@@ -28,11 +28,13 @@ class KubeadmConfig(NamedTuple):
         gets_servers: the members, as the endpoints of API servers.
         gets_version: the release of etcd.
         text: None unless this run may change it.
+        gets_metrics: the address of the members' metrics.
     """
 
     gets_servers: bool = False
     gets_version: bool = False
     text: Maybe[str] | None = None
+    gets_metrics: bool = False
 
 
 def plan_apiservers(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:

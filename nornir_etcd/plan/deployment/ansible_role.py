@@ -33,7 +33,7 @@ REASONS = {flag: variable for variable, flag in FLAGS.items()} | {
     "initial-cluster-token": "unique for the cluster, only read at a first start",
     "client-cert-auth": "clients need a certificate of the CA",
     "peer-client-cert-auth": "peers need a certificate of the CA",
-    "listen-metrics-urls": "for the probes, on loopback",
+    "listen-metrics-urls": "for the probes on loopback, and for etcd_metrics_address",
     "experimental-initial-corrupt-check": "a member whose data differs from the others' does not start",
     "experimental-compact-hash-check-enabled": "corruption is found while etcd runs",
     "experimental-watch-progress-notify-interval": "as kubeadm has it, for Kubernetes' watch cache",

@@ -10,12 +10,14 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.in_place import replaced_by_packages
 from nornir_etcd.model.kubeadm_config import NAME, with_image_tag
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.metrics_urls import FLAG as METRICS
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.paths import REMOVED
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.planner import NOT_KUBEADMS, KubeadmConfig, config_host, option_refusal
+from nornir_etcd.plan.deployment.metrics import kubeadm_note
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.texts.arguments import variable_name
@@ -43,8 +45,7 @@ def tool_notes(members: Sequence[MemberState], desired: Desired) -> tuple[str, .
     new = command_flags(text)
     flags = {name: new.get(name, "") for name in {**old, **new} if new.get(name) != old.get(name)}
     if first.settings.etcd_preset == "kubeadm":
-        updates_config = desired.get(KubeadmConfig).gets_version
-        return tuple(_of_kubeadm(first, flags, text, updates_config=updates_config))
+        return tuple(_of_kubeadm(first, flags, text, desired.get(KubeadmConfig)))
     is_kubesprays = KUBESPRAYS in first.form.parts(first.definition or "", first.paths.definition)
     lines = _of_kubespray(first, flags, text) if is_kubesprays else ()
     return (*lines, *_on_services(members, desired), *replaced_by_packages(_packaged(members, desired)))
@@ -118,13 +119,17 @@ def notes_on_keys(members: Iterable[MemberState]) -> Iterator[str]:
             yield f"{member.name}: the key of etcd's CA stays in {folder}: {why}"
 
 
-def _of_kubeadm(member: MemberState, flags: Mapping[str, str], text: str, *, updates_config: bool) -> Iterator[str]:
+def _of_kubeadm(member: MemberState, flags: Mapping[str, str], text: str, config: KubeadmConfig) -> Iterator[str]:
     """`kubeadm upgrade` renders manifests again, from its ConfigMap (cmd/kubeadm/app/phases/upgrade/staticpods.go)."""
+    if METRICS in flags and member.settings.etcd_metrics_address:
+        flags = {name: value for name, value in flags.items() if name != METRICS}
+        if not config.gets_metrics:
+            yield kubeadm_note(member)
     if flags:
         names = ", ".join(f"--{name}" for name in flags)
         remedy = "put them into the ConfigMap kubeadm-config (etcd.local.extraArgs), or pass it --etcd-upgrade=false"
         yield f"the next `kubeadm upgrade` reverts the changed flags ({names}): {remedy}"
-    if not updates_config and image_of(text) != image_of(member.definition or ""):
+    if not config.gets_version and image_of(text) != image_of(member.definition or ""):
         version = member.settings.etcd_version
         command = f"nornir-etcd upgrade --to {version} --update-kubeadm-config"
         why = f"`kubeadm join` starts new members with kubeadm's own release of etcd, not with {version}"

@@ -118,6 +118,7 @@ def test_the_defaults_are_the_roles() -> None:
         "etcd_wal_fsync_warning_ms": 10,
         "etcd_backend_commit_warning_ms": 25,
         "etcd_metrics_window": None,
+        "etcd_metrics_address": None,
         "etcd_read_warning_ms": 500,
         "etcd_index_lag_warning": 1000,
         "etcd_leader_changes_warning": 10,

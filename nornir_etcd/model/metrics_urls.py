@@ -1,0 +1,59 @@
+"""What etcd_metrics_address makes of etcd's --listen-metrics-urls. Pure: no I/O.
+
+The variable decides who listens on port 2381, and loopback always does. URLs with other ports stay.
+"""
+
+from collections.abc import Iterable
+
+from nornir_etcd.etcd.urls import METRICS_PORT, host_in, url_host, urls_in
+from nornir_etcd.settings import Settings
+from nornir_etcd.settings.addresses import is_loopback
+
+FLAG = "listen-metrics-urls"
+LOOPBACK = "127.0.0.1"
+ALL = "0.0.0.0"  # noqa: S104 - only if the operator asks for it
+"""In Go, this means IPv4 and IPv6 (https://pkg.go.dev/net#Listen). Unlike `::`, it also names IPv4 for a probe."""
+
+_SAME = {"::": ALL, "localhost": LOOPBACK}
+
+
+def metrics_address(settings: Settings) -> str:
+    """Return the IP address at which a member is to serve its metrics; empty if the inventory names none."""
+    value = settings.etcd_metrics_address or ""
+    return {"member": settings.etcd_address, "all": ALL}.get(value, value)
+
+
+def has_metrics_port(url: str) -> bool:
+    """Whether a URL has port 2381."""
+    return url.removesuffix("/").endswith(f":{METRICS_PORT}")
+
+
+def bound_address(host: str) -> str:
+    """Return the address of the socket for a host in a URL, in one spelling."""
+    return _SAME.get(host, host)
+
+
+def bound_addresses(urls: str) -> list[str]:
+    """Return the addresses at which the value of a flag binds port 2381, as often as it does."""
+    return [bound_address(host_in(url)) for url in map(str.strip, urls.split(",")) if has_metrics_port(url)]
+
+
+def metrics_urls(address: str, present: str = "", also: Iterable[str] = ()) -> str:
+    """Return the flag's value for an address. If the present one binds the same sockets, it stays as it is spelled.
+
+    Loopback comes first, because kubeadm probes the first URL (GetEtcdProbeEndpoint in util/staticpod/utils.go).
+
+    Args:
+        address: see `metrics_address`.
+        present: the flag's value so far.
+        also: further loopback addresses that must answer.
+    """
+    bound = bound_addresses(present)
+    # A port that is bound on all addresses cannot be bound on one of them again.
+    expected = [ALL] if address == ALL else [LOOPBACK, *filter(is_loopback, bound), *also, address]
+    expected = list(dict.fromkeys(expected))
+    if sorted(bound) == sorted(expected):
+        return present
+    own = [f"http://{url_host(host)}:{METRICS_PORT}" for host in expected]
+    others = [url for url in urls_in(present) if not has_metrics_port(url)]
+    return ",".join(own + others if bound else others + own)

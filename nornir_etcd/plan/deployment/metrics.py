@@ -1,0 +1,105 @@
+"""Plans for etcd_metrics_address: where etcd could not listen, and what kubeadm must know. Pure: no I/O."""
+
+from collections.abc import Iterator
+from ipaddress import ip_address
+
+from nornir_etcd.etcd.urls import METRICS_PORT, PEER_PORT
+from nornir_etcd.model.definition import definition_diff
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.kubeadm_config import NAME, shared_metrics_address, with_metrics_address
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.metrics_urls import ALL, FLAG, bound_address, bound_addresses, metrics_address
+from nornir_etcd.model.observation import Listener
+from nornir_etcd.model.own_urls import absent_addresses, url_flags
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver.planner import NOT_KUBEADMS, KubeadmConfig, config_host, option_refusal
+from nornir_etcd.plan.deployment.origin import listening_process
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.ports import conflicts
+from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.settings.addresses import is_loopback
+from nornir_etcd.unknown import Maybe, Unknown
+
+CODE = "metrics.address"
+
+
+def metrics_refusals(desired: Desired, state: ClusterState, planned: Plan) -> Iterator[Refusal]:
+    """Yield the members that a plan starts and that could not bind their metrics' port. etcd then exits."""
+    started = {step.host for step in planned.steps if step.action.starts or step.action.touches == "manifest"}
+    for member in state.members:
+        address = metrics_address(member.settings)
+        if not address or member.name not in started:
+            continue
+        listeners = _metrics_listeners(member)
+        # The kernel may allow etcd to listen on an address that the host lacks (ip_nonlocal_bind).
+        is_bindable = address in (ALL, member.address, *map(_address, listeners)) or is_loopback(address)
+        if not is_bindable and absent_addresses([address], member):
+            reason = f"etcd_metrics_address is {address}, which is not an address of this host"
+            yield Refusal(CODE, member.name, reason, remedy="set it to member, or to an address of each host")
+        expected = bound_addresses(url_flags(desired.definitions.get(member.name)).get(FLAG, ""))
+        for listener in listeners:
+            at = _address(listener)
+            if expected and (ALL in (at, *expected) or at in expected) and not _is_own(listener, member):
+                reason = f"port {METRICS_PORT} at {listener.address} is taken by {listening_process(listener)}"
+                remedy = "let it listen on another port, or change etcd_metrics_address"
+                yield Refusal(CODE, member.name, reason, remedy=remedy)
+
+
+def _metrics_listeners(member: MemberState) -> list[Listener]:
+    listeners = member.host.listeners
+    return [] if isinstance(listeners, Unknown) else [each for each in listeners if each.port == METRICS_PORT]
+
+
+def _address(listener: Listener) -> str:
+    address = ip_address(listener.address)
+    return bound_address(str(getattr(address, "ipv4_mapped", None) or address))
+
+
+def _is_own(listener: Listener, member: MemberState) -> bool:
+    """Whether a socket is the member's: its process has the peer port too, or it is where the member's files say."""
+    listeners = () if isinstance(member.host.listeners, Unknown) else conflicts(member.host.listeners, member)
+    if listener.pid and any((each.port, each.pid) == (PEER_PORT, listener.pid) for each in listeners):
+        return True
+    return listener.process in {"", "etcd"} and _address(listener) in bound_addresses(member.written_flag(FLAG))
+
+
+def kubeadm_note(member: MemberState) -> str:
+    """Return how to keep a changed address. One host's address must not get into the configuration of all hosts."""
+    why = f"the next `kubeadm upgrade` reverts --{FLAG}"
+    command = "run `nornir-etcd deploy --update-kubeadm-config`"
+    address = metrics_address(member.settings)
+    if address == ALL or is_loopback(address):
+        return f"{why}: to keep it, {command}"
+    return f"{why}: run `nornir-etcd deploy` after it, or set etcd_metrics_address to all and {command}"
+
+
+def with_kubeadm_metrics(planned: Plan, desired: Desired, state: ClusterState) -> Plan:
+    """Return the plan with a last step that writes the address into kubeadm's configuration, if that was asked for."""
+    config = desired.get(KubeadmConfig)
+    if not config.gets_metrics:
+        return planned
+    diff = _config_diff(config.text, state)
+    if isinstance(diff, Fault):
+        return Plan(refusals=(option_refusal(state, diff),))
+    if not diff or planned.again:  # only the last round has the step
+        return planned
+    step = Step(config_host(state), Action.UPDATE_KUBEADM_METRICS, "so that kubeadm keeps this address", diff=diff)
+    return planned._replace(waves=(*planned.waves, (step,)))
+
+
+def _config_diff(config: Maybe[str] | None, state: ClusterState) -> str | Fault:
+    """Return what changes in kubeadm's configuration, or why it cannot get the address."""
+    if config is None:  # it is only read in a cluster of kubeadm
+        return NOT_KUBEADMS
+    try:
+        address = shared_metrics_address(member.settings for member in state.members)
+    except ValueError as error:
+        return Fault(str(error), "set it to all for the whole cluster, or leave the option out")
+    if isinstance(config, Unknown):
+        return Fault(config.reason, "leave the option out, or make kubectl work there")
+    try:
+        return definition_diff(config, with_metrics_address(config, address), NAME)
+    except ValueError as error:
+        return Fault(str(error), "leave the option out")
