@@ -6,9 +6,10 @@ import pytest
 
 from nornir_etcd.lab.clusters import kubeadm
 from nornir_etcd.lab.kubernetes import control_plane
-from tests.kubernetes.plane import HOSTS, Plane
-from tests.lab.in_place import vary
+from tests.kubernetes.plane import HOSTS, Plane, eventually
+from tests.lab.in_place import vary, vary_group
 from tests.lab.test_adopt import wrong
+from tests.lab.test_metrics_address import scraped
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
@@ -65,3 +66,19 @@ def test_kubeadm_upgrades_joins_and_resets_after_our_changes(plane: Plane) -> No
     plane.run("members", "apply", "--yes", "--update-apiserver")
     assert versions(plane) == dict.fromkeys(("node-1", "node-2", SPARE), plane.next_release)
     assert lab.node("node-3").address not in plane.flags("node-1", "kube-apiserver")["etcd-servers"]
+
+
+@pytest.mark.parametrize("plane", [1], indirect=True, ids=["one-host"])
+def test_kubeadm_keeps_the_address_of_the_metrics_and_its_probes_pass(plane: Plane) -> None:
+    lab = plane.lab
+    control_plane.build(lab, version=plane.next_release, size=1)
+    plane.adopt()
+    vary_group(plane.workspace, etcd_metrics_address="all")
+    plane.run("deploy", "--update-kubeadm-config", "--accept-downtime")
+    assert scraped(lab) == {"node-1"}
+    control_plane.run_kubeadm(lab.node("node-1"), f"upgrade apply {lab.kubernetes_version} --yes {IGNORED}")
+    shown = "{.spec.containers[0].readinessProbe.httpGet.host} {.status.containerStatuses[0].ready}"
+    ask = f"get --namespace kube-system pod etcd-node-1 --output 'jsonpath={shown}'"
+    eventually(lambda: plane.kubectl(ask).split() == ["0.0.0.0", "true"], "etcd is ready with kubeadm's new probes")  # noqa: S104
+    assert scraped(lab) == {"node-1"}
+    assert {step["action"] for step in plane.run("deploy", "--dry-run").cluster["plan"]} <= {"place-files"}

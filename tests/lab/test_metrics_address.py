@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING
 import pytest
 import yaml
 
+from nornir_etcd.lab.clusters import DEFAULT_VERSION
+from tests.contract.releases import programs
 from tests.lab import test_ways_to_start as ways
 from tests.lab.in_place import adopted, vary, vary_group
 from tests.lab.releases import LAST_STEP, each_upgrade
@@ -85,16 +87,17 @@ def test_our_static_pods_are_scraped_through_their_life(
     absent = workspace.deploy("--set", f"etcd_metrics_address={lab.node('node-1').address}", code=3)
     assert [line.partition(":")[0] for line in absent.cluster["refusals"]] == ["node-2", "node-3"], absent.out
 
-    vary_group(workspace, etcd_metrics_address="member")
-    vary(workspace, "node-2", etcd_metrics_address="all")
+    data = {"etcd_version": former, "etcd_metrics_address": "member"}
+    hosts = {"node-2": {"etcd_metrics_address": "all"}}
+    workspace.inventory(data=data, hosts=hosts)
     assert len(workspace.run("verify").findings("manifest.drift", "warning")) == 3
     workspace.deploy()
     assert (scraped(lab), scraped(lab, ipv6=True)) == (HOSTS, {"node-2"})
     labels = seen_by_prometheus(lab, tmp_path)
     assert [(each["job"], each["cluster"]) for each in labels] == 3 * [("etcd", "example")]
 
-    vary(workspace, "node-3", etcd_metrics_address=lab.node("node-3").address6)
-    vary_group(workspace, etcd_version=later)
+    hosts["node-3"] = {"etcd_metrics_address": lab.node("node-3").address6}
+    workspace.inventory(data=data | {"etcd_version": later}, hosts=hosts)
     succeed(workspace, "upgrade")
     assert (scraped(lab), scraped(lab, ipv6=True)) == ({"node-1", "node-2"}, {"node-2", "node-3"})
     succeed(workspace, "backup", "create")
@@ -107,7 +110,8 @@ def test_our_static_pods_are_scraped_through_their_life(
 
 def test_our_services_are_scraped(systemd_lab: Lab, tmp_path: Path) -> None:
     workspace = Workspace(systemd_lab, tmp_path)
-    workspace.inventory(data={"etcd_deploy_mode": "systemd", "etcd_metrics_address": "member"}, ipv6=True)
+    service = {"etcd_deploy_mode": "systemd", "etcd_programs": str(programs(DEFAULT_VERSION, tmp_path / "programs"))}
+    workspace.inventory(data=service | {"etcd_version": DEFAULT_VERSION, "etcd_metrics_address": "member"}, ipv6=True)
     workspace.deploy()
     assert (scraped(systemd_lab), scraped(systemd_lab, ipv6=True)) == (set(), HOSTS)
 

@@ -22,8 +22,6 @@ from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
 
-CODE = "metrics.address"
-
 
 def metrics_refusals(desired: Desired, state: ClusterState, planned: Plan) -> Iterator[Refusal]:
     """Yield the members that a plan starts and that could not bind their metrics' port. etcd then exits."""
@@ -37,14 +35,16 @@ def metrics_refusals(desired: Desired, state: ClusterState, planned: Plan) -> It
         is_bindable = address in (ALL, member.address, *map(_address, listeners)) or is_loopback(address)
         if not is_bindable and absent_addresses([address], member):
             reason = f"etcd_metrics_address is {address}, which is not an address of this host"
-            yield Refusal(CODE, member.name, reason, remedy="set it to member, or to an address of each host")
+            yield Refusal(
+                "metrics.address", member.name, reason, remedy="set it to member, or to an address of each host"
+            )
         expected = bound_addresses(url_flags(desired.definitions.get(member.name)).get(FLAG, ""))
         for listener in listeners:
             at = _address(listener)
             if expected and (ALL in (at, *expected) or at in expected) and not _is_own(listener, member):
                 reason = f"port {METRICS_PORT} at {listener.address} is taken by {listening_process(listener)}"
                 remedy = "let it listen on another port, or change etcd_metrics_address"
-                yield Refusal(CODE, member.name, reason, remedy=remedy)
+                yield Refusal("metrics.address", member.name, reason, remedy=remedy)
 
 
 def _metrics_listeners(member: MemberState) -> list[Listener]:
