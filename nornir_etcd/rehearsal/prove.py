@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from datetime import datetime, timezone
 from functools import partial
 from pathlib import Path
@@ -17,8 +17,11 @@ from nornir.core import Nornir
 
 from nornir_etcd.backups import archive
 from nornir_etcd.backups.catalogue import save_proof
+from nornir_etcd.backups.encrypted_values import count_encryption
 from nornir_etcd.backups.manifest import DATABASE, FULL, BackupManifest, Proof
+from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.backups.store import Store, backup_store
+from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.exceptions import BackupDamaged, BackupError, EtcdRefused, InventoryError, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.rehearsal.etcd_programs import programs_for
@@ -26,6 +29,7 @@ from nornir_etcd.rehearsal.on_host import etcd_on_host
 from nornir_etcd.rehearsal.temporary_etcd import WAL_SIZE, restored_etcd
 from nornir_etcd.rehearsal.workplace import MAKE_ROOM, Workplace
 from nornir_etcd.report.figures import plural
+from nornir_etcd.report.usage.encryption import secrets_text
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
@@ -80,7 +84,10 @@ def rehearse(
 def proof_line(manifest: BackupManifest, proof: Proof) -> str:
     """Return the result of a successful rehearsal in one line."""
     data = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
-    return f"proven: a test restore took {proof.seconds:.1f} s and has {data}, with the same hash as when it was saved"
+    line = f"proven: a test restore took {proof.seconds:.1f} s and has {data}, with the same hash as when it was saved"
+    if proof.encryption is None:
+        return f"{line}; its Secrets were not counted (`nornir-etcd usage --from {manifest.backup.id}` does that)"
+    return "; ".join(filter(None, (line, secrets_text(proof.encryption))))
 
 
 def prove(  # noqa: PLR0913 - backup, programs and progress
@@ -93,7 +100,7 @@ def prove(  # noqa: PLR0913 - backup, programs and progress
     host: str = "",
     tell: Callable[[int], None] = lambda _: None,
 ) -> Proof:
-    """Restore a backup into a temporary etcd, and compare revision, keys and hash with its manifest.
+    """Restore a backup into a temporary etcd, compare revision, keys and hash with its manifest, and count its values.
 
     Nothing is left behind, and no running etcd is disturbed.
 
@@ -116,6 +123,9 @@ def prove(  # noqa: PLR0913 - backup, programs and progress
     try:
         with Workplace(unpacked + database) as place:
             files = archive.fetch(store, manifest, identity, place.folder / "backup", tell)
+            fetched = time.monotonic()
+            encryption = _counted(files[DATABASE])  # first, because a restore removes the file
+            start += time.monotonic() - fetched  # a real restore does not take this time
             with restore(place, files[DATABASE]) as client:
                 _compare(client, manifest, timeout)
                 _prove_writes(client, timeout)
@@ -125,7 +135,15 @@ def prove(  # noqa: PLR0913 - backup, programs and progress
         kind = type(error) if isinstance(error, BackupError) else BackupError
         remedy = error.remedy or (MAKE_ROOM if "no space left on device" in error.found.lower() else "")
         raise kind(problem, expected=error.expected, found=error.found, remedy=remedy) from error
-    return Proof(at=datetime.now(tz=timezone.utc), seconds=round(time.monotonic() - start, 1), host=host)
+    seconds = round(time.monotonic() - start, 1)
+    return Proof(at=datetime.now(tz=timezone.utc), seconds=seconds, host=host, encryption=encryption)
+
+
+def _counted(database: Path) -> tuple[EncryptionCount, ...] | None:
+    """Return how the values are stored. None if that fails, as with a full TMPDIR: the backup can still be proven."""
+    with suppress(BackupError, OSError), open_snapshot(database, DATABASE, list, lambda _: None) as snapshot:
+        return count_encryption(snapshot, lambda _: None)
+    return None
 
 
 def _compare(client: MultiEndpointEtcd3Client, manifest: BackupManifest, timeout: float) -> None:

@@ -14,6 +14,7 @@ from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.figures import duration
 from nornir_etcd.report.model import BackupReport
+from nornir_etcd.report.usage.encryption import secrets_text
 from nornir_etcd.settings import Settings
 from nornir_etcd.unknown import Maybe, Unknown
 
@@ -79,6 +80,7 @@ def backup_report(newest: Maybe[Newest] | None) -> BackupReport | None:
     """Return what the report shows of the backups."""
     if newest is None or isinstance(newest, Unknown) or newest.begun is None:
         return None
+    counts = newest.proof.encryption if newest.proof else None
     return BackupReport(
         newest_at=newest.begun,
         id=Backup("", newest.begun).id,
@@ -86,6 +88,7 @@ def backup_report(newest: Maybe[Newest] | None) -> BackupReport | None:
         size=newest.size,
         proven_at=newest.proof.at if newest.proof else None,
         restore_seconds=newest.proof.seconds if newest.proof else None,
+        encryption=None if counts is None else list(counts),
     )
 
 
@@ -99,3 +102,10 @@ def backup_line(report: BackupReport, now: datetime) -> str:
     if report.proven_at is None or report.restore_seconds is None:
         return f"{line}; no test restore yet"
     return f"{line}; last test restore: {age(report.proven_at)} ago, took {duration(report.restore_seconds)}"
+
+
+def backup_lines(report: BackupReport, now: datetime) -> Iterator[str]:
+    """Yield `backup_line`, and how Secrets are stored if the last test restore has found any."""
+    yield backup_line(report, now)
+    if secrets := secrets_text(report.encryption):
+        yield f"the last test restore counted {secrets}"

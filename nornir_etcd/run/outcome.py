@@ -23,7 +23,7 @@ from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Severity, 
 from nornir_etcd.report.problems import SPLIT
 from nornir_etcd.report.refusal import refusal_fields
 from nornir_etcd.report.summary import only_rehearsed, unreached
-from nornir_etcd.run.backup_ages import backup_line, backup_report, reading
+from nornir_etcd.run.backup_ages import backup_lines, backup_report, reading
 from nornir_etcd.run.command import Command
 from nornir_etcd.run.situation import Progress, Situation
 from nornir_etcd.signers.store import store_of
@@ -148,7 +148,7 @@ def _notes(command: Command, progress: Progress) -> Iterator[str]:
     for lines in command.notes:
         yield from lines(situation.state)
     if backup := backup_report(situation.backups):
-        yield backup_line(backup, datetime.now(tz=timezone.utc))
+        yield from backup_lines(backup, datetime.now(tz=timezone.utc))
     yield from connection_notes(situation.observation)
     if command.checks and (left_out := run.selection.left_out):
         yield f"not checked without access to the hosts ({argument('ssh', '=False')}): {', '.join(left_out)}"

@@ -2,16 +2,29 @@
 
 from __future__ import annotations
 
+import json
 import os
+from functools import partial
 from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.backups import catalogue
 from nornir_etcd.backups.encrypted_values import count_encryption
+from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.snapshot import open_snapshot
+from nornir_etcd.backups.stream import no_room
+from nornir_etcd.etcd.encryption_counts import EncryptionCount
+from nornir_etcd.rehearsal import prove
+from nornir_etcd.rehearsal.temporary_etcd import restored_etcd
+from tests.contract import backups
+from tests.contract.backups import TIMEOUT
 from tests.contract.etcd_cluster import EtcdCluster
-from tests.contract.releases import RELEASES, programs
-from tests.contract.test_usage import client_of, live, offline, put, usage_in
+from tests.contract.inventory import nornir
+from tests.contract.releases import OWN, RELEASES, programs
+from tests.contract.test_rehearsal import tools
+from tests.contract.test_usage import client_of, endpoints, live, offline, put, usage_in
+from tests.unit.program import PROGRAM, run
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -19,7 +32,6 @@ if TYPE_CHECKING:
 
     from etcd3 import MultiEndpointEtcd3Client
 
-    from nornir_etcd.report.data.encryption import EncryptionCount
 
 pytestmark = pytest.mark.contract
 
@@ -70,3 +82,38 @@ def test_only_the_newest_revision_of_a_key_that_exists_counts(release: str, tmp_
         assert rows(offline(client, tmp_path).encryption) == COUNTS
     with open_snapshot(tmp_path / "snapshot.db", "file", list, lambda _: None) as snapshot:
         assert rows(count_encryption(snapshot, lambda _: None)) == COUNTS
+
+
+def test_verify_shows_what_the_last_test_restore_has_counted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    work = tmp_path / "work"
+    work.mkdir()
+    monkeypatch.setenv("PATH", f"{programs(OWN, tmp_path)}:{os.defpath}")
+    secrets = "Secrets: 201 with aescbc key new, 1 with KMS plugin vault, 2 in plain text"
+    with EtcdCluster(tmp_path) as cluster, client_of(cluster) as client:
+        write_values(client)
+        assert run(PROGRAM, "backup", "create", *endpoints(cluster), cwd=work).code == 0
+        store = FolderStore(work / "backups")
+        manifest = catalogue.backup_manifest_of(store, *catalogue.backups(store, "endpoints"))
+        nr, model = nornir(cluster, deploy_name="endpoints", etcd_backup_store=str(work / "backups"))
+        assert prove.proof_line(manifest, prove.rehearse(nr, model, manifest)).endswith(f"it was saved; {secrets}")
+        done = run(PROGRAM, "verify", *endpoints(cluster), "--output=report.json", cwd=work)
+    assert f"the last test restore counted {secrets}\n" in done.out
+    (report,) = json.loads((work / "report.json").read_text())["clusters"]
+    assert rows(EncryptionCount(**row) for row in report["backup"]["encryption"]) == COUNTS
+
+
+def test_a_backup_is_proven_even_if_its_values_cannot_be_counted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(*_: object) -> None:
+        raise no_room("database or disk is full")
+
+    monkeypatch.setattr(prove, "count_encryption", fail)
+    store = FolderStore(tmp_path / "store")
+    with EtcdCluster(tmp_path) as cluster, client_of(cluster) as client:
+        put(client, b"/registry/secrets/shop/db", PLAIN)
+        manifest = backups.stored(store, backups.manifest(client), backups.database(client))
+    restore = partial(restored_etcd, programs=tools(OWN, tmp_path), quota=manifest.quota, timeout=TIMEOUT)
+    proof = prove.prove(store, manifest, restore, identity=None, timeout=TIMEOUT)
+    assert proof.encryption is None
+    assert "; its Secrets were not counted (" in prove.proof_line(manifest, proof)

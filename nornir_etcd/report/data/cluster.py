@@ -7,6 +7,7 @@ from typing import Annotated, Literal
 from pydantic import ConfigDict, Field
 
 from nornir_etcd.plan.actions import Action
+from nornir_etcd.report.data.encryption import EncryptionCount
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import CertificateReport, MemberReport
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
@@ -61,6 +62,10 @@ class BackupReport(Part):
     size: Annotated[int | None, Field(description="Bytes of its archive")] = None
     proven_at: Annotated[datetime | None, Field(description="When a backup was last restored by a rehearsal")] = None
     restore_seconds: Annotated[float | None, Field(description="How long that rehearsal took")] = None
+    encryption: Annotated[
+        list[EncryptionCount] | None,
+        Field(description="How the values in that rehearsal's backup are stored; null if they were not counted"),
+    ] = None
 
 
 class ClusterData(Part):

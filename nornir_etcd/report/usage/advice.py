@@ -5,6 +5,7 @@ from collections.abc import Iterator
 
 from nornir_etcd.report.figures import size
 from nornir_etcd.report.usage.clients import client_advice
+from nornir_etcd.report.usage.encryption import encryption_advice
 from nornir_etcd.report.usage.model import OTHER, ResourceUsage, UsageReport
 
 FIRST = 3
@@ -22,12 +23,13 @@ _NAME = "[a-z0-9][a-z0-9.-]*"
 
 
 def with_advice(usage: UsageReport) -> UsageReport:
-    """Return the report with advice for its three largest resources, leases and watchers, if they are large."""
+    """Return the report with advice: for large resources, many leases or watchers, and Secrets in plain text."""
     advised = [
         resource.model_copy(update={"advice": list(_advice(resource, usage))}) for resource in usage.resources[:FIRST]
     ]
     resources = [*advised, *usage.resources[FIRST:]]
-    return usage.model_copy(update={"resources": resources, "advice": list(client_advice(usage))})
+    advice = [*client_advice(usage), *encryption_advice(usage.encryption or ())]
+    return usage.model_copy(update={"resources": resources, "advice": advice})
 
 
 def _advice(resource: ResourceUsage, usage: UsageReport) -> Iterator[str]:

@@ -5,7 +5,7 @@ from typing import Annotated
 
 from pydantic import Field
 
-from nornir_etcd.report.data.encryption import EncryptionCount
+from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.report.part import Part
 
 OTHER = "(other)"
@@ -79,7 +79,7 @@ class UsageReport(Part):
     lease_count: Annotated[int | None, Field(ge=0, description="Leases of etcd itself; null if unknown")] = None
     is_lease_count_estimated: Annotated[bool, Field(description="Live, if their list exceeds one answer")] = False
     members: Annotated[list[MemberUsage], Field(description="Only live")] = []
-    advice: Annotated[list[str], Field(description="What to do about many leases or watchers")] = []
+    advice: Annotated[list[str], Field(description="What to do about many leases or watchers, and plain Secrets")] = []
     encryption: Annotated[
         list[EncryptionCount] | None,
         Field(description="Encrypted values, and plain ones of the same resources and of Secrets; null if not counted"),

@@ -9,7 +9,8 @@ from typing import NamedTuple
 from nornir_etcd.report.figures import moment, size
 from nornir_etcd.report.usage.advice import FIRST, LARGE
 from nornir_etcd.report.usage.clients import MANY_LEASES, MANY_WATCHERS, lease_text
-from nornir_etcd.report.usage.model import KeyUsage, MemberUsage, Share, UsageReport
+from nornir_etcd.report.usage.encryption import encryption_rows
+from nornir_etcd.report.usage.model import OTHER, KeyUsage, MemberUsage, Share, UsageReport
 
 ROWS = 10
 KEY_ROWS = 5
@@ -25,6 +26,7 @@ FIGURES = (
     "slow watchers",
     "watch streams",
     "memory",
+    "values",
 )
 """The columns with figures."""
 
@@ -90,7 +92,7 @@ def usage_growth(usage: UsageReport) -> Iterator[str]:
 
 
 def usage_sections(usage: UsageReport, *, full: bool) -> list[Section]:
-    """Return the tables that have rows: resources, namespaces, the largest and most revised keys, and members.
+    """Return the tables that have rows: resources, namespaces, the largest and most revised keys, encryption, members.
 
     Args:
         usage: the report.
@@ -107,6 +109,7 @@ def usage_sections(usage: UsageReport, *, full: bool) -> list[Section]:
         _shares("namespace", usage.namespaces[:key_rows], usage),
         _keys("largest keys", usage.largest[:key_rows], usage),
         _keys("most revisions", usage.most_revised[:key_rows], usage),
+        _encryption(usage, rows),
         member_section(usage.members),
     )
     return [section for section in sections if section.rows]
@@ -122,6 +125,13 @@ def member_section(members: Sequence[MemberUsage]) -> Section:
     is_known = any(cell != "unknown" for row in rows for cell in row[1:])
     headings = ["member", "watchers", "slow watchers", "watch streams", "memory"]
     return Section("Watchers and memory", headings, rows if is_known else [])
+
+
+def _encryption(usage: UsageReport, most: int | None) -> Section:
+    rows = encryption_rows(usage.encryption or ())
+    if most and (rest := (usage.encryption or [])[most:]):
+        rows[most:] = [[OTHER, OTHER, OTHER, f"{sum(row.count for row in rest):,}"]]
+    return Section("Encryption at rest", ["encryption of", "provider", "key name", "values"], rows)
 
 
 def _shares(heading: str, shares: Sequence[Share], usage: UsageReport) -> Section:

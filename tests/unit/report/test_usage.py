@@ -220,7 +220,7 @@ def test_every_format_shows_the_usage_whatever_the_runbook(other: Report) -> Non
 
 def test_names_of_keys_are_no_markup_in_any_format() -> None:
     name = b'<img src=x>"\x1b[2J\n\xff|' + "\u202e".encode()
-    report = report_of(counted([(b"/registry/%s/%s/%s" % (name, name, name * 100), 50 * MIB, 200, 900 * MIB)]))
+    report = report_of(counted([(b"/registry/%s/%s/%s" % (name, name, name * 100), 50 * MIB, 200, 900 * MIB, "")]))
     for suffix, form in (FORMS | {"cell": to_cell, "console": printed}).items():
         text = form(report)
         assert not {"\x1b", "\u202e"} & set(text), suffix
