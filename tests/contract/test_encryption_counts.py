@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 from functools import partial
 from typing import TYPE_CHECKING
@@ -17,6 +16,7 @@ from nornir_etcd.backups.stream import no_room
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.rehearsal import prove
 from nornir_etcd.rehearsal.temporary_etcd import restored_etcd
+from nornir_etcd.run.backup_ages import backup_lines, backup_report, reading
 from tests.contract import backups
 from tests.contract.backups import TIMEOUT
 from tests.contract.etcd_cluster import EtcdCluster
@@ -84,7 +84,7 @@ def test_only_the_newest_revision_of_a_key_that_exists_counts(release: str, tmp_
         assert rows(count_encryption(snapshot, lambda _: None)) == COUNTS
 
 
-def test_verify_shows_what_the_last_test_restore_has_counted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_report_has_what_the_last_test_restore_has_counted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     work = tmp_path / "work"
     work.mkdir()
     monkeypatch.setenv("PATH", f"{programs(OWN, tmp_path)}:{os.defpath}")
@@ -96,10 +96,9 @@ def test_verify_shows_what_the_last_test_restore_has_counted(tmp_path: Path, mon
         manifest = catalogue.backup_manifest_of(store, *catalogue.backups(store, "endpoints"))
         nr, model = nornir(cluster, deploy_name="endpoints", etcd_backup_store=str(work / "backups"))
         assert prove.proof_line(manifest, prove.rehearse(nr, model, manifest)).endswith(f"it was saved; {secrets}")
-        done = run(PROGRAM, "verify", *endpoints(cluster), "--output=report.json", cwd=work)
-    assert f"the last test restore counted {secrets}\n" in done.out
-    (report,) = json.loads((work / "report.json").read_text())["clusters"]
-    assert rows(EncryptionCount(**row) for row in report["backup"]["encryption"]) == COUNTS
+    report = backup_report(reading(model)())
+    assert list(backup_lines(report, report.newest_at))[1:] == [f"the last test restore counted {secrets}"]
+    assert rows(report.encryption) == COUNTS
 
 
 def test_a_backup_is_proven_even_if_its_values_cannot_be_counted(

@@ -45,7 +45,8 @@ def test_a_backup_is_proven_on_the_controller_with_a_members_programs_and_on_a_h
     host = nr.inventory.hosts["node-2"]
     try:
         client = etcd_client(host, nr.config, cluster.member("node-2"))
-        client.put("key", "value")
+        client.put("/registry/secrets/shop/db", "k8s:enc:kms:v2:vault:ciphertext")
+        secrets = "Secrets: 1 with KMS plugin vault"
         manifest = backups.manifest(client, image=cluster.member("node-2").settings.etcd_image)
         backups.stored(FolderStore(tmp_path / "backups"), manifest, backups.database(client))
         before = fresh_lab.run("node-3", LEFT).stdout
@@ -54,10 +55,13 @@ def test_a_backup_is_proven_on_the_controller_with_a_members_programs_and_on_a_h
             assert done.wait(100) == 0, (tmp_path / "err").read_text()
             said = (tmp_path / "err").read_text() + (tmp_path / "out").read_text()
             data = "1 key at revision 2, with the same hash as when it was saved"
-            assert re.search(rf"Z: proven: a test restore took \d+\.\d s and has {data}\n", said)
+            assert re.search(rf"Z: proven: a test restore took \d+\.\d s and has {data}; {secrets}\n", said)
         assert fresh_lab.run("node-3", LEFT).stdout == before
         programs = programs_for(nr.filter(name="nobody"), same_minor)  # the copies are used again
-        (note,) = workspace.verify().cluster["notes"]
+        verified = workspace.verify().cluster
+        note, counted = verified["notes"]
+        assert counted == f"the last test restore counted {secrets}"
+        assert [(row["provider"], row["count"]) for row in verified["backup"]["encryption"]] == [("kms", 1)]
         assert re.fullmatch(r"newest backup: saved .* ago; last test restore: .* ago, took [0-9.]+ m?s", note)
         reasons = "; ".join(f"node-{number} does not run it" for number in (1, 2, 3))
         with pytest.raises(BackupError, match=f"{reasons}; install"):
