@@ -8,7 +8,7 @@ import textwrap
 from typing import Final
 
 from docs.generator.markdown import WIDTH, anchor, blocks, code, escaped, paragraph, table
-from nornir_etcd.checks import KINDS
+from nornir_etcd.checks import KINDS, cis
 from nornir_etcd.checks.kinds import BOTH, ENDPOINT, HOST, NOTHING, Kind, always
 from nornir_etcd.report.figures import size
 from nornir_etcd.settings.defaults import Settings
@@ -61,7 +61,7 @@ PREFACES: Final = {
 def page() -> str:
     """Return the page."""
     sections = (_section(title, kinds) for title, kinds in _by_subject().items())
-    return blocks(INTRODUCTION, *sections)
+    return blocks(INTRODUCTION, *sections, _benchmark())
 
 
 def paragraphs(kind: Kind) -> dict[str, str]:
@@ -90,6 +90,16 @@ def _section(title: str, kinds: list[Kind]) -> str:
     return blocks(f"## {title}", PREFACES.get(title, ""), overview if len(kinds) > 1 else "", *map(_entry, kinds))
 
 
+def _benchmark() -> str:
+    rows = (
+        (number, entry.subject, ", ".join(map(_link, entry.codes))) for number, entry in cis.RECOMMENDATIONS.items()
+    )
+    preface = (
+        f"The numbers are those of version {cis.VERSION}. See [Audit](../how-to/verify.md#audit) to run the checks."
+    )
+    return blocks("## CIS Kubernetes Benchmark", preface, table(("number", "recommendation", "checks"), rows))
+
+
 def _entry(kind: Kind) -> str:
     texts = paragraphs(kind)
     scope = "" if kind.only is always else kind.only.__doc__
@@ -97,6 +107,7 @@ def _entry(kind: Kind) -> str:
         "Severity": texts["Severity"] or f"{kind.worst}.",
         "Cause": texts["Cause"],
         "Remedy": texts["Remedy"],
+        "CIS": ", ".join(cis.numbers_of(kind.code)),
         "Settings": ", ".join(map(_setting, kind.settings)),
         "Needs": f"{NEEDS[kind.reads]}.",
         "Runs for": f"{'each member' if kind.of_member else 'the cluster'}. {scope}",

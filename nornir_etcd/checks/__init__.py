@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nornir_etcd.checks import plugins, preflight, waivers
-from nornir_etcd.checks.certificates import authorities, served, transport
+from nornir_etcd.checks.certificates import authorities, exposure, served, transport
 from nornir_etcd.checks.data import backups, database
-from nornir_etcd.checks.deployment import apiserver, drift, process, versions
+from nornir_etcd.checks.deployment import apiserver, benchmark, drift, process, versions
 from nornir_etcd.checks.hosts import boot, clock_and_space
 from nornir_etcd.checks.members import consensus, data, membership, reachability
 
@@ -20,6 +20,7 @@ SUBJECTS = (
     boot.check,
     process.check,
     drift.check,
+    benchmark.check,
     apiserver.check,
     data.check,
     database.check,
@@ -28,6 +29,7 @@ SUBJECTS = (
     consensus.check,
     versions.check,
     transport.check,
+    exposure.check,
     served.check,
     authorities.check,
     backups.check,

@@ -40,6 +40,7 @@ class ClusterFacts:
     uneditable: Mapping[str, Fault] = field(default_factory=dict)  # why deploy could not write a text, by host name
     left_out: Collection[str] = ()  # codes of the checks that do not run, because the hosts were not read
     is_maintained: bool = False  # whether this run has just done all the maintenance that it can
+    has_selection: bool = False  # whether the user has named the checks to run
 
     @cached_property
     def statuses(self) -> dict[str, MemberStatus]:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Literal, NamedTuple, get_args
 
+from nornir_etcd.checks import cis
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.report.model import Finding, Severity
 
@@ -65,6 +66,12 @@ def unmatched_pattern(pattern: str, kinds: Iterable[Kind]) -> str:
     return f"no check has the code '{pattern}'; the nearest is {nearest}"
 
 
+def _with_benchmark(patterns: Sequence[str], kinds: Sequence[Kind]) -> list[str]:
+    """Return patterns with codes in place of numbers of the CIS benchmark. A user's own codes `cis.*` come first."""
+    own = {pattern for pattern in patterns if any(matches(pattern, kind.code) for kind in kinds)}
+    return [code for pattern in patterns for code in (pattern not in own and cis.codes_for(pattern)) or [pattern]]
+
+
 def select(
     kinds: Sequence[Kind],
     *,
@@ -85,6 +92,8 @@ def select(
     Raises:
         InventoryError: a pattern matches nothing, or no check is left.
     """
+    check = _with_benchmark(check, kinds)
+    skip = _with_benchmark(skip, kinds)
     problems = [
         f"{argument(name)}: {problem}, and `nornir-etcd checks` prints them all"
         for name, patterns in (("check", check), ("skip", skip))

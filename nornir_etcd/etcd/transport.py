@@ -41,6 +41,11 @@ def tls_in(flags: Mapping[str, str], port: Port) -> Tls:
     """
     if all(map(is_plain, _used_urls(flags, port))):
         return "none"
+    return https_in(flags, port)
+
+
+def https_in(flags: Mapping[str, str], port: Port) -> Tls:
+    """Return how etcd protects those URLs of a port that have https."""
     prefix = _PREFIXES[port]
     if not flags.get(f"{prefix}cert-file"):
         return "auto"

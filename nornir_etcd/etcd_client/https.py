@@ -23,6 +23,7 @@ from nornir_etcd.pki import certificate as certificates
 
 LIMIT = 8 * 2**20
 """Maximum bytes of a response, including headers. /metrics of a busy etcd has a few hundred kilobytes."""
+_HEADERS = "Host: etcd\r\nUser-Agent: nornir-etcd\r\nAccept: text/plain, */*\r\n"
 
 
 class HttpAnswer(NamedTuple):
@@ -57,8 +58,14 @@ class Session(NamedTuple):
             EtcdTimeout: the session's time ended before the whole response arrived.
             EtcdRefused: the response is not HTTP, larger than LIMIT, or incomplete.
         """
+        return self._send(path, f"GET {path} HTTP/1.1\r\n{_HEADERS}\r\n")
+
+    def post(self, path: str, body: str) -> HttpAnswer:
+        """Send a text in ASCII to a path. See `get`."""
+        return self._send(path, f"POST {path} HTTP/1.1\r\n{_HEADERS}Content-Length: {len(body)}\r\n\r\n{body}")
+
+    def _send(self, path: str, request: str) -> HttpAnswer:
         url = f"{self.label}{path}"
-        request = f"GET {path} HTTP/1.1\r\nHost: etcd\r\nUser-Agent: nornir-etcd\r\nAccept: text/plain, */*\r\n\r\n"
         bounded = Bounded(self.connection, self.deadline)
         response = HTTPResponse(bounded, method="GET")  # type: ignore[arg-type]  # it only needs makefile
         try:

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from nornir_etcd.etcd.log_entries import LogEntry
     from nornir_etcd.etcd.raft_log import RaftLog
     from nornir_etcd.model.apiserver import ApiServer
+    from nornir_etcd.model.exposure import Exposure
     from nornir_etcd.model.machine import Boot, OtherEtcd
     from nornir_etcd.runtimes.container import Container
     from nornir_etcd.texts.pod import Mount
@@ -295,6 +296,8 @@ class ClusterObservation:
     ready_apiservers: frozenset[str] = frozenset()
     # Why it is not known whether a running API server is ready, by host name.
     unclear_apiservers: dict[str, str] = field(default_factory=dict)
+    # What each member serves without a certificate, by host name; only read by a command that just checks.
+    exposures: dict[str, Exposure] = field(default_factory=dict)
 
     @property
     def possible_apiservers(self) -> frozenset[str]:

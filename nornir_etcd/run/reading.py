@@ -4,8 +4,10 @@ from dataclasses import replace
 
 from nornir.core import Nornir
 
+from nornir_etcd.checks.certificates import exposure
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.peers import observe_handshakes, observe_unlisted
 from nornir_etcd.run.command import Command
@@ -78,4 +80,9 @@ def _observed(  # noqa: PLR0913 - the run, and how much to read
         observation = replace(observation, milestones=observe_milestones(nr, cluster, observation))
     if deep and ssh and len(cluster.members) > 1:
         observation = observe_handshakes(nr, cluster, store_of(cluster), observation)
+    if only_reads and exposure.check in command.checks and any(map(run.selection.selects, exposure.CODES)):
+        from nornir_etcd.observe.exposure import observe_exposures  # noqa: PLC0415 - only verify needs it
+
+        exposures = observe_exposures(nr, cluster_state(cluster, observation), ssh=ssh)
+        observation = replace(observation, exposures=exposures)
     return observation

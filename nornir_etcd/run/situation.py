@@ -120,6 +120,7 @@ class Situation:
             backups=self.backups,
             uneditable=uneditable,
             left_out=left_out,
+            has_selection=bool(self.run.selection.check),
         )
 
 

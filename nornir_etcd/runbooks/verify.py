@@ -22,7 +22,7 @@ def verify(
     ssh: Ssh = True,
     check: Annotated[
         str | Sequence[str],
-        Option("Run only these checks, such as cert or cert.*. Repeatable.", "PATTERN", kind=list[str] | None),
+        Option("Run only these checks, such as cert, cert.* or cis. Repeatable.", "PATTERN", kind=list[str] | None),
     ] = (),
     skip: Annotated[
         str | Sequence[str], Option("Skip these checks. Repeatable.", "PATTERN", kind=list[str] | None)

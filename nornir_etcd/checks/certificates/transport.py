@@ -24,7 +24,7 @@ check = Checks()
 
 
 def _lacks_tls(facts: ClusterFacts, _cluster: str) -> bool:
-    """Only clusters with a port that lacks mutual TLS."""
+    """Only clusters with a port that lacks mutual TLS, unless `tls.open.client` or `tls.open.peer` reports it."""
     return bool(_gaps(facts.state))
 
 
@@ -52,9 +52,17 @@ def _gaps(state: ClusterState) -> dict[str, list[str]]:
     """Return what is missing, each with the members that lack it."""
     gaps = defaultdict[str, list[str]](list)
     for member in state.members:
-        for gap in (*_client_gaps(member, state), *_peer_gaps(member, state)):
+        clients = () if _is_found_open(member, state, "client") else _client_gaps(member, state)
+        peers = () if _is_found_open(member, state, "peer") else _peer_gaps(member, state)
+        for gap in (*clients, *peers):
             gaps[gap].append(member.name)
     return gaps
+
+
+def _is_found_open(member: MemberState, state: ClusterState, port: Port) -> bool:
+    """Whether a read without a certificate has succeeded, which is a finding of its own."""
+    exposure = state.observation.exposures.get(member.name)
+    return exposure is not None and bool(exposure.opened(port))
 
 
 def _client_gaps(member: MemberState, state: ClusterState) -> Iterator[str]:

@@ -108,16 +108,21 @@ def process_at(address: str, processes: Iterable[EtcdProcess], listeners: Iterab
 
     Members of other clusters may use the same ports at other addresses of the host, and on loopback.
     """
-    holders = {
-        listener.pid
-        for listener in listeners
-        if listener.port in {CLIENT_PORT, PEER_PORT} and _answers_at(address, listener)
-    }
+    holders = holders_at(address, listeners)
     candidates = [process for process in processes if process.pid in holders]
     if len(candidates) != 1:
         return None
     (process,) = candidates
     return Process(process.pid, Unknown(process.problem) if process.problem else process.flags, process.mounts)
+
+
+def holders_at(address: str, listeners: Iterable[Listener]) -> set[int]:
+    """Return the IDs of the processes that have etcd's client or peer port at an address."""
+    return {
+        listener.pid
+        for listener in listeners
+        if listener.port in {CLIENT_PORT, PEER_PORT} and _answers_at(address, listener)
+    }
 
 
 def _answers_at(address: str, listener: Listener) -> bool:

@@ -1,0 +1,137 @@
+"""Does a member serve clients or peers that have no certificate? Pure: no I/O."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nornir_etcd.checks.certificates.transport import RULES
+from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState
+from nornir_etcd.unknown import Unknown
+
+if TYPE_CHECKING:
+    from nornir_etcd.checks.facts import ClusterFacts
+    from nornir_etcd.etcd.transport import Port
+    from nornir_etcd.model.exposure import Access, Exposure
+    from nornir_etcd.report.model import ClusterReport
+
+CODES = ("tls.open.client", "tls.open.peer")
+RISKS = {"client": "read and change all data", "peer": "act as a member, and so change all data"}
+IN_TURNS = "one member at a time, each healthy before the next"
+
+check = Checks()
+
+
+def without_exposure(report: ClusterReport) -> ClusterReport:
+    """Return a report for the decision whether work continues: an open member works, and needs its maintenance."""
+    return report.model_copy(update={"findings": [finding for finding in report.findings if finding.code not in CODES]})
+
+
+def _has_clients_read(facts: ClusterFacts, member: str) -> bool:
+    """Only in `verify` and `nightly`."""
+    return _is_read(facts, member, "client")
+
+
+def _has_peers_read(facts: ClusterFacts, member: str) -> bool:
+    """Only in `verify` and `nightly`. Without SSH, only if this machine reaches the peer port."""
+    return _is_read(facts, member, "peer")
+
+
+def _is_read(facts: ClusterFacts, member: str, port: Port) -> bool:
+    exposure = facts.state.observation.exposures.get(member)
+    if exposure is None:
+        return False
+    has_answer = any(access.port == port and not isinstance(access.answer, Unknown) for access in exposure.accesses)
+    return has_answer or exposure.is_complete is not False
+
+
+@check.member("tls.open.client", ENDPOINT, "critical", only=_has_clients_read, rule=RULES)
+def _clients(check: Check, member: MemberState) -> Finding:
+    """Does the member refuse clients that have neither a certificate nor a password?
+
+    It takes every TCP socket of etcd's process. Unless the process's own arguments prove that a socket requires a
+    certificate or serves only metrics, it counts one key there without a certificate. A refusal by etcd's
+    authentication is not open. Without SSH, it only knows the member's address and the URLs that it advertises there.
+    This finding stops no command.
+
+    Severity: critical if the address is not loopback, whatever a firewall does; warning on loopback.
+
+    Cause: A client URL has http://, for which etcd ignores all flags for TLS. Or etcd has `--auto-tls`, or neither
+    `--trusted-ca-file` nor `--client-cert-auth`. Or it was not restarted since that was corrected.
+
+    Remedy: Give all clients certificates. Then remove the http:// URL, or set `--cert-file`, `--key-file` and
+    `--trusted-ca-file`, and restart one member at a time. If others could reach the port, replace the secrets in etcd.
+    If the network protects etcd well enough, accept the finding in `etcd_waivers`.
+    """
+    return _judge(check, member, "client")
+
+
+@check.member("tls.open.peer", ENDPOINT, "critical", only=_has_peers_read, rule=RULES)
+def _peers(check: Check, member: MemberState) -> Finding:
+    """Does the member refuse peers that have no certificate?
+
+    It works like `tls.open.client`, and asks for the member list. etcd's authentication does not protect a peer port.
+    With `--endpoints`, it only tries peer URLs with http://. This finding stops no command.
+
+    Severity: critical if the address is not loopback, whatever a firewall does; warning on loopback.
+
+    Cause: A peer URL has http://. Or etcd has `--peer-auto-tls`, or neither `--peer-trusted-ca-file` nor
+    `--peer-client-cert-auth`. Or it was not restarted since that was corrected.
+
+    Remedy: Give all members certificates of one CA. Then remove the http:// URL, or set `--peer-cert-file`,
+    `--peer-key-file` and `--peer-trusted-ca-file`, and restart one member at a time. If the network protects etcd well
+    enough, accept the finding in `etcd_waivers`.
+    """
+    return _judge(check, member, "peer")
+
+
+def _judge(check: Check, member: MemberState, port: Port) -> Finding:
+    exposure = check.state.observation.exposures[member.name]
+    opened = exposure.opened(port)
+    check = check.showing(open=",".join(access.url for access in opened)) if opened else check
+    if remote := [access for access in opened if not access.is_local]:
+        message = f"anyone who reaches {_urls(remote)} can {RISKS[port]}, without a certificate"
+        return check.measuring("open").critical(message, _remedy(member, port, remote[0]))
+    doubt = next((access for access in exposure.accesses if _may_be_open(access, port)), None)
+    if doubt is not None and isinstance(doubt.answer, Unknown) and not (opened and doubt.is_local):
+        return check.unknown(f"{doubt.url} may be open to everyone, and could not be read: {doubt.answer.reason}")
+    if opened:
+        message = f"every user and process of the host can {RISKS[port]} at {_urls(opened)}, without a certificate"
+        return check.measuring("open on loopback").warning(message, _remedy(member, port, opened[0]))
+    check.require(exposure.is_complete)
+    return _closed(check, exposure, port)
+
+
+def _may_be_open(access: Access, port: Port) -> bool:
+    """Whether a read has failed at a socket whose configuration does not require a certificate either."""
+    return (
+        isinstance(access.answer, Unknown) and (access.port or "client") == port and access.target.expected != "mutual"
+    )
+
+
+def _closed(check: Check, exposure: Exposure, port: Port) -> Finding:
+    accesses = [access for access in exposure.accesses if access.port == port]
+    has_users = any(access.answer == "authenticates" for access in accesses)
+    message = f"{port}s need a certificate{' or a password' if has_users else ''}"
+    limit = "" if exposure.is_complete else " at its known URLs; its sockets were not listed"
+    return check.ok(f"{message}{limit}", urls=",".join(access.url for access in accesses))
+
+
+def _urls(accesses: list[Access]) -> str:
+    return " or ".join(access.url for access in accesses)
+
+
+def _remedy(member: MemberState, port: Port, access: Access) -> str:
+    prefix = "--peer-" if port == "peer" else "--"
+    expected = access.target.expected
+    if access.target.port is None or (access.target.schemes[1:] and expected == "mutual"):
+        return f"if etcd's configuration was corrected since it started, restart it, {IN_TURNS}; otherwise correct it"
+    if access.scheme == "http" and member.tls(port) == "mutual":
+        change = f"move its {port}s to https://, then remove the http:// URL from --listen-{port}-urls"
+    elif access.scheme == "http":
+        change = f"set up TLS with certificates on both sides ({RULES})"
+    elif expected == "auto":
+        change = f"give all {port}s certificates, then replace {prefix}auto-tls by {prefix}cert-file, {prefix}key-file "
+        change += f"and {prefix}trusted-ca-file"
+    else:
+        change = f"give all {port}s certificates, then set {prefix}trusted-ca-file"
+    return f"{change}, {IN_TURNS}; or accept this in etcd_waivers"

@@ -1,0 +1,94 @@
+"""Reads from a member without a certificate or password, to find out whether anyone can. No answer has a value."""
+
+import base64
+import json
+import ssl
+from collections.abc import Callable
+from contextlib import AbstractContextManager, closing
+from http import HTTPStatus
+from typing import NamedTuple
+
+from nornir_etcd.etcd.urls import url_host
+from nornir_etcd.etcd_client import https, tls
+from nornir_etcd.etcd_client.connection import Etcd
+from nornir_etcd.etcd_client.errors import refusal_cause
+from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdTlsError
+from nornir_etcd.model.exposure import Answer, Scheme
+
+KEY = b"health"
+"""The key that `etcdctl endpoint health` reads. It is only counted, by the member alone, so no quorum is needed."""
+_RANGE = json.dumps({"key": base64.b64encode(KEY).decode(), "count_only": True, "serializable": True})
+_NO_USER = b"user name is empty"
+
+
+class Reader(NamedTuple):
+    """Reads from one port. Its methods return None if the port does not speak the scheme, or ends the connection.
+
+    They raise a NornirEtcdError if they cannot connect, or if there is no answer in time.
+
+    Attributes:
+        scheme: with https, any certificate is accepted: nothing secret is sent.
+        address: IP address or name.
+        number: the TCP port.
+        timeout: seconds for each request.
+        dial: how to connect.
+        listen: returns a gRPC target for an address and a port; None to connect directly.
+    """
+
+    scheme: Scheme
+    address: str
+    number: int
+    timeout: float
+    dial: tls.Dial = tls.dial
+    listen: Callable[[str, int], str] | None = None
+
+    def as_peer(self) -> Answer | None:
+        """Ask for the member list, which only a peer port has at this path (etcdhttp/peer.go). It knows no users."""
+        try:
+            with self._session() as session:
+                response = session.get("/members")
+        except (EtcdRefused, EtcdTlsError) as error:
+            return "closed" if _is_alert(error) else None
+        return "open" if response.status == HTTPStatus.OK and b'"peerURLs"' in response.body else "closed"
+
+    def as_client(self) -> Answer | None:
+        """Count one key. A port may have only the JSON gateway (--listen-client-http-urls), or only gRPC."""
+        try:
+            with self._session() as session:
+                response = session.post("/v3/kv/range", _RANGE)
+        except (EtcdRefused, EtcdTlsError) as error:
+            return "closed" if _is_alert(error) else self._with_grpc()
+        if response.status == HTTPStatus.OK and b'"header"' in response.body:
+            return "open"
+        if _NO_USER in response.body:
+            return "authenticates"
+        return self._with_grpc() or "closed"
+
+    def _session(self) -> AbstractContextManager[https.Session]:
+        if self.scheme == "http":
+            return https.plain_session(self.address, self.number, timeout=self.timeout, dial=self.dial)
+        return https.session(self.address, self.number, {}, timeout=self.timeout, verify=False, dial=self.dial)
+
+    def _with_grpc(self) -> Answer | None:
+        from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+
+        target = self.listen(self.address, self.number) if self.listen else f"{url_host(self.address)}:{self.number}"
+        mode = "none" if self.scheme == "http" else "auto"
+        plugin = Etcd()
+        plugin.open(self.address, extras={"tls": mode, "target": target, "connect_timeout": self.timeout})
+        with closing(plugin):
+            try:
+                rpc.call_etcd(plugin.connection, "KV/Range", self.timeout, key=KEY, count_only=True, serializable=True)
+            except EtcdError as error:
+                if refusal_cause(error) not in {None, "busy"}:
+                    return "authenticates"
+                if isinstance(error, EtcdTimeout) or "etcdserver: " in error.found:
+                    raise
+                return None
+        return "open"
+
+
+def _is_alert(error: EtcdError) -> bool:
+    """Whether the server has ended TLS with an alert about the missing certificate."""
+    reason = getattr(error.__cause__, "reason", None) or ""
+    return isinstance(error.__cause__, ssl.SSLError) and "_ALERT_" in reason and "CERTIFICATE" in reason

@@ -1,0 +1,134 @@
+"""Finds out what members serve to those who have no certificate: lists their sockets, and reads from them."""
+
+from contextlib import closing
+from functools import partial
+
+from nornir.core import Nornir
+from nornir.core.task import Task
+
+from nornir_etcd.etcd.transport import Port
+from nornir_etcd.etcd_client.anonymous import Reader
+from nornir_etcd.exceptions import NornirEtcdError
+from nornir_etcd.model.exposure import (
+    SCHEMES,
+    Access,
+    Answer,
+    Exposure,
+    Scheme,
+    Target,
+    known_targets,
+    listening_targets,
+)
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.host import SURVEY_DEADLINE
+from nornir_etcd.observe.scripts import processes
+from nornir_etcd.observe.scripts.listeners import parse_listeners
+from nornir_etcd.settings.addresses import is_loopback
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.ssh.tunnel import Tunnel
+from nornir_etcd.unknown import Maybe, Unknown, maybe
+
+SILENT = Unknown("the member does not answer")
+CUT_OFF = Unknown("it ends the connection without an answer")
+
+
+def observe_exposures(nr: Nornir, state: ClusterState, *, ssh: bool) -> dict[str, Exposure]:
+    """Return what each member serves without a certificate, by host name. This takes one round trip to each host.
+
+    Args:
+        nr: Nornir with exactly the hosts of the cluster.
+        state: the observed cluster.
+        ssh: whether the run reads hosts.
+    """
+    names = [member.name for member in state.members]
+    return run_on_hosts(nr, _observe_exposure, lambda _, reason: Exposure((), reason), names, state=state, ssh=ssh)
+
+
+def _observe_exposure(task: Task, state: ClusterState, *, ssh: bool) -> Exposure:
+    member = state.member(task.host.name)
+    has_host = ssh and member.host.error is None
+    if has_host and member.status is None and member.is_surely_down:
+        return Exposure((), is_complete=False)
+    targets: Maybe[list[Target]] = (member.host.error or []) if ssh else []
+    if has_host:
+        targets = maybe(lambda: _listening(task, member))
+    is_complete: Maybe[bool] = targets if isinstance(targets, Unknown) else bool(targets)
+    if isinstance(targets, Unknown) or not targets:
+        refusal = member.endpoint.refusal
+        if member.status is None and not (refusal and refusal.is_about_user):
+            return Exposure((), SILENT)  # another program may have its ports
+        targets = list(known_targets(member))
+    return Exposure(tuple(_access(task, member, target, has_host=has_host) for target in targets), is_complete)
+
+
+def sockets_script(pid: int) -> str:
+    """Return the script that shows a process and its sockets."""
+    return load_scripts(processes.FUNCTIONS, "observe/sockets.sh", pid=pid)
+
+
+def parse_targets(text: str) -> list[Target]:
+    """Return the targets in the output of `sockets_script`; none for a container with a network of its own."""
+    running = processes.parse_processes(text)
+    if len(running) != 1 or running[0].is_published:
+        return []
+    return listening_targets(parse_listeners(text), None if running[0].problem else running[0].flags)
+
+
+def _listening(task: Task, member: MemberState) -> list[Target]:
+    """Return the sockets of the member's process; none if it is unclear which process that is."""
+    listeners = member.host.listeners
+    pids = set() if isinstance(listeners, Unknown) else processes.holders_at(member.address, listeners)
+    if len(pids) != 1:
+        return []
+    script = sockets_script(*pids)
+    done = run_script(task.host, task.nornir.config, script, deadline=SURVEY_DEADLINE, purpose="list etcd's sockets")
+    return parse_targets(done.stdout.decode(errors="replace"))
+
+
+def _access(task: Task, member: MemberState, target: Target, *, has_host: bool) -> Access:
+    """Read from a target with its schemes, until it speaks one."""
+    for scheme in target.schemes:
+        try:
+            port, answer = _read_anywhere(task, member, target, scheme, has_host=has_host)
+        except NornirEtcdError as error:
+            return Access(target, target.port, scheme, Unknown(str(error)))
+        except ConnectionRefusedError:
+            return Access(target, target.port, scheme, Unknown("connection refused"))
+        if answer is not None:
+            return Access(target, port, scheme, answer)
+    # The alert of a port that requires a certificate can get lost. Any other port must have answered.
+    is_closed = target.expected == "mutual" or target.schemes == SCHEMES
+    return Access(target, target.port, (target.schemes or SCHEMES)[-1], "closed" if is_closed else CUT_OFF)
+
+
+def _read_anywhere(
+    task: Task, member: MemberState, target: Target, scheme: Scheme, *, has_host: bool
+) -> tuple[Port | None, Answer | None]:
+    """Read through the host, which no firewall keeps out. Its sshd may forward nothing: then read from here.
+
+    From here, any address but the member's may be that of another machine.
+    """
+    reader = partial(Reader, scheme, number=target.number, timeout=float(member.settings.etcd_timeout))
+    if has_host:
+        address = "127.0.0.1" if target.is_everywhere else target.address
+        try:
+            with closing(Tunnel(task.host, task.nornir.config)) as tunnel:
+                return read(reader(address, dial=tunnel.dial, listen=tunnel.listen), target.port)
+        except NornirEtcdError:
+            is_members = target.is_everywhere or target.address == member.address
+            if not is_members or is_loopback(member.address) or member.endpoint.via == "ssh":
+                raise
+    return read(reader(member.address), target.port)
+
+
+def read(reader: Reader, port: Port | None) -> tuple[Port | None, Answer | None]:
+    """Return whom a port serves, and its answer. Before 3.6, a peer port also serves gRPC, so peers come first."""
+    if port == "peer":
+        return port, reader.as_peer()
+    if port is None and reader.as_peer() == "open":
+        return "peer", "open"
+    answer = reader.as_client()
+    return "client" if answer in {"open", "authenticates"} else port, answer
