@@ -44,10 +44,11 @@ def observe_exposures(nr: Nornir, state: ClusterState, *, ssh: bool) -> dict[str
         ssh: whether the run reads hosts.
     """
     names = [member.name for member in state.members]
-    return run_on_hosts(nr, _observe_exposure, lambda _, reason: Exposure((), reason), names, state=state, ssh=ssh)
+    return run_on_hosts(nr, observe_exposure, lambda _, reason: Exposure((), reason), names, state=state, ssh=ssh)
 
 
-def _observe_exposure(task: Task, state: ClusterState, *, ssh: bool) -> Exposure:
+def observe_exposure(task: Task, state: ClusterState, *, ssh: bool) -> Exposure:
+    """List the sockets of the host's member, and read from those that may be open. See `observe_exposures`."""
     member = state.member(task.host.name)
     has_host = ssh and member.host.error is None
     if has_host and member.status is None and member.is_surely_down:

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.contract
 
 PATIENT = {"etcd_timeout": "30"}
+OPEN = ["tls.open.client", "tls.open.peer"]
 SUBJECTS = ("tls", "cert", "ca", "cluster", "member.unhealthy", "member.missing", "member.client_urls", "member.probes")
 
 
@@ -92,10 +93,10 @@ def problems(nr: Nornir, **overrides: str) -> dict[str, Finding]:
     return {finding.code: finding for finding in findings if finding.severity is not Severity.OK and not finding.cause}
 
 
-def test_an_http_endpoint_has_one_finding_and_none_about_certificates(plain: EtcdCluster) -> None:
+def test_an_http_endpoint_is_open_and_has_no_finding_about_certificates(plain: EtcdCluster) -> None:
     found = problems(nornir_for([plain.nodes[0].client_url]))
-    assert list(found) == ["tls.missing"]
-    assert found["tls.missing"].message.startswith("clients connect without TLS; peers connect without TLS: ")
+    assert list(found) == OPEN
+    assert plain.nodes[0].client_url in found["tls.open.client"].message
 
 
 def test_a_backup_needs_no_certificate_option(plain: EtcdCluster, tmp_path: Path) -> None:
@@ -116,8 +117,8 @@ def test_the_plugin_follows_the_variable_of_its_host(plain: EtcdCluster) -> None
 
 def test_server_tls_needs_no_client_certificate(server: EtcdCluster) -> None:
     found = problems(nornir_for([server.nodes[0].address], cacert=server.ca.path))
-    assert list(found) == ["tls.missing"]
-    assert found["tls.missing"].message.startswith("clients need no certificate; peers connect without TLS: ")
+    assert list(found) == OPEN
+    assert "set --trusted-ca-file" in found["tls.open.client"].remedy
 
 
 def test_a_certificate_without_its_ca_verifies_itself(server: EtcdCluster, tmp_path: Path) -> None:
@@ -128,7 +129,7 @@ def test_a_certificate_without_its_ca_verifies_itself(server: EtcdCluster, tmp_p
     assert server_ca(node.name, with_ca) == server.ca.path.read_bytes()
     pinned = tmp_path / "ca.pem"
     pinned.write_bytes(server_ca(node.name, host))
-    assert list(problems(nornir_for([node.address], cacert=pinned))) == ["tls.missing"]
+    assert list(problems(nornir_for([node.address], cacert=pinned))) == OPEN
 
 
 def test_auto_tls_is_only_accepted_on_request(tmp_path: Path) -> None:
@@ -137,8 +138,8 @@ def test_auto_tls_is_only_accepted_on_request(tmp_path: Path) -> None:
         with pytest.raises(InventoryError, match="requires cacert"):
             problems(nornir_for(endpoints))
         found = problems(nornir_for(endpoints), etcd_client_tls="auto")
-    assert list(found) == ["tls.missing"]
-    assert "cannot verify etcd's self-signed one" in found["tls.missing"].message
+    assert list(found) == OPEN
+    assert "replace --auto-tls" in found["tls.open.client"].remedy
 
 
 @pytest.mark.parametrize("release", RELEASES)

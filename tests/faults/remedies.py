@@ -75,6 +75,8 @@ BY_HAND = {
     "peer.mesh": NETWORK,
     "peer.unreachable": NETWORK,
     "tls.missing": "people decide whether to set up TLS, and change all clients for it",
+    "tls.open.client": "people know which clients use the open URL, and give them certificates",
+    "tls.open.peer": "people decide whether to set up TLS between the members",
     "tls.peer_scheme": "people decide whether the cluster or the inventory is right",
     "version.bad": "people choose the release, whose image their registry must have",
     "version.program": "another tool has replaced the program, and may do it again",

@@ -193,7 +193,8 @@ def test_a_container_with_published_ports_is_read(tmp_path: Path) -> None:
         assert done.code == 0, done.out + done.err
         workspace = Workspace(lab, tmp_path / "etcd")
         vary_group(workspace, etcd_programs=str(programs("3.5.30-0", tmp_path / "programs")))
-        assert wrong(workspace.verify()) == {"tls.missing"}
+        assert wrong(workspace.verify(code=1)) == {"tls.open.client", "tls.open.peer"}
+        vary_group(workspace, etcd_waivers=[{"code": "tls.open", "reason": "a closed network"}])
         for words in READING:
             succeed(workspace, *words)
         succeed(workspace, "move-leader", "--to", "node-2")

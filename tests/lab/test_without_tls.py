@@ -10,6 +10,7 @@ import pytest
 from nornir_etcd.lab.clusters import build
 from tests.contract.releases import programs
 from tests.lab.conftest import fresh
+from tests.lab.in_place import vary_group
 from tests.lab.test_adopt import adopt, wrong
 from tests.lab.workspace import Workspace
 
@@ -37,9 +38,10 @@ def test_a_plain_cluster_is_read_and_maintained_and_its_backup_is_restored(syste
     plain = Workspace(systemd_lab, tmp_path / "etcd")
     for leader, via in (("node-2", "direct"), ("node-3", "ssh")):
         route = ("--set", f"etcd_via={via}")
-        assert wrong(plain.verify(*route)) == {"tls.missing"}
+        assert wrong(plain.verify(*route, code=1)) == {"tls.open.client", "tls.open.peer"}
         members = plain.run("move-leader", "--to", leader, *route).cluster["members"]
         assert [member["name"] for member in members if member["role"] == "leader"] == [leader]
+    vary_group(plain, etcd_waivers=[{"code": "tls.open", "reason": "a closed network"}])
     assert plain.run("nightly").code == 0
     refused = plain.deploy(code=3).cluster
     assert (len(refused["refusals"]), refused["plan"], refused["findings"]) == (1, [], [])

@@ -112,7 +112,7 @@ def _closed(check: Check, exposure: Exposure, port: Port) -> Finding:
     accesses = [access for access in exposure.accesses if access.port == port]
     has_users = any(access.answer == "authenticates" for access in accesses)
     message = f"{port}s need a certificate{' or a password' if has_users else ''}"
-    limit = "" if exposure.is_complete else " at its known URLs; its sockets were not listed"
+    limit = "" if exposure.is_complete else " at the known URLs; the sockets were not listed"
     return check.ok(f"{message}{limit}", urls=",".join(access.url for access in accesses))
 
 
