@@ -43,6 +43,7 @@ def test_a_plain_cluster_is_read_and_maintained_and_its_backup_is_restored(syste
         assert [member["name"] for member in members if member["role"] == "leader"] == [leader]
     vary_group(plain, etcd_waivers=[{"code": "tls.open", "reason": "a closed network"}])
     assert plain.run("nightly").code == 0
+    vary_group(plain, etcd_waivers=[])
     refused = plain.deploy(code=3).cluster
     assert (len(refused["refusals"]), refused["plan"], refused["findings"]) == (1, [], [])
 
