@@ -16,11 +16,10 @@ from nornir_etcd.model.exposure import (
     Exposure,
     Scheme,
     Target,
-    known_targets,
-    listening_targets,
 )
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.model.targets import known_targets, listening_targets
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.host import SURVEY_DEADLINE
 from nornir_etcd.observe.scripts import processes

@@ -101,12 +101,17 @@ def _existing(check: Check, member: MemberState, paths: Iterable[str]) -> Files:
 
 def _modes(number: str, files: Files, most: int) -> Iterator[str]:
     if wrong := [f"{state.mode:04o} for {path}" for path, state in files.items() if state.mode & 0o777 & ~most]:
-        yield f"CIS {number} expects at most the mode {most:04o}, found {', '.join(wrong)}"
+        yield f"CIS {number} expects at most the mode {most:04o}, found {_first(wrong)}"
 
 
 def _not_roots(number: str, files: Files) -> Iterator[str]:
     if wrong := [f"{state.owner} for {path}" for path, state in files.items() if state.owner != ROOT]:
-        yield f"CIS {number} expects the owner root:root, found {', '.join(wrong)}"
+        yield f"CIS {number} expects the owner root:root, found {_first(wrong)}"
+
+
+def _first(differences: list[str]) -> str:
+    """Return the first difference, and count the others: kubespray has 20 files. The evidence has them all."""
+    return differences[0] + (f" (and {len(differences) - 1} more)" if differences[1:] else "")
 
 
 def _judge(check: Check, files: Files, faults: list[str]) -> Finding:

@@ -10,8 +10,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.checks.nightly import reason_not_to_change
-from nornir_etcd.model.exposure import SCHEMES, Access, Exposure, Target, known_targets, listening_targets
+from nornir_etcd.model.exposure import SCHEMES, Access, Exposure, Target
 from nornir_etcd.model.observation import Listener
+from nornir_etcd.model.targets import known_targets, listening_targets
 from nornir_etcd.plan.rollout import Tally
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.run.fleet import _counted
