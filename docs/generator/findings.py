@@ -21,6 +21,7 @@ SUBJECTS: Final = {
     "The cluster": ("cluster",),
     "Versions": ("version",),
     "Certificates": ("tls", "cert", "ca"),
+    "Encrypted Secrets": ("encryption",),
     "Backups": ("backup",),
     "Waivers": ("waiver",),
     "Before a change": ("preflight",),

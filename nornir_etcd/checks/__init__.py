@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.checks import plugins, preflight, waivers
 from nornir_etcd.checks.certificates import authorities, served, transport
-from nornir_etcd.checks.data import backups, database
+from nornir_etcd.checks.data import backups, database, encryption
 from nornir_etcd.checks.deployment import apiserver, drift, process, versions
 from nornir_etcd.checks.hosts import boot, clock_and_space
 from nornir_etcd.checks.members import consensus, data, membership, reachability
@@ -31,6 +31,7 @@ SUBJECTS = (
     served.check,
     authorities.check,
     backups.check,
+    encryption.check,
     plugins.check,
 )
 VERIFY_KINDS: tuple[Kind, ...] = (*(kind for subject in SUBJECTS for kind in subject.kinds), waivers.KIND)

@@ -16,6 +16,7 @@ from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
     from nornir_etcd.backups.catalogue import Newest
+    from nornir_etcd.model.encryption import EncryptionState
 
 
 class Concern(NamedTuple):
@@ -40,6 +41,7 @@ class ClusterFacts:
     uneditable: Mapping[str, Fault] = field(default_factory=dict)  # why deploy could not write a text, by host name
     left_out: Collection[str] = ()  # codes of the checks that do not run, because the hosts were not read
     is_maintained: bool = False  # whether this run has just done all the maintenance that it can
+    encryption: EncryptionState | None = None  # None if it was not read, or no API server on the hosts uses the cluster
 
     @cached_property
     def statuses(self) -> dict[str, MemberStatus]:

@@ -1,5 +1,7 @@
 """A kube-apiserver in a static Pod: the content of its manifest, and its requirements on the host. Pure: no I/O."""
 
+import posixpath
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from nornir_etcd.forms.static_pod import TRUSTED_CA
@@ -14,6 +16,7 @@ SECURE_PORT = 6443
 _FILES = ("etcd-cafile", "etcd-certfile", "etcd-keyfile")
 _KUBELET_CLIENT = ("kubelet-client-certificate", "kubelet-client-key")
 _OTHERS = ("etcd-servers", "etcd-servers-overrides", "bind-address", "secure-port", "encryption-provider-config")
+_RELOAD = "--encryption-provider-config-automatic-reload"
 EVERYWHERE = {"", "0.0.0.0", "::"}  # noqa: S104 - what a manifest may say; nothing is bound here
 
 
@@ -30,6 +33,8 @@ class ApiServer(NamedTuple):
     etcd_servers_overrides: tuple[tuple[str, tuple[str, ...]], ...] = ()  # a resource and its own servers
     encryption_config: str = ""  # the container's file with the keys that encrypt resources in etcd; empty if none
     kubelet_client: tuple[str, str] = ("", "")  # the host's certificate and key with which it asks kubelets
+    etcd_prefix: str = "/registry"  # begins with a slash, and does not end with one
+    reloads_encryption: bool = False  # whether it loads `encryption_config` again when that changes
 
     @property
     def etcd_lists(self) -> tuple[tuple[str, ...], ...]:
@@ -49,7 +54,8 @@ def parse_apiserver(text: str) -> ApiServer:
     """
     manifest = pod(text)
     apiserver = container(manifest, CONTAINER)
-    flags = flags_of(words_of(apiserver), (*_FILES, *_KUBELET_CLIENT, *_OTHERS), CONTAINER)
+    words = words_of(apiserver)
+    flags = flags_of(words, (*_FILES, *_KUBELET_CLIENT, *_OTHERS, "etcd-prefix"), CONTAINER)
     last = {name: occurrences[-1].value if occurrences else "" for name, occurrences in flags.items()}
     # The flag may occur several times: pflag's StringSlice combines the lists.
     servers = ",".join(flag.value for flag in flags["etcd-servers"])
@@ -59,6 +65,7 @@ def parse_apiserver(text: str) -> ApiServer:
     is_reachable = bool(manifest["spec"].get("hostNetwork")) and port.isdecimal() and port != "0"
     address = "127.0.0.1" if last["bind-address"] in EVERYWHERE else last["bind-address"]
     certificate, key = (on_host(mounts, last[name]) for name in _KUBELET_CLIENT)
+    prefix = last["etcd-prefix"] if flags["etcd-prefix"] else "/registry"
     return ApiServer(
         files={name: on_host(mounts, last[name]) or last[name] for name in _FILES},
         etcd_servers=tuple(filter(None, servers.split(","))),
@@ -70,6 +77,8 @@ def parse_apiserver(text: str) -> ApiServer:
         etcd_servers_overrides=tuple(map(_override, filter(None, overrides.split(",")))),
         encryption_config=last["encryption-provider-config"],
         kubelet_client=(certificate, key),
+        etcd_prefix=posixpath.normpath("/" + prefix.lstrip("/")),
+        reloads_encryption=_reloads(words),
     )
 
 
@@ -98,6 +107,13 @@ def _trusted_ca(manifest: dict[str, Any]) -> str:
     annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
     value = annotations.get(TRUSTED_CA) if isinstance(annotations, dict) else None
     return value if isinstance(value, str) else ""
+
+
+def _reloads(words: Sequence[str]) -> bool:
+    """Whether the last flag for automatic reloading is true. As a boolean, it has no value in the next word."""
+    flags = (word.partition("=") for word in words)
+    values = [value or "true" for name, _, value in flags if name.replace("_", "-") == _RELOAD]
+    return bool(values) and values[-1].lower() in {"1", "t", "true"}
 
 
 def _override(text: str) -> tuple[str, tuple[str, ...]]:

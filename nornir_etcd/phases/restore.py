@@ -24,6 +24,7 @@ from nornir_etcd.images.provide import platform_of
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.phases.restore_keys import with_key_warnings
 from nornir_etcd.plan.data.progress import source_in_progress
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.plan.data.restore import age_of, restore_token
@@ -73,7 +74,8 @@ def data_to_restore(situation: Situation) -> Situation:
     try:
         if restoration is None and (choice := tuple(_choice(situation))):
             return replace(situation, blocked=choice)
-        restoration = restoration or (_snapshot(situation) if is_file else _backup(situation))
+        if restoration is None:
+            restoration = with_key_warnings(situation, _snapshot(situation) if is_file else _backup(situation))
     except NornirEtcdError as error:
         return replace(situation, blocked=(Refusal.of("restore.source", error).under(situation.cluster.name),))
     token = restore_token(situation.state, restoration, secrets.token_hex(4))

@@ -19,7 +19,7 @@ from nornir_etcd.run.command import Command
 from nornir_etcd.run.context import RunContext
 from nornir_etcd.run.isolation import isolated
 from nornir_etcd.run.outcome import cluster_report
-from nornir_etcd.run.reading import read_cluster
+from nornir_etcd.run.reading import read_cluster, with_encryption
 from nornir_etcd.run.situation import Progress
 from nornir_etcd.unknown import NOT_ASKED
 
@@ -63,7 +63,7 @@ def run_cluster(command: Command, nr: Nornir, cluster: Cluster, run: RunContext)
     else:
         ages = reading(cluster, run.stores) if backups.check in command.checks and cluster.declared else None
         situation = read_cluster(command, nr, cluster, run, deep=command.deep != "never")
-        progress = Progress(replace(situation, backups=ages and ages()))
+        progress = Progress(with_encryption(command, replace(situation, backups=ages and ages())))
     return cluster_report(command, progress)
 
 

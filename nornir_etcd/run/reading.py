@@ -4,8 +4,9 @@ from dataclasses import replace
 
 from nornir.core import Nornir
 
+from nornir_etcd.checks.data import encryption
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.peers import observe_handshakes, observe_unlisted
 from nornir_etcd.run.command import Command
@@ -55,6 +56,18 @@ def read_again(command: Command, before: Situation, *, deep: bool, host_details:
     return read_cluster(
         command, before.nr, before.cluster, before.run, deep=deep, host_details=host_details, before=before
     )
+
+
+def with_encryption(command: Command, situation: Situation) -> Situation:
+    """Return the situation with what the checks of encryption need, if one of them is to run."""
+    is_selected = any(situation.run.selection.selects(kind.code) for kind in encryption.check.kinds)
+    has_apiserver = any(isinstance(host.apiserver, ApiServerState) for host in situation.observation.hosts.values())
+    if encryption.check not in command.checks or not is_selected or not has_apiserver:
+        return situation
+    from nornir_etcd.observe.encryption import observe_encryption  # noqa: PLC0415 - only with an API server
+
+    counts = encryption.counts_of(situation.backups)
+    return replace(situation, encryption=observe_encryption(situation.nr, situation.state, counts))
 
 
 def _observed(  # noqa: PLR0913 - the run, and how much to read

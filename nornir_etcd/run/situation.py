@@ -15,6 +15,7 @@ from nornir_etcd.connect.route import connection_extras
 from nornir_etcd.etcd_client.connection import load_pem_file
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.encryption import EncryptionState
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.in_place import as_found, newest_tag
 from nornir_etcd.model.member_state import MemberState
@@ -51,6 +52,7 @@ class Situation:
         notes: what readings have found for the operator.
         keeps_releases: whether the checks accept the release that a member still has.
         backups: the newest backups; None if the store was not read.
+        encryption: the API servers' keys and a sample of values; None if they were not read.
     """
 
     nr: Nornir
@@ -64,6 +66,7 @@ class Situation:
     notes: tuple[str, ...] = ()
     keeps_releases: bool = False
     backups: Maybe[Newest] | None = None
+    encryption: EncryptionState | None = None
 
     @property
     def cluster(self) -> Cluster:
@@ -120,6 +123,7 @@ class Situation:
             backups=self.backups,
             uneditable=uneditable,
             left_out=left_out,
+            encryption=self.encryption,
         )
 
 

@@ -38,6 +38,7 @@ ON_A_HEALTHY_CLUSTER = [
     ("how-to/verify.md", "Select checks"),
     ("how-to/verify.md", "Compare two runs"),
     ("how-to/backup.md", ""),
+    ("how-to/encryption.md", ""),
     ("how-to/renew-certificates.md", ""),
     ("how-to/replace-ca.md", ""),
     ("how-to/members.md", ""),

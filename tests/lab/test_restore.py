@@ -227,6 +227,19 @@ def test_a_restore_that_fails_puts_the_former_state_back(workspace: Workspace, c
 
 
 @pytest.mark.long
+def test_the_keys_that_the_data_needs_are_named_beforehand(workspace: Workspace, client: Client) -> None:
+    client.etcd.put("/registry/secrets/shop/db", b"k8s:enc:aescbc:v1:key1:" + bytes(32))
+    back_up(workspace)
+    (workspace.directory / "snapshot.gz").write_bytes(gzip.compress(database(client.etcd)))
+    needed = "the API servers need the aescbc key key1 for secrets (1)"
+    for source in ("--backup=newest", "--file=snapshot.gz"):
+        assert needed in "\n".join(workspace.run("restore", "--dry-run", source).cluster["notes"])
+    assert needed in workspace.run("restore").cluster["error"], "the confirmation has it"
+    run = workspace.run("restore", "--confirm=example", "--file=snapshot.gz")
+    assert (run.code, run.cluster["outcome"]) == (0, "changed"), run.out + run.err
+
+
+@pytest.mark.long
 def test_packed_snapshots_are_restored_and_one_of_the_other_byte_order_is_refused(
     workspace: Workspace, client: Client
 ) -> None:

@@ -23,6 +23,8 @@ class Restoration(NamedTuple):
         file: the snapshot on the controller; empty if it is in a backup.
         newest: highest revision in the cluster's backups. The cluster may have continued from an earlier restore.
         checksum: whether the file ends with its SHA-256. The database of a data directory does not.
+        key_warnings: the keys of its encrypted values that API servers lack, or may lack.
+        uncounted: why it is not known which keys its values need; empty if that is known.
     """
 
     name: str
@@ -33,6 +35,8 @@ class Restoration(NamedTuple):
     file: str = ""
     newest: int = 0
     checksum: bool = True
+    key_warnings: tuple[str, ...] = ()
+    uncounted: str = ""
 
     @property
     def bump(self) -> int:

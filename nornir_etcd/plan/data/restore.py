@@ -312,6 +312,9 @@ def _notes(desired: Desired, state: ClusterState, restoration: Restoration) -> I
             yield f"{state.name} is at revision {revision}: {lost}"
         yield from _replaced_hosts(state, manifest)
         yield from _lost_urls(state, manifest)
+    yield from (f"{name}: {warning}" for warning in restoration.key_warnings)
+    if restoration.uncounted:
+        yield f"it was not checked whether the API servers have the keys for the data: {restoration.uncounted}"
     if not has_feature(parse_version(version), BUMP_REVISION):
         why = f"etcd {version} cannot raise the revision of restored data"
         yield f"{why}: restart everything that watches keys afterwards, such as controllers and kubelets"
@@ -341,7 +344,7 @@ def _consequence(desired: Desired, restoration: Restoration) -> str:
     manifest = restoration.manifest
     age = f", {age_of(desired.now - manifest.created_at)} old" if manifest else ""
     then = "all later writes are lost, and etcd and its API servers stop meanwhile"
-    return f"all data is replaced by {restoration.name}{age}: {then}"
+    return "; ".join((f"all data is replaced by {restoration.name}{age}: {then}", *restoration.key_warnings))
 
 
 def _former(member: MemberState) -> str:

@@ -1,0 +1,105 @@
+"""An API server's EncryptionConfiguration, without its keys. Pure: no I/O.
+
+The rules are those of getTransformerOverridesAndKMSProbes and transformerFromOverrides in k8s.io/apiserver
+(pkg/server/options/encryptionconfig/config.go).
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+import yaml
+
+from nornir_etcd.etcd.encryption import ENCRYPTED, IDENTITY, KMS, Encryption, encryption_of
+from nornir_etcd.etcd.keys import key_text
+
+_WITH_KEYS = ("aescbc", "aesgcm", "secretbox")
+
+
+class Key(NamedTuple):
+    """A key of a provider.
+
+    Attributes:
+        provider: as in `Encryption`.
+        name: all of it; empty for plain text.
+        fingerprint: equal for equal keys within one reading of the hosts; empty for plain text and KMS.
+    """
+
+    provider: str = IDENTITY
+    name: str = ""
+    fingerprint: str = ""
+
+    @property
+    def header(self) -> bytes:
+        """How the values begin that it has encrypted; not for plain text and KMS."""
+        return ENCRYPTED + f"{self.provider}:v1:{self.name}:".encode(errors="replace")
+
+    @property
+    def encryption(self) -> Encryption:
+        """What counts of values call it."""
+        return Encryption() if self.provider == IDENTITY else encryption_of(self.header)
+
+    @property
+    def label(self) -> str:
+        """What messages call it."""
+        return key_label(Encryption(self.provider, key_text(self.name.encode(errors="replace"))))
+
+
+EncryptionConfig = Mapping[str, tuple[Key, ...]]
+"""The keys by resource or wildcard, such as `secrets`, `deployments.apps`, `*` (the core group), `*.apps` or `*.*`."""
+
+
+def key_label(encryption: Encryption) -> str:
+    """Return what messages call a key."""
+    if encryption.provider == IDENTITY:
+        return "the provider identity"
+    if encryption.provider == KMS:
+        return f"the KMS plugin {encryption.key}"
+    return f"the {encryption.provider} key {encryption.key}".rstrip()
+
+
+def keys_for(config: EncryptionConfig, resource: str) -> tuple[Key, ...]:
+    """Return the keys with which a resource, given with its group, is read. The first one writes."""
+    group = resource.partition(".")[2]
+    return config.get(resource) or config.get(f"*.{group}".rstrip(".")) or config.get("*.*") or (Key(),)
+
+
+def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
+    """Return the content of a file.
+
+    Args:
+        outline: its YAML or JSON, in which each secret is replaced by a position in `fingerprints`.
+        fingerprints: of the secrets.
+
+    Raises:
+        ValueError: it is not an EncryptionConfiguration. The message quotes nothing of it.
+    """
+    config: dict[str, tuple[Key, ...]] = {}
+    try:
+        # JSON may have tabs. The base loader keeps a name such as 2024-01-01 as it is written.
+        document = yaml.load(outline.expandtabs(1), Loader=yaml.BaseLoader)  # noqa: S506 - it only makes texts
+        for entry in _list(document["resources"]):
+            keys = tuple(key for provider in _list(entry["providers"]) for key in _keys(provider, fingerprints))
+            for resource in _list(entry["resources"]):
+                name = resource.rstrip(".")
+                config[name] = config.get(name, ()) + keys
+    except (yaml.YAMLError, AttributeError, LookupError, RecursionError, TypeError, ValueError):
+        raise ValueError("it is not an EncryptionConfiguration") from None
+    return config
+
+
+def _list(value: Any) -> list[Any]:
+    if not isinstance(value, list) or not value:
+        raise TypeError
+    return value
+
+
+def _keys(provider: Any, fingerprints: Sequence[str]) -> Iterator[Key]:
+    ((kind, options),) = ((kind, options) for kind, options in provider.items() if isinstance(options, dict))
+    if kind == IDENTITY:
+        yield Key()
+    elif kind == KMS:
+        yield Key(KMS, str(options["name"]))
+    elif kind in _WITH_KEYS:
+        yield from (Key(kind, str(key["name"]), fingerprints[int(key["secret"])]) for key in _list(options["keys"]))
+    else:
+        raise LookupError

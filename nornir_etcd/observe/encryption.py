@@ -1,0 +1,185 @@
+"""Reads the keys that the API servers have, without moving them, and how a sample of the values is encrypted."""
+
+import secrets
+from collections.abc import Iterator, Sequence
+from http import HTTPStatus
+from urllib.parse import quote
+
+from nornir.core import Nornir
+from nornir.core.task import Task
+
+from nornir_etcd.connect.route import etcd_client
+from nornir_etcd.etcd.encryption import IDENTITY, KMS, Encryption, encryption_of
+from nornir_etcd.etcd.encryption_counts import SECRETS, EncryptionCount
+from nornir_etcd.etcd.urls import url_host
+from nornir_etcd.model.apiserver import ApiServer
+from nornir_etcd.model.encryption import EncryptionState, ServerKeys, StoredValue, hosts_lacking
+from nornir_etcd.model.encryption_config import EncryptionConfig, Key, parse_config
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ApiServerState
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.plan.apiserver.reliance import apiserver_on
+from nornir_etcd.plan.apiserver.storage import storing_servers
+from nornir_etcd.ssh.result import last_lines
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
+
+DEADLINE = 30.0
+"""Seconds to read a file of a few KB."""
+ASK_SECONDS = 3
+"""Time limit for one request to an API server."""
+MOST_EXAMPLES = 10
+"""Examples of a test restore's counts that are read again."""
+MOST_ASKED = 6
+"""Secrets that an API server is asked for."""
+ABSENT = "kube-system/nornir-etcd-absent"
+"""A Secret that does not exist. Status 404 for it shows that a 500 for another one is not a failure of etcd."""
+
+
+def observe_encryption(nr: Nornir, state: ClusterState, counts: Sequence[EncryptionCount]) -> EncryptionState | None:
+    """Return the API servers' keys and a sample of values; None if no API server on the hosts uses the cluster.
+
+    Args:
+        nr: Nornir with the hosts of the cluster.
+        state: the cluster's state.
+        counts: those of the last test restore.
+    """
+    servers = read_keys(nr, state)
+    if not servers:
+        return None
+    sample = _sample(nr, state, servers, counts)
+    asked = {} if isinstance(sample, Unknown) else {server.host: _to_ask(server, sample) for server in servers}
+
+    def ask(task: Task) -> dict[str, bool]:
+        return _ask(task, state.member(task.host.name), asked[task.host.name])
+
+    answers = run_on_hosts(nr, ask, lambda *_: {}, [host for host, values in asked.items() if values])
+    return EncryptionState(tuple(server._replace(answers=answers.get(server.host, {})) for server in servers), sample)
+
+
+def read_keys(nr: Nornir, state: ClusterState) -> tuple[ServerKeys, ...]:
+    """Return the API servers that use the cluster, with their keys. Only a host with a file of keys is contacted."""
+    servers = {server.host: server for server in storing_servers(state)}
+    salt = secrets.token_hex(16)
+
+    def read(task: Task) -> ServerKeys:
+        server = servers[task.host.name]
+        script = config_script(server.path, salt)
+        purpose = "read the API server's encryption configuration"
+        done = run_script(task.host, task.nornir.config, script, deadline=DEADLINE, purpose=purpose, check=False)
+        if done.exit_status:
+            return server._replace(config=Unknown(last_lines(done.stderr) or f"exit status {done.exit_status}"))
+        try:
+            config, changed_at = parse_output(done.stdout)
+        except ValueError as error:
+            return server._replace(config=Unknown(str(error)))
+        return server._replace(config=config, is_outdated=_is_outdated(state.member(server.host), changed_at))
+
+    unread = [host for host, server in servers.items() if server.config == NOT_READ]
+    results = run_on_hosts(nr, read, lambda host, reason: servers[host]._replace(config=reason), unread)
+    return tuple((servers | results).values())
+
+
+def config_script(path: str, salt: str) -> str:
+    """Return the script that reads a file. Fingerprints can be compared if they have the same salt."""
+    return load_scripts("observe/encryption_config.sh", path=path, salt=salt)
+
+
+def parse_output(output: bytes) -> tuple[EncryptionConfig, int]:
+    """Return the configuration that `config_script` has printed, and when its file was changed, by the host's clock.
+
+    Raises:
+        ValueError: it is not an EncryptionConfiguration.
+    """
+    head, _, outline = output.decode(errors="replace").partition("\n\n")
+    changed_at, *sums = head.split("\n")
+    return parse_config(outline, [line.partition(" ")[0] for line in sums]), int(changed_at)
+
+
+def _is_outdated(member: MemberState, changed_at: int) -> bool:
+    """Whether the host's API server runs since before a change of its file, and does not load it again."""
+    apiserver = member.host.apiserver
+    if not isinstance(apiserver, ApiServerState) or not isinstance(apiserver.manifest, ApiServer):
+        return False
+    container = apiserver.container
+    is_older = container is not None and container.running and container.created_ns < changed_at * 10**9
+    return is_older and not apiserver.manifest.reloads_encryption
+
+
+def _sample(
+    nr: Nornir, state: ClusterState, servers: Sequence[ServerKeys], counts: Sequence[EncryptionCount]
+) -> Maybe[tuple[StoredValue, ...]]:
+    """Read some values from a healthy member: of each folder that matters, and the examples of the counts."""
+    reader = next((member for member in state.members if member.name in state.healthy), None)
+    if reader is None:
+        return Unknown("no member is healthy")
+    from nornir_etcd.etcd_client.sample import encrypted_head, sample_keys  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+
+    suspects = [row for row in counts if hosts_lacking(servers, row)]
+    rows = (*suspects, *(row for row in counts if row.resource == SECRETS and row not in suspects))
+    examples = [value for value in map(StoredValue.of, rows) if any(server.serves(value) for server in servers)]
+
+    def read(task: Task) -> tuple[StoredValue, ...]:
+        client = etcd_client(task.host, task.nornir.config, reader)
+        timeout = reader.settings.etcd_timeout
+        places = {
+            name: (prefix, resource)
+            for prefix, resource in dict.fromkeys(_folders(servers))
+            for name in sample_keys(client, f"{prefix.rstrip('/')}/{resource}", timeout=timeout)
+        }
+        places |= {value.name: (value.prefix, value.resource) for value in examples[:MOST_EXAMPLES]}
+        return tuple(
+            StoredValue(prefix, resource, name, encryption_of(head), head)
+            for name, (prefix, resource) in places.items()
+            if (head := encrypted_head(client, name, timeout=timeout)) is not None
+        )
+
+    sample: Maybe[tuple[StoredValue, ...]] = run_on_hosts(nr, read, hosts=[reader.name])[reader.name]
+    return sample
+
+
+def _folders(servers: Sequence[ServerKeys]) -> Iterator[tuple[str, str]]:
+    """Yield prefix and resource of the Secrets, and of the ConfigMaps if a file has keys for them."""
+    for server in servers:
+        if server.stores(SECRETS):
+            yield server.prefix, SECRETS
+        if server.stores("configmaps") and set(server.keys("configmaps")) - {Key()}:
+            yield server.prefix, "configmaps"
+
+
+def _to_ask(server: ServerKeys, sample: Sequence[StoredValue]) -> list[StoredValue]:
+    """Return the first and the last Secret under each key: a name does not show that a key is still the same."""
+    by_key: dict[tuple[bool, Encryption], list[StoredValue]] = {}
+    for value in sample:
+        provider = value.encryption.provider
+        is_in_doubt = provider != IDENTITY or server.is_outdated or server.lacks(value)
+        if value.resource == SECRETS and server.serves(value) and provider != KMS and is_in_doubt:
+            by_key.setdefault((not server.lacks(value), value.encryption), []).append(value)
+    ends = (values[end] for end in (0, -1) for _, values in sorted(by_key.items()))
+    return list(dict.fromkeys(ends))[:MOST_ASKED]
+
+
+def _ask(task: Task, member: MemberState, values: Sequence[StoredValue]) -> dict[str, bool]:
+    """Return whether the host's API server can read Secrets, for those on which its answer is clear."""
+    apiserver = apiserver_on(member)
+    if not isinstance(apiserver, ApiServer) or not apiserver.address or not all(apiserver.kubelet_client):
+        return {}
+    certificate, key = apiserver.kubelet_client
+    base = f"https://{url_host(apiserver.address)}:{apiserver.port}/api/v1/namespaces"
+    paths = [name.split("/")[-2:] for name in (ABSENT, *(value.name for value in values))]
+    absent, *calls = (shell_call("ask", f"{base}/{quote(space)}/secrets/{quote(name)}") for space, name in paths)
+    functions = load_scripts("observe/encryption_ask.sh", certificate=certificate, key=key, seconds=ASK_SECONDS)
+    # An API server that refuses the certificate, or has no etcd, is asked only once.
+    script = "\n".join([functions, f'[ "$({absent})" = 404 ] || exit 0', *calls, absent, "exit 0"])
+    deadline = ASK_SECONDS * (len(paths) + 2)
+    done = run_script(
+        task.host, task.nornir.config, script, deadline=deadline, purpose="ask the API server for Secrets"
+    )
+    statuses = [int(word) for word in done.stdout.split() if word.isdigit()]
+    if statuses[len(values) :] != [HTTPStatus.NOT_FOUND]:
+        return {}
+    clear = (HTTPStatus.OK, HTTPStatus.INTERNAL_SERVER_ERROR)
+    pairs = zip(values, statuses, strict=False)
+    return {value.name: status == HTTPStatus.OK for value, status in pairs if status in clear}

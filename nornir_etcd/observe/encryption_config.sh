@@ -1,0 +1,70 @@
+# shellcheck shell=sh
+# Reads an API server's EncryptionConfiguration, so that its keys stay on the host.
+: "${salt?}" "${path?}"
+
+[ -f "$path" ] || { echo 'there is no such file' >&2; exit 1; }
+stat -L -c %Z -- "$path" || exit
+# Prints a salted SHA-256 for each secret, an empty line, and the file with their positions in place of the secrets.
+# Of the rest, only punctuation, field names, key names and resources are printed: comments may have former keys.
+# If it meets anything that it does not know, it prints nothing of the file.
+head -c 262144 -- "$path" | awk -v salt="$salt" -v quote="'" '
+    function refuse() {
+        print "line " NR " has a form of YAML that nornir-etcd does not read" | "cat >&2"
+        refused = 1
+        exit 1
+    }
+    function take(count) { token = substr(rest, 1, count); rest = substr(rest, count + 1); return token }
+    function secret(text) {
+        gsub(/\\u002[bB]/, "+", text)
+        gsub(/\\u002[fF]|\\\//, "/", text)
+        gsub(/\\u003[dD]|\\[nr]|=/, "", text)
+        if (text !~ /^[A-Za-z0-9+\/]+$/) refuse()
+        secrets[found++] = text
+        return found - 1
+    }
+    function scalar(written, text) {
+        if (rest ~ /^[ \t]*:/) {
+            if (text !~ /^[A-Za-z]+$/ || length(text) > 12) refuse()
+            field = text
+            values = 0
+            return written
+        }
+        if (field == "resources") {
+            if (text !~ /^[a-z*][a-z0-9.*-]*$/ || (text ~ /[0-9]/ && text !~ /\./)) refuse()
+            return written
+        }
+        if (values++) refuse()
+        if (field == "secret") return secret(text)
+        if (field == "name" && length(text) > 21 && text ~ /[ \t]|secret:|=$/) refuse()
+        return field == "name" ? written : "x"
+    }
+    {
+        rest = $0
+        sub(/\r$/, "", rest)
+        if (NR == 1) sub(/^\357\273\277/, "", rest)
+        while (rest != "" && rest !~ /^#/) {
+            if (match(rest, /^[][{},: \t]+/) || match(rest, /^(-|---|[|>][+-]?)([ \t]|$)/)) {
+                outline = outline take(RLENGTH)
+            } else if (match(rest, /^[&*][A-Za-z0-9_-]+/) && RLENGTH < 22) {
+                outline = outline take(RLENGTH)
+            } else if (match(rest, /^"([^"\\]|\\.)*"/) || match(rest, "^" quote "[^" quote "]*" quote)) {
+                take(RLENGTH)
+                outline = outline scalar(token, substr(token, 2, length(token) - 2))
+            } else if (rest ~ /^["!&*?%]/ || index(rest, quote) == 1) {
+                refuse()
+            } else {
+                match(rest " #", /[ \t]*([][{},]|:[ \t]|[ \t]#)/)
+                take(RSTART - 1)
+                outline = outline scalar(token, token)
+            }
+        }
+        outline = outline "\n"
+    }
+    END {
+        if (refused) exit 1
+        for (each = 0; each < found; each++) {
+            print salt secrets[each] | "sha256sum"
+            close("sha256sum")
+        }
+        printf "\n%s", outline
+    }'

@@ -1,0 +1,32 @@
+"""Which API servers on the hosts store objects in a cluster, and where their keys are. Pure: no I/O."""
+
+from nornir_etcd.model.apiserver import ApiServer
+from nornir_etcd.model.encryption import ServerKeys
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.apiserver.reliance import apiserver_on, endpoint_lists
+from nornir_etcd.texts.pod import on_host
+from nornir_etcd.unknown import NOT_READ, Unknown
+
+
+def storing_servers(state: ClusterState) -> tuple[ServerKeys, ...]:
+    """Return the API servers that have a member among their endpoints. Their files have yet to be read."""
+    servers = []
+    for host, lists in endpoint_lists(state).items():
+        apiserver = apiserver_on(state.member(host))
+        is_here = [bool(endpoints.named) for endpoints in lists]
+        if not isinstance(apiserver, ApiServer) or not any(is_here):
+            continue
+        resources = ["", *(_dotted(resource) for resource, _ in apiserver.etcd_servers_overrides)]
+        server = ServerKeys(host, apiserver.etcd_prefix, stored_here=dict(zip(resources, is_here, strict=True)))
+        if path := on_host(apiserver.mounts, apiserver.encryption_config):
+            server = server._replace(path=path, config=NOT_READ)
+        elif apiserver.encryption_config:
+            server = server._replace(path=apiserver.encryption_config, config=Unknown("it is not a file of the host"))
+        servers.append(server)
+    return tuple(servers)
+
+
+def _dotted(override: str) -> str:
+    """Return `deployments.apps` for `apps/deployments`, and `events` for `/events`."""
+    group, _, resource = override.rpartition("/")
+    return f"{resource}.{group}" if group else resource or override or "/"

@@ -1,0 +1,51 @@
+"""Says which restored values the API servers could not read, and which keys the data needs. Pure: no I/O."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from nornir_etcd.etcd.encryption import IDENTITY, Encryption
+from nornir_etcd.etcd.encryption_counts import OTHER, EncryptionCount
+from nornir_etcd.etcd.groups import with_group
+from nornir_etcd.model.encryption import ServerKeys, StoredValue, hosts_lacking
+from nornir_etcd.model.encryption_config import key_label
+from nornir_etcd.unknown import Unknown
+
+NAMED_RESOURCES = 3
+"""With `*.*`, a key has values of dozens of resources."""
+
+
+def key_warnings(counts: Sequence[EncryptionCount], servers: Sequence[ServerKeys]) -> Iterator[str]:
+    """Yield a line for each key that API servers lack, and for each that cannot be looked for.
+
+    The API servers start again after a restore, so their files count, and not what they have loaded.
+    """
+    missing: dict[tuple[Encryption, str], Counter[str]] = {}
+    unchecked: dict[Encryption, Counter[str]] = {}
+    for row in counts:
+        value = StoredValue.of(row)
+        own = [server for server in servers if server.prefix == row.prefix and server.stores(with_group(row.resource))]
+        if hosts := hosts_lacking(servers, row):
+            missing.setdefault((value.encryption, ", ".join(hosts)), Counter())[row.resource] += row.count
+        elif row.provider not in {IDENTITY, OTHER} and not _is_checked(value, own):
+            unchecked.setdefault(value.encryption, Counter())[row.resource] += row.count
+    for (encryption, names), resources in missing.items():
+        lack = f"the API server on {names} lacks {key_label(encryption)}"
+        yield f"{_values_text(resources)} would be unreadable: {lack}"
+    for encryption, resources in unchecked.items():
+        yield f"the API servers need {key_label(encryption)} for {_values_text(resources)}, which was not checked"
+
+
+def _is_checked(value: StoredValue, servers: Sequence[ServerKeys]) -> bool:
+    """Whether the files of a value's API servers were read, and name its key or KMS plugin."""
+    configs = [{} if isinstance(server.config, Unknown) else server.config for server in servers]
+    names = [{key.encryption for keys in config.values() for key in keys} for config in configs]
+    return bool(names) and all(value.encryption in own for own in names)
+
+
+def _values_text(resources: Counter[str]) -> str:
+    """Return the numbers of values, such as `secrets (12), configmaps (3)`."""
+    texts = [f"{resource} ({count:,})" for resource, count in resources.items()]
+    more = len(texts) - NAMED_RESOURCES
+    if more <= 1:
+        return ", ".join(texts)
+    return f"{', '.join(texts[:NAMED_RESOURCES])} and {more} more resources"

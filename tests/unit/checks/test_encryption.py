@@ -1,0 +1,197 @@
+"""The findings about the API servers' keys, and what a restore says about them."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from nornir_etcd.backups.catalogue import Newest
+from nornir_etcd.backups.manifest import Proof
+from nornir_etcd.checks.data import encryption
+from nornir_etcd.checks.nightly import reason_not_to_change
+from nornir_etcd.etcd.encryption_counts import EncryptionCount
+from nornir_etcd.etcd.groups import with_group
+from nornir_etcd.etcd.resources import CLUSTER_WIDE, NAMESPACED, RENAMED
+from nornir_etcd.model.apiserver import parse_apiserver
+from nornir_etcd.model.encryption import EncryptionState, ServerKeys, StoredValue
+from nornir_etcd.model.encryption_config import Key
+from nornir_etcd.model.observation import ApiServerState
+from nornir_etcd.plan.apiserver.storage import storing_servers
+from nornir_etcd.plan.data.restore_keys import key_warnings
+from nornir_etcd.report.model import ClusterReport, Finding, Outcome
+from nornir_etcd.unknown import Unknown
+from tests.effort import examples
+from tests.unit.builders import NOW, deployed
+from tests.unit.checks.seen import ADVICE, CRITICAL, OK, UNKNOWN, WARNING, evidence
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nornir_etcd.report.model import Severity
+
+HOSTS = ("master-1", "master-2", "master-3")
+PLAIN = Key()
+OLD = Key("aescbc", "key:1", "a")
+NEW = Key("aescbc", "key:2", "b")
+OTHER = Key("secretbox", "other", "c")
+KMS = Key("kms", "vault")
+FACTS = evidence(deployed())
+
+
+def server(*keys: Key, host: str = HOSTS[0], **fields: Any) -> ServerKeys:
+    return ServerKeys(host, path="/etc/keys.yaml" if keys else "", config={"secrets": keys} if keys else {}, **fields)
+
+
+def value(key: Key, resource: str = "secrets") -> StoredValue:
+    head = b"" if key == PLAIN else key.header + b"\xff:ciphertext"
+    return StoredValue("/registry", resource, f"/registry/{resource}/shop/db", key.encryption, head)
+
+
+def row(key: Key, resource: str = "secrets") -> EncryptionCount:
+    provider, name = key.encryption
+    return EncryptionCount(resource=resource, provider=provider, key=name, count=12, example=value(key, resource).name)
+
+
+def findings(
+    servers: Sequence[ServerKeys], sample: Sequence[StoredValue] | Unknown, *counts: EncryptionCount
+) -> list[Finding]:
+    seen = EncryptionState(tuple(servers), sample if isinstance(sample, Unknown) else tuple(sample))
+    backups = Newest(NOW, Proof(at=NOW, seconds=1, encryption=counts))
+    return list(encryption.check(replace(FACTS, encryption=seen, backups=backups)))
+
+
+def amiss(found: Sequence[Finding]) -> dict[str, Severity]:
+    return {one.code.partition(".")[2]: one.severity for one in found if one.severity is not OK}
+
+
+@examples(500)
+@given(st.permutations([PLAIN, OLD, NEW, OTHER, KMS]), st.lists(st.permutations(HOSTS), min_size=3, max_size=3))
+def test_no_moment_of_a_correct_rotation_has_a_problem(keys: list[Key], orders: list[list[str]]) -> None:
+    old, new = keys[:2]
+    servers = {host: server(old, host=host) for host in HOSTS}
+    stages = (((old, new), [old]), ((new, old), [old, new]), ((new,), [new]))
+    for (listed, stored), order in zip(stages, orders, strict=True):
+        for host in order:
+            for is_outdated in (True, False):
+                servers[host] = server(*listed, host=host, is_outdated=is_outdated)
+                found = findings(list(servers.values()), [value(key) for key in stored], row(stored[0]))
+                assert amiss(found) == ({"plain": ADVICE} if PLAIN in stored else {})
+
+
+@given(st.permutations([PLAIN, OLD, NEW, OTHER]), st.permutations(HOSTS))
+def test_a_key_that_writes_before_all_have_it_is_critical(keys: list[Key], hosts: list[str]) -> None:
+    old, new = keys[:2]
+    servers = [server(new, old, host=hosts[0]), server(old, new, host=hosts[1]), server(old, host=hosts[2])]
+    (finding,) = (one for one in findings(servers, [value(old)]) if one.severity is CRITICAL)
+    writes = f"the API server on {hosts[0]} writes secrets with {new.label}"
+    assert finding.message == f"{writes}, which is missing on {hosts[2]}"
+
+
+def test_one_name_for_two_keys_is_critical_unless_both_have_both() -> None:
+    namesake = OLD._replace(fingerprint="z")
+    found = findings([server(OLD), server(namesake, host=HOSTS[1])], [value(OLD)])
+    assert amiss(found) == {"keys": CRITICAL}
+    assert any("the key of that name on master-2 is another one" in one.message for one in found)
+    assert amiss(findings([server(OLD, namesake), server(namesake, OLD, host=HOSTS[1])], [value(OLD)])) == {}
+
+
+@pytest.mark.parametrize(
+    ("reader", "stored", "severity", "remedy"),
+    [
+        (server(NEW), OLD, CRITICAL, "add the aescbc key key"),
+        (server(NEW), PLAIN, CRITICAL, "add the provider identity to /etc/keys.yaml"),
+        (server(), OTHER, CRITICAL, "give it --encryption-provider-config"),
+        (server(NEW, is_outdated=True), OTHER, WARNING, "add the secretbox key other"),
+        (server(NEW, answers={value(OLD).name: True}), OTHER, WARNING, "add the secretbox key other"),
+        (server(OLD, answers={value(OLD).name: False}), OLD, CRITICAL, "another key under that name"),
+        (server(OLD, is_outdated=True, answers={value(OLD).name: False}), OLD, CRITICAL, "restart the API server"),
+        (server(OLD)._replace(config=Unknown("no such file")), OLD, UNKNOWN, "correct the file"),
+        (server(NEW), KMS, OK, ""),
+    ],
+)
+def test_a_stored_value_is_judged(reader: ServerKeys, stored: Key, severity: Severity, remedy: str) -> None:
+    finding = findings([reader], [value(stored)])[0]
+    assert (finding.code, finding.subject, finding.severity) == ("encryption.unreadable", HOSTS[0], severity)
+    assert remedy in finding.remedy
+
+
+def test_a_key_that_only_the_backup_needs_is_a_warning() -> None:
+    assert amiss(findings([server(NEW)], [value(NEW)], row(OTHER), row(KMS), row(PLAIN))) == {"backup": WARNING}
+    assert amiss(findings([server(NEW), server(NEW, OTHER, host=HOSTS[1])], [value(NEW)], row(OTHER))) == {}
+    assert "(12 in the last test restore)" in findings([server(NEW)], [value(OTHER)], row(OTHER))[0].message
+
+
+def test_without_secrets_or_api_servers_there_is_no_finding() -> None:
+    assert list(encryption.check(FACTS)) == []
+    assert findings([server(OLD)._replace(config=Unknown("no such file"))], []) == []
+    assert findings([server()], Unknown("no member is healthy")) == []
+
+
+@pytest.mark.parametrize("fields", [{"prefix": "/other"}, {"stored_here": {"": True, "secrets": False}}])
+def test_an_api_server_is_not_judged_by_the_secrets_of_others(fields: dict[str, Any]) -> None:
+    servers = [server(OLD), server(OTHER, host=HOSTS[1], **fields)]
+    assert amiss(findings(servers, [value(OLD)], row(OLD))) == {}
+    assert list(key_warnings([row(OLD)], servers)) == []
+
+
+def servers_with(*flags: str) -> tuple[ServerKeys, ...]:
+    world = deployed()
+    world[1].apiserver = ApiServerState(parse_apiserver(manifest(*flags)), ())
+    return storing_servers(evidence(world).state)
+
+
+def manifest(*flags: str) -> str:
+    container = {"name": "kube-apiserver", "command": ["kube-apiserver", *flags]}
+    return json.dumps({"kind": "Pod", "spec": {"containers": [container]}})
+
+
+def test_the_flags_show_what_an_api_server_stores_here() -> None:
+    here = FACTS.state.members[0].client_url
+    assert servers_with("--etcd-servers=https://etcd.example:2379") == ()
+    (main,) = servers_with(f"--etcd-servers={here}", "--etcd-servers-overrides=apps/deployments#https://a.example:1")
+    assert (main.prefix, main.stores("secrets"), main.stores("deployments.apps")) == ("/registry", True, False)
+    (events,) = servers_with(
+        "--etcd-servers=a.example:1", f"--etcd-servers-overrides=/events#{here}", "--etcd-prefix=a/"
+    )
+    assert (events.prefix, events.stores("secrets"), events.stores("events")) == ("/a", False, True)
+
+
+@pytest.mark.parametrize(("end", "reloads"), [("", True), ("=true", True), ("=false", False)])
+def test_the_flag_for_reloading_takes_no_further_word(end: str, reloads: bool) -> None:
+    flags = (f"--encryption-provider-config-automatic-reload{end}", "--encryption-provider-config=/keys")
+    apiserver = parse_apiserver(manifest(*flags))
+    assert (apiserver.reloads_encryption, apiserver.encryption_config) == (reloads, "/keys")
+
+
+def test_every_built_in_resource_has_its_group() -> None:
+    resources = {RENAMED.get(folder, folder).decode() for folder in NAMESPACED | CLUSTER_WIDE}
+    assert {resource for resource in resources if not with_group(resource)} == {"podsecuritypolicies"}  # until 1.24
+
+
+def test_the_nightly_job_still_maintains() -> None:
+    found = findings([server(NEW)], [value(OTHER)])
+    report = ClusterReport(name="example", outcome=Outcome.CHECKED, members=[], findings=found)
+    assert report.exit_code
+    assert reason_not_to_change(encryption.without_encryption(report), []) == ""
+
+
+def test_a_restore_names_what_would_be_unreadable() -> None:
+    counts = [row(OTHER), row(PLAIN), row(NEW)]
+    assert list(key_warnings(counts, [server(NEW, PLAIN), server(NEW, host=HOSTS[1])])) == [
+        "secrets (12) would be unreadable: the API server on master-1, master-2 lacks the secretbox key other",
+        "secrets (12) would be unreadable: the API server on master-2 lacks the provider identity",
+    ]
+    assert list(key_warnings([*counts, row(KMS)], [server(NEW, OTHER, PLAIN, KMS)])) == []
+
+
+@pytest.mark.parametrize("servers", [[], [server(OLD)._replace(config=Unknown("no such file"))]])
+def test_without_their_files_a_restore_names_the_keys_that_are_needed(servers: list[ServerKeys]) -> None:
+    assert list(key_warnings([row(OTHER), row(OTHER, "configmaps"), row(PLAIN), row(KMS)], servers)) == [
+        "the API servers need the secretbox key other for secrets (12), configmaps (12), which was not checked",
+        "the API servers need the KMS plugin vault for secrets (12), which was not checked",
+    ]

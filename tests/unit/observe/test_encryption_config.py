@@ -1,0 +1,165 @@
+"""The script that reads an EncryptionConfiguration, in real shells: all but the keys leaves the host."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import json
+import shutil
+import subprocess
+from typing import TYPE_CHECKING, Any
+
+import pytest
+import yaml
+from hypothesis import given
+from hypothesis import strategies as st
+
+from nornir_etcd.model.encryption_config import EncryptionConfig, Key, keys_for
+from nornir_etcd.observe.encryption import config_script, parse_output
+from tests.effort import SHELLS, examples
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+SALT = "0123abcd"
+SECRET = "q83v/+8BI0VniavN7wEjRWeJq83vASNFZ4mrze8BI0U="
+LOWER = "0123456789abcdef0123456789abcdef"
+"""Valid base64 of 24 bytes."""
+
+
+def output(folder: Path, text: str, shell: str = "dash") -> subprocess.CompletedProcess[bytes]:
+    (folder / "keys").write_bytes(text.encode())
+    script = config_script(str(folder / "keys"), SALT)
+    if not shutil.which(shell):
+        pytest.skip(f"needs {shell}")
+    words = [shell, "-c", script]
+    if shell == "busybox":
+        words = [shell, "sh", "-c", f'awk() {{ busybox awk "$@"; }}\n{script}']
+    return subprocess.run(words, capture_output=True, check=False, env={"LC_ALL": "C", "PATH": "/usr/bin:/bin"})
+
+
+def read(folder: Path, text: str, shell: str = "dash") -> EncryptionConfig:
+    done = output(folder, text, shell)
+    assert done.returncode == 0, done.stderr
+    return parse_output(done.stdout)[0]
+
+
+def key(provider: str, name: str, secret: str) -> Key:
+    return Key(provider, name, hashlib.sha256(f"{SALT}{secret.rstrip('=')}\n".encode()).hexdigest())
+
+
+SECRETS = st.sampled_from([16, 24, 32]).flatmap(lambda size: st.binary(min_size=size, max_size=size))
+KEYS = st.fixed_dictionaries(
+    {
+        "name": st.sampled_from(["key1", "a:b", "2024-01-01", "007", "no", "secret", "a key", "x#y", "ключ"]),
+        "secret": SECRETS.map(lambda secret: base64.b64encode(secret).decode()),
+    }
+)
+PROVIDERS = st.one_of(
+    st.just({"identity": {}}),
+    st.just({"kms": {"apiVersion": "v2", "name": "vault", "endpoint": "unix:///run/kms.sock", "timeout": "3s"}}),
+    st.builds(
+        lambda kind, keys: {kind: {"keys": keys}},
+        st.sampled_from(["aescbc", "aesgcm", "secretbox"]),
+        st.lists(KEYS, min_size=1, max_size=3),
+    ),
+)
+RESOURCES = st.sampled_from(["secrets", "certificatesigningrequests", "*.*", "*.", "*.apps", "a1.k8s.example"])
+ENTRIES = st.fixed_dictionaries(
+    {
+        "resources": st.lists(RESOURCES, min_size=1, max_size=3, unique=True),
+        "providers": st.lists(PROVIDERS, min_size=1, max_size=3),
+    }
+)
+WRITERS = [
+    yaml.safe_dump,
+    lambda config: yaml.safe_dump(config, sort_keys=False, explicit_start=True).replace("\n", "\r\n"),
+    lambda config: yaml.safe_dump(config, default_flow_style=True, width=10**6),
+    lambda config: yaml.safe_dump(config, default_style='"'),
+    lambda config: json.dumps(config, separators=(",", ":"), ensure_ascii=False),
+    lambda config: json.dumps(config, indent="\t").replace("/", "\\/").replace("+", "\\u002b"),
+]
+
+
+def keys_in(provider: dict[str, Any]) -> list[Key]:
+    ((kind, options),) = provider.items()
+    if "keys" not in options:
+        return [Key(kind, options.get("name", ""))]
+    return [key(kind, one["name"], one["secret"]) for one in options["keys"]]
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+@examples(300)
+@given(entries=st.lists(ENTRIES, min_size=1, max_size=3), writer=st.sampled_from(range(len(WRITERS))))
+def test_any_configuration_is_read_in_its_order(
+    tmp_path_factory: pytest.TempPathFactory, shell: str, entries: list[dict[str, Any]], writer: int
+) -> None:
+    config = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": entries}
+    expected: dict[str, tuple[Key, ...]] = {}
+    for entry in entries:
+        for resource in entry["resources"]:
+            name = "*" if resource == "*." else resource
+            expected[name] = (*expected.get(name, ()), *(one for each in entry["providers"] for one in keys_in(each)))
+    done = output(tmp_path_factory.mktemp("keys"), WRITERS[writer](config), shell)
+    assert parse_output(done.stdout)[0] == expected
+    options = [options for entry in entries for provider in entry["providers"] for options in provider.values()]
+    assert not [one for each in options for one in each.get("keys", ()) if one["secret"][:20].encode() in done.stdout]
+
+
+def by_hand(secret: str) -> str:
+    return f"""\ufeff# former key: {LOWER}
+kind: EncryptionConfiguration
+resources:
+  - resources:
+      - secrets # {SECRET}
+    providers:
+      - aescbc:
+          keys:
+            - name: key1
+              {secret}
+      - identity: {{}}
+"""
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+@pytest.mark.parametrize("form", ["{}", "'{}' # new", "|\n                {}", ">-\n                {}", "&first {}"])
+def test_a_key_has_one_fingerprint_however_it_is_written(tmp_path: Path, shell: str, form: str) -> None:
+    text = by_hand(f"secret: {form.format(SECRET)}")
+    assert read(tmp_path, text, shell) == {"secrets": (key("aescbc", "key1", SECRET), Key())}
+
+
+@pytest.mark.parametrize("secret", [SECRET, LOWER])
+@examples(800)
+@given(data=st.data())
+def test_no_slip_in_the_file_lets_a_key_out(
+    tmp_path_factory: pytest.TempPathFactory, secret: str, data: st.DataObject
+) -> None:
+    text = by_hand(f"secret: {secret}")
+    name = text.index("key1")
+    for _ in range(data.draw(st.integers(1, 2))):
+        at = data.draw(st.integers(0, len(text)) | st.integers(name, name + 30))
+        text = text[:at] + data.draw(st.text(" \n:#\"'{[-&*|x", max_size=2)) + text[at + data.draw(st.integers(0, 2)) :]
+    done = output(tmp_path_factory.mktemp("keys"), text)
+    assert not [at for at in range(len(secret) - 15) if secret[at : at + 16].encode() in done.stdout + done.stderr]
+
+
+@pytest.mark.parametrize(
+    "line", [f"secret:{SECRET}", SECRET, f"secret: {SECRET[:20]}\n                {SECRET[20:]}", f'secret: "{SECRET}']
+)
+def test_nothing_is_printed_of_a_file_that_is_not_understood(tmp_path: Path, line: str) -> None:
+    done = output(tmp_path, by_hand(line))
+    assert (done.returncode, len(done.stdout.split())) == (1, 1)
+    assert b"has a form of YAML" in done.stderr
+
+
+@pytest.mark.parametrize("text", ["", "resources: []", "resources:\n- resources: [secrets]", by_hand("secrte: x")])
+def test_another_document_is_no_configuration(tmp_path: Path, text: str) -> None:
+    with pytest.raises(ValueError, match="not an EncryptionConfiguration"):
+        read(tmp_path, text)
+
+
+def test_a_resource_comes_before_its_group_and_that_before_all() -> None:
+    config = {name: (Key("aescbc", name),) for name in ("events", "*", "*.apps", "*.*")}
+    resources = ("events", "secrets", "deployments.apps", "jobs.batch")
+    assert [keys_for(config, resource)[0].name for resource in resources] == list(config)
+    assert keys_for({"deployments": config["*"], "*": config["*"]}, "deployments.apps") == (Key(),)
