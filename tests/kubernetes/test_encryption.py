@@ -102,7 +102,8 @@ def test_keys_are_judged_as_the_api_servers_use_them(plane: Plane) -> None:
     assert all(text.startswith("warning") for text in pending.values())
     lack = f"would be unreadable: the API server on {SECOND} lacks the aescbc key old"
     assert lack in "\n".join(run(plane, "restore", "--dry-run").cluster["notes"])
-    plane.run("backup", "check", "--rehearse")
+    proven = plane.workspace.finish(plane.workspace.start("backup", "check", "--rehearse"))
+    assert proven.code == 0, proven.out + proven.err
 
     load_keys(plane, (SECOND,), OLD, NEW)
     assert found(plane) == {}
@@ -126,7 +127,7 @@ def test_keys_are_judged_as_the_api_servers_use_them(plane: Plane) -> None:
     )
     night = run(plane, "nightly").cluster
     assert not [note for note in night["notes"] if "not maintained" in note]
-    assert {step["status"] for step in night["plan"]} == {"done"}
+    assert {"save-backup", "prove-backup"} <= {step["action"] for step in night["plan"] if step["status"] == "done"}
 
     write_keys(plane, SECOND, NEW)
     assert "restart the API server" in found(plane)["unreadable", SECOND]

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 SALT = "0123abcd"
-SECRET = "q83v/+8BI0VniavN7wEjRWeJq83vASNFZ4mrze8BI0U="
+SECRET = "q83v/+8BI0VniavN7wEjRWeJq83vASNFZ4mrze8BI0U="  # noqa: S105 - of no cluster
 LOWER = "0123456789abcdef0123456789abcdef"
 """Valid base64 of 24 bytes."""
 
@@ -35,7 +35,8 @@ def output(folder: Path, text: str, shell: str = "dash") -> subprocess.Completed
     words = [shell, "-c", script]
     if shell == "busybox":
         words = [shell, "sh", "-c", f'awk() {{ busybox awk "$@"; }}\n{script}']
-    return subprocess.run(words, capture_output=True, check=False, env={"LC_ALL": "C", "PATH": "/usr/bin:/bin"})
+    variables = {"LC_ALL": "C", "PATH": "/usr/bin:/bin"}
+    return subprocess.run(words, capture_output=True, check=False, env=variables)  # noqa: S603 - the script under test
 
 
 def read(folder: Path, text: str, shell: str = "dash") -> EncryptionConfig:
