@@ -234,7 +234,7 @@ def test_the_keys_that_the_data_needs_are_named_beforehand(workspace: Workspace,
     needed = "the API servers need the aescbc key key1 for secrets (1)"
     for source in ("--backup=newest", "--file=snapshot.gz"):
         assert needed in "\n".join(workspace.run("restore", "--dry-run", source).cluster["notes"])
-    assert needed in workspace.run("restore").cluster["error"], "the confirmation has it"
+    assert needed in "\n".join(workspace.run("restore").cluster["refusals"]), "the confirmation has it"
     run = workspace.run("restore", "--confirm=example", "--file=snapshot.gz")
     assert (run.code, run.cluster["outcome"]) == (0, "changed"), run.out + run.err
 
