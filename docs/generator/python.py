@@ -123,7 +123,8 @@ def _exported() -> str:
 def _renamed(command: Command) -> Iterator[tuple[str, str]]:
     arguments = inspect.signature(getattr(nornir_etcd, command.function)).parameters
     for option in command.parameters:
-        if option.name in arguments and flag(option) != f"--{option.name.replace('_', '-')}":
+        is_option = option.param_type_name == "option"
+        if is_option and option.name in arguments and flag(option) != f"--{option.name.replace('_', '-')}":
             value = "=False" if flag(option).startswith("--no-") else "=True" if option.is_flag else "="
             yield code(flag(option)), code(option.name + value)
 

@@ -25,7 +25,10 @@ _DELETED = "SELECT DISTINCT key FROM revisions WHERE key >= :start AND created =
 _VERSIONS = "SELECT revision, created, page, start, size FROM revisions WHERE key = ? ORDER BY revision DESC, step DESC"
 _REVISION = struct.Struct(">QxQ")
 """A revision and the position in its transaction. A `t` follows if it deletes the key."""
-_KEY, _CREATED, _VALUE, _LEASE = 0x0A, 0x10, 0x2A, 0x30
+_KEY = 0x0A
+_CREATED = 0x10
+_VALUE = 0x2A
+_LEASE = 0x30
 """Tags of an mvccpb.KeyValue (api/mvccpb/kv.proto). Its other fields are numbers."""
 _IN_ROOT = 0
 """Instead of a page. A small bucket has none of its own."""
@@ -148,7 +151,8 @@ def _pair(pages: bytearray, position: int, size: int) -> _Pair:
             key = pages[position : position + number]
             position += number
         elif tag == _VALUE:
-            start, length = position, number
+            start = position
+            length = number
             position += number
         elif tag == _CREATED:
             created = number

@@ -109,7 +109,9 @@ class Api:
         """
         lists = [self.find(path, _DISCOVERY) or {} for path in ("/api", "/apis")]
         if any(groups.get("kind") != "APIGroupDiscoveryList" for groups in lists):
-            raise StepFailed("the API server is older than Kubernetes 1.27", host=self.host, remedy="use `restore`")
+            raise StepFailed(
+                "the API server is older than Kubernetes 1.27", host=self.host, remedy="use `nornir-etcd restore`"
+            )
         return Catalogue(tuple(resource for groups in lists for resource in discovered(groups)))
 
     def _send(self, method: str, path: str, body: Body | None, headers: dict[str, str]) -> Answer:

@@ -28,7 +28,7 @@ from nornir_etcd.objects.saved import chosen_backups, opened_source
 from nornir_etcd.objects.search import Search
 from nornir_etcd.objects.source import Source
 from nornir_etcd.phases.usage import PAGE_TIMEOUT_FACTOR, progress_callback, reading_member
-from nornir_etcd.plan.objects.choice import choose
+from nornir_etcd.plan.objects.choice import Item, choose
 from nornir_etcd.plan.objects.planner import Choice
 from nornir_etcd.plan.objects.request import Request
 from nornir_etcd.report.data.objects import ObjectReport
@@ -80,8 +80,12 @@ def run_undelete(
             session.via = others.inventory.hosts[request.via]
         reads = (partial(_read, session),)
         report = run_alone(command._replace(inputs=(request,), reads=reads), nr, inventory, cluster, run)
-    objects = [item.report for item in session.undeletion.items.values()] if session.undeletion else session.listed
+    objects = list(map(_row, session.undeletion.items.values())) if session.undeletion else session.listed
     return report.model_copy(update={"objects": objects})
+
+
+def _row(item: Item) -> ObjectReport:
+    return ObjectReport(**item.id._asdict(), state=item.state, source=item.source, reason=item.reason)
 
 
 def _read(session: Session, situation: Situation) -> Situation:

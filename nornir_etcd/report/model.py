@@ -11,6 +11,7 @@ from pydantic import ConfigDict
 from nornir_etcd.report.data.cluster import AuthorityReport, BackupReport, ClusterData, Link, Outcome
 from nornir_etcd.report.data.finding import Cause, Finding, Severity, Waiver
 from nornir_etcd.report.data.member import CertificateReport, DiskCounters, Histogram, MemberReport
+from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.data.run import SCHEMA_VERSION, ReportData
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
 from nornir_etcd.report.table import Table
@@ -32,6 +33,7 @@ __all__ = [
     "Histogram",
     "Link",
     "MemberReport",
+    "ObjectReport",
     "Outcome",
     "Report",
     "Severity",

@@ -3,7 +3,8 @@
 from collections.abc import Sequence
 from typing import get_args
 
-from nornir_etcd.report.data.objects import ObjectReport, ObjectState
+from nornir_etcd.plan.objects.fate import ObjectState
+from nornir_etcd.report.data.objects import ObjectReport
 
 NAMES = 3
 """In a row of a short table."""

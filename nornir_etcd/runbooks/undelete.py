@@ -21,7 +21,7 @@ def undelete(
         str | Iterable[str] | None,
         Option(
             "A namespace such as shop, or an object such as secret/db. With --namespace, also a whole resource.",
-            "[OBJECT]...",
+            "OBJECT",
             kind=list[str] | None,
             python='A namespace such as "shop", an object such as "secret/db", or a list of these. With `namespace`, '
             "also a whole resource. None: only list what was deleted.",

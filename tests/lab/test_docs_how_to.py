@@ -39,6 +39,7 @@ ON_A_HEALTHY_CLUSTER = [
     ("how-to/verify.md", "Audit"),
     ("how-to/verify.md", "Compare two runs"),
     ("how-to/backup.md", ""),
+    ("how-to/encryption.md", ""),
     ("how-to/renew-certificates.md", ""),
     ("how-to/replace-ca.md", ""),
     ("how-to/members.md", ""),

@@ -16,8 +16,8 @@ from nornir_etcd.model.objects import (
     owner_references,
 )
 from nornir_etcd.plan.objects.bodies import as_new, without_volume
+from nornir_etcd.plan.objects.fate import ObjectState
 from nornir_etcd.plan.objects.left_out import why_left_out
-from nornir_etcd.report.data.objects import ObjectReport, ObjectState
 
 CLAIMS = "persistentvolumeclaims"
 VOLUMES = "persistentvolumes"
@@ -79,11 +79,6 @@ class Item:
     def noting(self, reason: str) -> "Item":
         """Return it with a further reason."""
         return replace(self, reason="; ".join(filter(None, (self.reason, reason))))
-
-    @property
-    def report(self) -> ObjectReport:
-        """Its row in the report."""
-        return ObjectReport(**self.id._asdict(), state=self.state, source=self.source, reason=self.reason)
 
 
 def owners_of(body: Body, namespace: str, catalogue: Catalogue) -> list[tuple[ObjectId | None, Body]]:

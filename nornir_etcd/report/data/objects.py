@@ -1,12 +1,11 @@
 """An object of Kubernetes that `undelete` has looked at. It has its name, and never its content."""
 
-from typing import Annotated, Literal
+from typing import Annotated
 
 from pydantic import Field
 
+from nornir_etcd.plan.objects.fate import ObjectState
 from nornir_etcd.report.part import Part
-
-ObjectState = Literal["deleted", "planned", "created", "written", "exists", "left-out", "unreadable", "refused"]
 
 
 class ObjectReport(Part):

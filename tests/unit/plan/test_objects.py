@@ -188,7 +188,7 @@ def test_a_claim_keeps_a_volume_that_comes_back_with_it() -> None:
 
 def test_no_representation_has_the_content() -> None:
     secret = stored("secrets", data={"password": "c2VzYW1l"})
-    assert "c2VzYW1l" not in repr((secret, chosen(secret), [item.report for item in chosen(secret).values()]))
+    assert "c2VzYW1l" not in repr((secret, chosen(secret)))
 
 
 @given(st.text(st.characters(exclude_categories=["C", "Z"]), min_size=12))
