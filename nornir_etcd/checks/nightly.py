@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import NamedTuple
 
-from nornir_etcd.checks.certificates.exposure import without_exposure
+from nornir_etcd.checks.security import without_security
 from nornir_etcd.report.model import ClusterReport, Severity
 from nornir_etcd.report.problems import problems
 from nornir_etcd.settings import Settings
@@ -47,13 +47,13 @@ def renewal(state: ClusterReport, problem: str, settings: Settings, now: datetim
 def reason_not_to_change(state: ClusterReport, parts: Sequence[ClusterReport]) -> str:
     """Return why a cluster should not be changed; empty if it is well.
 
-    Warnings, waived findings and open ports are no reason.
+    Warnings, waived findings, open ports and missing keys are no reason.
 
     Args:
         state: the report of its verification.
         parts: the reports of other parts.
     """
-    state = without_exposure(state)
+    state = without_security(state)
     if state.stopped or state.exit_code:
         codes = next((problem.codes for problem in problems(state) if problem.counts), ())
         return f"the cluster is not well{f' ({codes[0]})' if codes else ''}"

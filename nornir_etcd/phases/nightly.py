@@ -12,7 +12,6 @@ from nornir.core.inventory import Inventory
 from nornir_etcd.backups.catalogue import backup_manifest_of, backups
 from nornir_etcd.backups.manifest import BackupManifest
 from nornir_etcd.backups.store import backup_store
-from nornir_etcd.checks.data.encryption import without_encryption
 from nornir_etcd.checks.nightly import maintenance, reason_not_to_change, renewal
 from nornir_etcd.exceptions import BackupError, InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.cluster import Cluster
@@ -86,7 +85,7 @@ def run_night(  # noqa: PLR0913, PLR0917 - the night, and the arguments of a seq
     if night.has("prove") and not any(report.stopped for report in saved):
         saved.append(_proven(night))
     state = night.do(verify)
-    changes, notes = _changes(night, without_encryption(state), saved)
+    changes, notes = _changes(night, state, saved)
     if any(step.started_at for report in changes for step in report.plan) and not run.interrupted():
         state = night.do(verify)
     if "verify" not in parts.parts:

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, Protocol
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
-from nornir_etcd.checks.certificates.exposure import without_exposure
+from nornir_etcd.checks.security import without_security
 from nornir_etcd.context.threads import in_this_context
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.model.cluster import Cluster
@@ -142,6 +142,6 @@ def _without_shared_machines(
 
 
 def _counted(tally: Tally, report: ClusterReport) -> Tally:
-    if without_exposure(report).exit_code:
+    if without_security(report).exit_code:
         return tally._replace(bad=(*tally.bad, report.name))
     return tally._replace(changed=tally.changed + report.changed)

@@ -6,12 +6,12 @@ from datetime import datetime, timedelta, timezone
 
 from nornir_etcd.checks import KINDS, SUBJECTS, plugins, waivers
 from nornir_etcd.checks.causes import RANKS, explained
-from nornir_etcd.checks.certificates.exposure import without_exposure
 from nornir_etcd.checks.certificates.transport import without_refused_advice
 from nornir_etcd.checks.data import backups
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus
 from nornir_etcd.checks.onset import with_onset
+from nornir_etcd.checks.security import without_security
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import argument
 from nornir_etcd.plan.data.restoration import Restoration
@@ -82,7 +82,7 @@ def _renewal_due_at(report: ClusterReport, situation: Situation, now: datetime) 
 
 def with_harm(report: ClusterReport, harm: str) -> ClusterReport:
     """Return a failed report if the run has done harm: whichever checks it has, and whatever is waived."""
-    if not harm or without_exposure(report).exit_code:
+    if not harm or without_security(report).exit_code:
         return report
     error = f"{report.name}: worse off than before this run: {harm}; see `nornir-etcd verify`"
     return report.model_copy(update={"outcome": Outcome.FAILED, "error": error})

@@ -12,8 +12,11 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import yaml
 
+from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.lab.kubernetes import control_plane
 from nornir_etcd.ssh.transfer import FOLDER
+from tests.contract.etcd_cluster import EtcdCluster
+from tests.contract.test_usage import client_of
 from tests.kubernetes.conftest import share_processor
 from tests.kubernetes.plane import HOSTS, Plane, eventually
 from tests.kubernetes.shop import DEFINITIONS, PASSWORD, POD, VOLUMES, Shop, encrypt, key_of
@@ -23,6 +26,7 @@ from tests.needs import kubernetes_programs
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from pathlib import Path
 
     from tests.lab.workspace import Run
 
@@ -289,6 +293,60 @@ def test_hosts_keep_nothing_if_the_controller_is_killed(small: Plane, shop: Shop
     small.workspace.finish(process)
     eventually(lambda: not small.lab.run("node-1", f"ls -A {FOLDER} 2>/dev/null || true").stdout, "a clean host")
     assert_nothing_is_left(small)
+
+
+def test_the_api_server_may_be_on_a_host_that_is_no_member(small: Plane, shop: Shop) -> None:
+    secret(shop)
+    shop.must("DELETE", shop.path("Secret", "db"))
+    inventory = small.workspace.directory / "inventory"
+    before = (inventory / "hosts.yaml").read_text()
+    group = yaml.safe_load((inventory / "groups.yaml").read_text())["etcd"]
+    login = {name: part for name, part in group.items() if name != "data"}
+    control = {"control": {"hostname": small.lab.node("node-1").address, **login}}
+    (inventory / "hosts.yaml").write_text(before + yaml.safe_dump(control))
+    try:
+        assert "expected a host of the inventory" in undelete(small, shop.name, "--via", "other", code=3).out
+        run = undelete(small, "secret/db", "-n", shop.name, "--via", "control")
+    finally:
+        (inventory / "hosts.yaml").write_text(before)
+    assert [step["id"] for step in run.cluster["plan"]] == ["control/create-objects"]
+    assert password(shop) == PASSWORD
+
+
+def test_memory_does_not_grow_with_a_database_of_2_gib(small: Plane, shop: Shop, tmp_path: Path) -> None:
+    secret(shop)
+    keys = (f"/registry/namespaces/{shop.name}", f"/registry/secrets/{shop.name}/db")
+    answers = {key: json.loads(small.lab.run("node-1", f"{ETCDCTL} get {key} --write-out json").stdout) for key in keys}
+    values = {key: base64.b64decode(answer["kvs"][0]["value"]) for key, answer in answers.items()}
+    shop.must("DELETE", shop.path("Secret", "db"))
+    program = (
+        "import sys, nornir_etcd; "
+        "nr = nornir_etcd.load_workspace(); "
+        "report = nornir_etcd.undelete(nr, sys.argv[1], source=sys.argv[2], dry_run=True); "
+        "print(report.clusters[0].plan[0].reason); print(open('/proc/self/status').read())"
+    )
+    etcd = EtcdCluster(tmp_path, flags=[f"--quota-backend-bytes={2**32}"])
+    peaks = []
+    with etcd, client_of(etcd) as client:
+        for key, value in values.items():
+            client.put(key, value)
+        for batches in (1, 2500):
+            for batch in range(batches):
+                names = (b"/registry/configmaps/other-%d/%d" % (batch, number) for number in range(100))
+                puts = [{"request_put": {"key": name, "value": bytes(8000)}} for name in names]
+                call_etcd(client, "KV/Txn", 60, success=puts)
+            with (tmp_path / "snapshot.db").open("wb") as file:
+                client.snapshot(file)
+            began = time.monotonic()
+            printed = small.workspace.finish(
+                small.workspace.launch(sys.executable, "-c", program, shop.name, file.name)
+            ).out
+            assert printed.startswith("1 object from file"), printed
+            peaks.append(int(printed.partition("VmHWM:")[2].split()[0]) // 1024)
+            size = (tmp_path / "snapshot.db").stat().st_size // 2**20
+            print(f"{size} MiB: {peaks[-1]} MiB, {time.monotonic() - began:.0f} s")  # noqa: T201 - what it measures
+    assert size > 2048
+    assert peaks[1] - peaks[0] < 32
 
 
 def test_a_missing_key_is_named_beforehand(small: Plane, shop: Shop) -> None:

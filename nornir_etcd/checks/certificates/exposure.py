@@ -12,18 +12,12 @@ if TYPE_CHECKING:
     from nornir_etcd.checks.facts import ClusterFacts
     from nornir_etcd.etcd.transport import Port
     from nornir_etcd.model.exposure import Access, Exposure
-    from nornir_etcd.report.model import ClusterReport
 
 CODES = ("tls.open.client", "tls.open.peer")
 RISKS = {"client": "read and change all data", "peer": "act as a member, and so change all data"}
 IN_TURNS = "one member at a time, each healthy before the next"
 
 check = Checks()
-
-
-def without_exposure(report: ClusterReport) -> ClusterReport:
-    """Return a report for the decision whether work continues: an open member works, and needs its maintenance."""
-    return report.model_copy(update={"findings": [finding for finding in report.findings if finding.code not in CODES]})
 
 
 def _has_clients_read(facts: ClusterFacts, member: str) -> bool:

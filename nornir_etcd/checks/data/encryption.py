@@ -11,7 +11,6 @@ from nornir_etcd.model.encryption import EncryptionState, Mismatch, ServerKeys, 
 from nornir_etcd.model.encryption_config import key_label
 from nornir_etcd.plan.apiserver.reliance import apiserver_on
 from nornir_etcd.report.figures import plural
-from nornir_etcd.report.model import ClusterReport
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
@@ -40,12 +39,6 @@ def _with_counts(facts: ClusterFacts, _subject: str) -> bool:
 def counts_of(newest: "Maybe[Newest] | None") -> tuple[EncryptionCount, ...]:
     """Return what the last test restore has counted."""
     return (newest.proof.encryption or ()) if newest and not isinstance(newest, Unknown) and newest.proof else ()
-
-
-def without_encryption(report: ClusterReport) -> ClusterReport:
-    """Return a report without the findings about encryption. They are no reason to leave etcd as it is."""
-    codes = {kind.code for kind in check.kinds}
-    return report.model_copy(update={"findings": [finding for finding in report.findings if finding.code not in codes]})
 
 
 @check.member("encryption.unreadable", BOTH, "critical", only=_with_secrets, rule=RULE)
