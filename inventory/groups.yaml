@@ -39,7 +39,7 @@ etcd:
     # etcd_heartbeat_interval: 100  # milliseconds
     # etcd_election_timeout: 1000  # milliseconds
     # etcd_tls_min_version: TLS1.2
-    # etcd_metrics_address: 127.0.0.1  # member, all or an IP address: where Prometheus can scrape port 2381
+    # etcd_metrics_address: null  # member, all or an IP address: where Prometheus can scrape port 2381
     # etcd_extra_args: {}  # more flags for etcd, such as {max-txn-ops: 256}
     # etcd_via: auto  # direct, ssh (through the host's SSH session), or auto: ssh if ports 2379 and 2380 do not answer
     # etcd_timeout: 3  # seconds to wait for an answer from a port or member

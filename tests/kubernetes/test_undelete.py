@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import yaml
 
-from nornir_etcd.etcd_client.rpc import call_etcd
+from nornir_etcd.etcd_client.rpc import call_etcd, snapshot
 from nornir_etcd.lab.kubernetes import control_plane
 from nornir_etcd.ssh.transfer import FOLDER
 from tests.contract.etcd_cluster import EtcdCluster
@@ -336,7 +336,7 @@ def test_memory_does_not_grow_with_a_database_of_2_gib(small: Plane, shop: Shop,
                 puts = [{"request_put": {"key": name, "value": bytes(8000)}} for name in names]
                 call_etcd(client, "KV/Txn", 60, success=puts)
             with (tmp_path / "snapshot.db").open("wb") as file:
-                client.snapshot(file)
+                file.writelines(message.blob for message in snapshot(client, timeout=60))
             began = time.monotonic()
             printed = small.workspace.finish(
                 small.workspace.launch(sys.executable, "-c", program, shop.name, file.name)

@@ -51,7 +51,7 @@ def test_the_help_begins_with_what_a_new_user_needs(program: Any) -> None:
     shown = sections(program)
     assert list(shown) == ["Start", "Look", "Routine", "Disaster", "More", "Options"]
     assert names(shown["Start"])[:2] == ["init", "adopt"]
-    assert names(shown["Disaster"]) == ["restore", "recover"]
+    assert names(shown["Disaster"]) == ["undelete", "restore", "recover"]
 
 
 def test_every_summary_is_a_whole_sentence_on_one_line(program: Any) -> None:

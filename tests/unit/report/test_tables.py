@@ -26,6 +26,7 @@ def test_a_table_has_a_row_for_each_part_and_only_plain_values(sample: samples.M
     certificates = [owned for cluster in report.clusters for owned in cluster.owned]
     parts = {"members": report.members, "findings": report.findings, "certificates": certificates, "plan": report.plan}
     parts["usage"] = []  # test_usage.py has reports with one
+    parts["objects"] = []  # and test_objects.py
     assert parts.keys() == TABLES.keys()
     for name, listed in parts.items():
         table = report.table(name)
@@ -55,7 +56,7 @@ def test_csv_takes_a_table() -> None:
 
 def test_an_unknown_table_is_refused_with_the_known_ones() -> None:
     with pytest.raises(
-        InventoryError, match="expected one of members, findings, certificates, plan, usage, found 'member'"
+        InventoryError, match="expected one of members, findings, certificates, plan, objects, usage, found 'member'"
     ):
         samples.second_deploy().table("member")
 

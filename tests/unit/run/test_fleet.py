@@ -195,7 +195,10 @@ def test_the_live_table_has_the_totals_and_the_worst(nr: Nornir, clusters: Clust
     assert Standing(1).lines() == []
 
 
-@pytest.mark.parametrize("name", sorted(set(runbooks.__all__) - {"restore", "recover", "move_leader", "nightly"}))
+ONLY_HERE = {"restore", "recover", "undelete", "move_leader"}
+
+
+@pytest.mark.parametrize("name", sorted(set(runbooks.__all__) - ONLY_HERE - {"nightly"}))
 def test_every_runbook_reaches_a_worker_without_a_secret(nr: Nornir, clusters: Clusters, name: str) -> None:
     executor = Pickling()
     runbook = getattr(runbooks, name)
