@@ -6,7 +6,7 @@
 server=$(pid_of kube-apiserver)
 [ -n "$server" ] || exit 0
 flags_of "$server"
-echo =
+echo '='
 [ -n "$kubeconfig" ] || exit 0
 [ -r "$kubeconfig" ] || kubeconfig=~root/.kube/config
 [ -r "$kubeconfig" ] || exit 0

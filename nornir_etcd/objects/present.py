@@ -1,6 +1,6 @@
 """Asks the API server what the cluster has of the objects that deleted ones refer to."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from nornir_etcd.exceptions import StepFailed, argument
 from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, ObjectId, Stored, metadata
@@ -31,13 +31,21 @@ def living(api: Api, catalogue: Catalogue, names: Iterable[ObjectId]) -> dict[Ob
     return {name: body for name, body in zip(urls, each(api.find, urls.values()), strict=True) if body}
 
 
-def without_owners_yet(api: Api, namespaces: Iterable[str]) -> Iterator[Stored]:
-    """Yield the objects that an interrupted run has created before their owners."""
+def without_owners_yet(
+    api: Api, catalogue: Catalogue, namespaces: Iterable[str], wanted: Collection[ObjectId]
+) -> dict[ObjectId, Stored]:
+    """Return the objects that an interrupted run has created before their owners, if they or these are wanted."""
+    objects = {}
     for collection in (ObjectId(resource, namespace, "") for namespace in namespaces for resource in BEFORE_OWNERS):
         answer = api.get(collection.url("v1"), METADATA)  # one unreadable object makes it fail
         for body in (answer.body.get("items") or ()) if answer.is_ok else ():
-            if PENDING_OWNERS in (metadata(body).get("annotations") or {}):
-                yield Stored(collection._replace(name=metadata(body)["name"]), "an earlier run", body, exists=True)
+            name = collection._replace(name=metadata(body)["name"])
+            family = (name, *(owner for owner, _ in owners_of(body, name.namespace, catalogue)))
+            if PENDING_OWNERS in (metadata(body).get("annotations") or {}) and any(
+                relative in wanted for relative in family
+            ):
+                objects[name] = Stored(name, "an earlier run", body, exists=True)
+    return objects
 
 
 def read_present(api: Api, catalogue: Catalogue, objects: Sequence[Stored]) -> Present:

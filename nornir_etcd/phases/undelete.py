@@ -121,7 +121,7 @@ def _with_objects(session: Session, situation: Situation) -> Situation:
     namespaces = {name.name if name.resource == NAMESPACES else name.namespace for name in names} - {""}
     creates = request.folder is None
     if creates:
-        findings.objects.update({stored.id: stored for stored in present.without_owners_yet(api, namespaces)})
+        findings.objects.update(present.without_owners_yet(api, catalogue, namespaces, set(names)))
     objects = list(findings.objects.values())
     existing = present.read_present(api, catalogue, objects)
     items = choose(objects, existing, creates=creates)

@@ -22,6 +22,7 @@ def combined(parts: Sequence[ClusterReport], state: ClusterReport, notes: Sequen
     """Return the members and findings of the last verification, with the steps and the results of all parts."""
     reports = (*parts, state)
     changed = {member.name for report in parts for member in report.members if member.changed}
+    objects = [report.objects for report in parts if report.objects is not None]
     update = {
         "outcome": _outcome(reports),
         "members": [member.model_copy(update={"changed": member.name in changed}) for member in state.members],
@@ -33,6 +34,7 @@ def combined(parts: Sequence[ClusterReport], state: ClusterReport, notes: Sequen
         "notes": list(dict.fromkeys([*(note for report in parts for note in report.notes), *notes, *state.notes])),
         "error": "; ".join(dict.fromkeys(report.error for report in reports if report.error)),
         "usage": next((report.usage for report in parts if report.usage), None),
+        "objects": [row for rows in objects for row in rows] if objects else None,
         "backup": state.backup or next((report.backup for report in parts if report.backup), None),
         "restored_backup": next((report.restored_backup for report in reversed(parts) if report.restored_backup), ""),
     }

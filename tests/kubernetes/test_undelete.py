@@ -36,6 +36,16 @@ ETCDCTL = (
     "chroot /proc/$(pgrep -x etcd)/root etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt "
     "--cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key"
 )
+RUNBOOK = """
+import nornir_etcd
+
+@nornir_etcd.runbook
+def bring_back(run):
+    run.command(nornir_etcd.undelete, objects="crd/widgets.example.com", confirm="etcd")
+    run.command(nornir_etcd.verify)
+
+print([(row["name"], row["state"]) for row in bring_back(nornir_etcd.load_workspace()).table("objects")])
+"""
 
 
 def test_a_namespace_of_500_objects_comes_back_as_it_was_while_no_write_fails(plane: Plane) -> None:
@@ -273,11 +283,12 @@ def test_files_are_private_and_kubectl_takes_them(small: Plane, shop: Shop) -> N
     assert_nothing_is_left(small)
 
 
-def test_the_objects_of_a_definition_come_back_with_it(small: Plane, shop: Shop) -> None:
+def test_the_objects_of_a_definition_come_back_with_it_in_a_users_runbook(small: Plane, shop: Shop) -> None:
     shop.create("Widget", "first", spec={"size": 1})
     shop.must("DELETE", f"{DEFINITIONS}/widgets.example.com")
     eventually(lambda: shop.ask("GET", f"{DEFINITIONS}/widgets.example.com")[0] == 404, "no definition")
-    assert states(undelete(small, "crd/widgets.example.com"), "widgets.example.com/first") == ["created"]
+    printed = small.workspace.finish(small.workspace.launch(sys.executable, "-c", RUNBOOK))
+    assert "('first', 'created')" in printed.out, printed.out + printed.err
     assert shop.get("Widget", "first")["spec"] == {"size": 1}
 
 
@@ -330,7 +341,7 @@ def test_memory_does_not_grow_with_a_database_of_2_gib(small: Plane, shop: Shop,
     with etcd, client_of(etcd) as client:
         for key, value in values.items():
             client.put(key, value)
-        for batches in (1, 2500):
+        for batches in (1, 2650):
             for batch in range(batches):
                 names = (b"/registry/configmaps/other-%d/%d" % (batch, number) for number in range(100))
                 puts = [{"request_put": {"key": name, "value": bytes(8000)}} for name in names]
