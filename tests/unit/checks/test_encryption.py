@@ -177,7 +177,7 @@ def test_the_nightly_job_still_maintains() -> None:
     found = findings([server(NEW)], [value(OTHER)])
     report = ClusterReport(name="example", outcome=Outcome.CHECKED, members=[], findings=found)
     assert report.exit_code
-    assert reason_not_to_change(encryption.without_security(report), []) == ""
+    assert reason_not_to_change(report, []) == ""
 
 
 def test_a_restore_names_what_would_be_unreadable() -> None:
