@@ -194,7 +194,9 @@ def _openers(situation: Situation) -> Sequence[Opener]:
     source = situation.desired.get(Request).source
     name = situation.cluster.name
     settings = situation.cluster.members[0].settings
-    begin = partial(progress_callback, situation.announce, name, interrupted=situation.run.interrupted)
+    begin = partial(
+        progress_callback, situation.announce, name, interrupted=situation.run.interrupted, step="read-backup"
+    )
     saved = [source] if isinstance(source, Path) else chosen_backups(settings, name, source or "")[:MOST_BACKUPS]
     return [partial(opened_source, settings, backup, begin) for backup in saved]
 

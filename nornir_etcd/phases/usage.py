@@ -106,7 +106,7 @@ def _member_usages(situation: Situation) -> list[MemberUsage]:
 
 
 def progress_callback(
-    announce: Announcer, host: str, total: int, interrupted: Callable[[], bool]
+    announce: Announcer, host: str, total: int, interrupted: Callable[[], bool], step: str = "count-keys"
 ) -> Callable[[int], None]:
     """Return a function that announces the bytes that were read, at most once a second, and ends an interrupted run."""
     announced = time.monotonic()
@@ -114,10 +114,10 @@ def progress_callback(
     def tell(done: int) -> None:
         nonlocal announced
         if interrupted():
-            raise StepFailed("the count of the keys was interrupted", host=host, remedy="run the same command again")
+            raise StepFailed("interrupted while the keys were read", host=host, remedy="run the same command again")
         if time.monotonic() - announced >= 1:
             announced = time.monotonic()
-            announce("step-progress", host=host, step=f"{host}/count-keys", done=min(done, total), total=total)
+            announce("step-progress", host=host, step=f"{host}/{step}", done=min(done, total), total=total)
 
     return tell
 

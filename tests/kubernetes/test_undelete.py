@@ -259,11 +259,16 @@ def test_an_object_brings_what_it_has_owned_from_python(small: Plane, shop: Shop
     program = (
         "import nornir_etcd; objects = ['Widget/operator', 'clusterrole/shop:Reader']; "
         "nr = nornir_etcd.load_workspace(); "
-        f"report = nornir_etcd.undelete(nr, objects, namespace={shop.name!r}, confirm='etcd'); "
-        "print(report.changed, sorted((row['name'], row['state']) for row in report.table('objects')))"
+        "events = []; "
+        f"report = nornir_etcd.undelete(nr, objects, namespace={shop.name!r}, confirm='etcd', events=events.append); "
+        "print(report.changed, sorted((row['name'], row['state']) for row in report.table('objects'))); "
+        "print([event.step for event in events if event.event == 'step-progress' and event.done == event.total])"
     )
     printed = small.workspace.finish(small.workspace.launch(sys.executable, "-c", program))
-    assert printed.out.strip() == "True [('db', 'created'), ('operator', 'created'), ('shop:Reader', 'created')]"
+    assert printed.out.splitlines() == [
+        "True [('db', 'created'), ('operator', 'created'), ('shop:Reader', 'created')]",
+        "['node-1/create-objects']",
+    ]
     assert password(shop) == PASSWORD
     assert states(undelete(small, "configmaps", "-n", shop.name), "configmaps/unrelated") == ["created"]
 

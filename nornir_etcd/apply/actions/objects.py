@@ -17,7 +17,7 @@ from nornir_etcd.plan.objects.request import Request
 )
 def _create_objects(task: Task, work: Work) -> Result:
     """Create deleted objects through the API server, and reserve released volumes for their claims."""
-    create_objects(_undeletion(work))
+    create_objects(_undeletion(work), work.tell)
     return Result(task.host, changed=True)
 
 

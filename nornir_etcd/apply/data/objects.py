@@ -3,8 +3,9 @@
 import hashlib
 import json
 import re
+import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
@@ -51,18 +52,46 @@ class Undeletion:
         return [item for item in self.items.values() if item.state in states]
 
 
-def create_objects(work: Undeletion) -> None:
+class _Progress:
+    """Counts the bytes of the objects that were sent. One that is sent again counts once."""
+
+    def __init__(self, items: Iterable[Item], tell: Callable[[int, int], None]) -> None:
+        self._unsent = {item.id: len(json.dumps(item.body)) for item in items if item.body}
+        self._total = sum(self._unsent.values())
+        self._done = 0
+        self._tell = tell
+        self._lock = threading.Lock()
+
+    def sent(self, item: Item) -> None:
+        """Count an object."""
+        with self._lock:
+            if item.id in self._unsent:
+                self._done += self._unsent.pop(item.id)
+                self._tell(self._done, self._total)
+
+
+def create_objects(work: Undeletion, tell: Callable[[int, int], None]) -> None:
     """Create the planned objects, stage by stage. One that is refused does not stop the others.
+
+    Args:
+        work: the objects.
+        tell: takes the bytes that were sent, and their total.
 
     Raises:
         StepFailed: an object is refused or unreadable, the API server does not answer, or the run is interrupted.
     """
     planned = {item.id: item for item in work.with_state("planned")}
+    progress = _Progress(planned.values(), tell)
+
+    def create(item: Item) -> None:
+        _create(work, item)
+        progress.sent(item)
+
     for attempt in range(ROUNDS):
         remaining = [planned[item.id] for item in work.with_state("planned", "refused") if planned[item.id].body]
         time.sleep(ROUND_PAUSE if attempt and remaining else 0)
         for _, stage in groupby(remaining, lambda item: item.stage):
-            each(lambda item: _create(work, item), list(stage))
+            each(create, list(stage))
     early = (item for item in planned.values() if item.id.resource in BEFORE_OWNERS and (item.owners or not item.body))
     each(lambda item: _give_owners(work, item), [item for item in early if work.items[item.id].state != "refused"])
     if failed := work.with_state("refused", "unreadable"):
