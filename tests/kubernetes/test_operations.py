@@ -103,8 +103,9 @@ def test_a_host_is_drained_and_rebooted_as_the_page_shows_it(plane: Plane) -> No
     lab = plane.lab
     host = plane.deploy_pod("tenant")
     other = next(name for name in HOSTS if name != host)
-    # This machine does not know the name of the API, so kubectl runs on a host that stays.
-    kubectl = f'kubectl() {{ nornir-etcd lab ssh --name {lab.name} {other} kubectl "$@"; }}'
+    # The lab has no load balancer that waits for /readyz, and an API server that is starting forbids everything.
+    server = f"--server https://{lab.node(other).address}:6443"
+    kubectl = f'kubectl() {{ nornir-etcd lab ssh --name {lab.name} {other} kubectl {server} "$@"; }}'
 
     def type_block(number: int) -> None:
         script = f"PATH={PROGRAM.parent}{os.pathsep}$PATH; host={host}; {kubectl}\n{example('kubectl drain', number)}"

@@ -267,3 +267,23 @@ def test_the_remedy_for_a_full_database_can_be_followed(versions: tuple[str, ...
         status(world, name, version=version, db_size=GB, db_size_quota=GB, revision=7)
     state = cluster_state(replace(world.cluster, declared=declared), world.seen)
     assert alarm_remedy("NOSPACE", state).startswith(first)
+
+
+@pytest.mark.parametrize(
+    ("compacted", "in_use", "declared", "first"),
+    [
+        (7, GB, True, "it has no old revisions: delete keys, or set etcd_quota_backend_bytes to "),
+        (7, GB, False, "it has no old revisions: raise --quota-backend-bytes on every member"),
+        (6, GB, True, "run `nornir-etcd maintain`"),
+        (7, GB // 2, True, "run `nornir-etcd maintain`"),
+    ],
+)
+def test_only_a_database_that_can_shrink_is_to_be_maintained_first(
+    compacted: int, in_use: int, declared: bool, first: str
+) -> None:
+    world = deployed()
+    for name in world.names:
+        status(world, name, version="3.5.30", db_size=GB, db_size_in_use=in_use, db_size_quota=GB, revision=7)
+        endpoint(world, name, hash=HashKv(0xA, 7, compacted))
+    state = cluster_state(replace(world.cluster, declared=declared), world.seen)
+    assert alarm_remedy("NOSPACE", state).startswith(first)
