@@ -33,19 +33,21 @@ def _nospace_remedy(state: ClusterState) -> str:
         return f"run `{MAINTAIN}`" if state.cluster.declared else _by_hand(DISARM)
     statuses = [member.status for member in state.members if member.status]
     if unsafe := next(filter(None, map(space.unknown_release, statuses)), ""):
-        if not state.cluster.declared:
-            return f"raise --quota-backend-bytes on every member, and {_by_hand(DISARM)}; to shrink it, {unsafe}"
-        return f"{space.more_quota(state)}, then `nornir-etcd maintain`; to shrink it, {unsafe}"
+        return f"{_quota_remedy(state)}; to shrink it, {unsafe}"
     if _is_full_of_current_keys(state):  # another defragmentation would only pause or restart the members
-        if not state.cluster.declared:
-            return f"it has no old revisions: raise --quota-backend-bytes on every member, and {_by_hand(DISARM)}"
-        return f"it has no old revisions: delete keys, or {space.more_quota(state)}; then {_maintain(state)}"
+        return f"it has no old revisions: delete keys, or {_quota_remedy(state)}"
     compact = f"etcdctl compact {max(status.revision for status in statuses)}"
     stopping = next(filter(space.must_stop, statuses), None)
     if not state.cluster.declared:
         return _with_inventory(stopping, "") if stopping else _by_hand(compact, DEFRAGMENT, DISARM)
     restarts = ", and restarts one member at a time" if stopping else ""
     return f"{_maintain(state)}: it saves a backup first{restarts}"
+
+
+def _quota_remedy(state: ClusterState) -> str:
+    if not state.cluster.declared:
+        return f"raise --quota-backend-bytes on every member, and {_by_hand(DISARM)}"
+    return f"{space.more_quota(state)}, then `{MAINTAIN}`"
 
 
 def _is_full_of_current_keys(state: ClusterState) -> bool:

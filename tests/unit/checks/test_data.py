@@ -273,7 +273,7 @@ def test_the_remedy_for_a_full_database_can_be_followed(versions: tuple[str, ...
     ("compacted", "in_use", "declared", "first"),
     [
         (7, GB, True, "it has no old revisions: delete keys, or set etcd_quota_backend_bytes to "),
-        (7, GB, False, "it has no old revisions: raise --quota-backend-bytes on every member"),
+        (7, GB, False, "it has no old revisions: delete keys, or raise --quota-backend-bytes on every member"),
         (6, GB, True, "run `nornir-etcd maintain`"),
         (7, GB // 2, True, "run `nornir-etcd maintain`"),
     ],
