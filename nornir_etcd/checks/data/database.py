@@ -195,9 +195,9 @@ def _alarms(check: Check) -> Iterator[Finding]:
     Cause: NOSPACE: a database has reached its quota, and etcd rejects writes. CORRUPT: a member's data differs from
     that of the others.
 
-    Remedy: For NOSPACE, run `nornir-etcd maintain`, which compacts, defragments and disarms the alarm. If current
-    keys fill the database, delete some or raise the quota first. For CORRUPT, replace the damaged member with the
-    command in the finding, and do not restart the others.
+    Remedy: For NOSPACE, run `nornir-etcd maintain`, which compacts, defragments and disarms the alarm. If the
+    database is still full then, delete keys or raise the quota, and run it again. For CORRUPT, replace the damaged
+    member with the command in the finding, and do not restart the others.
     """
     endpoints = check.state.observation.endpoints.values()
     answers = [endpoint.alarms for endpoint in endpoints if not isinstance(endpoint.alarms, Unknown)]

@@ -1,5 +1,7 @@
 """What helps a database that is full or has much free space, and against the other alarms. Pure: no I/O."""
 
+from collections.abc import Sequence
+
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd.answers import MemberStatus
 from nornir_etcd.model.member_state import MemberState
@@ -34,8 +36,13 @@ def _nospace_remedy(state: ClusterState) -> str:
     statuses = [member.status for member in state.members if member.status]
     if unsafe := next(filter(None, map(space.unknown_release, statuses)), ""):
         return f"{_quota_remedy(state)}; to shrink it, {unsafe}"
-    if _is_full_of_current_keys(state):  # another defragmentation would only pause or restart the members
-        return f"it has no old revisions: delete keys, or {_quota_remedy(state)}"
+    shrink = _shrink_remedy(statuses, state)
+    if _may_be_full_of_current_keys(state):
+        return f"{shrink}; if that has finished and the database is still full, delete keys, or {_quota_remedy(state)}"
+    return shrink
+
+
+def _shrink_remedy(statuses: Sequence[MemberStatus], state: ClusterState) -> str:
     compact = f"etcdctl compact {max(status.revision for status in statuses)}"
     stopping = next(filter(space.must_stop, statuses), None)
     if not state.cluster.declared:
@@ -50,8 +57,11 @@ def _quota_remedy(state: ClusterState) -> str:
     return f"{space.more_quota(state)}, then `{MAINTAIN}`"
 
 
-def _is_full_of_current_keys(state: ClusterState) -> bool:
-    """Whether a database has no revision left to compact, and would be full without its free space too."""
+def _may_be_full_of_current_keys(state: ClusterState) -> bool:
+    """Whether a database has no revision left to compact, and reports too little free space.
+
+    That is no proof: under the alarm, etcd still reports the pages that a compaction has just freed as in use.
+    """
     compacted = compacted_revision(state)
     return any(
         member.status.revision <= compacted and member.status.db_size_in_use >= space.full_limit(member, state)

@@ -269,21 +269,29 @@ def test_the_remedy_for_a_full_database_can_be_followed(versions: tuple[str, ...
     assert alarm_remedy("NOSPACE", state).startswith(first)
 
 
+SHRINK = "run `nornir-etcd maintain`: it saves a backup first"
+SHRINK_BY_HAND = "run `etcdctl compact 7; etcdctl defrag --command-timeout=10m; etcdctl alarm disarm`"
+
+
 @pytest.mark.parametrize(
-    ("compacted", "in_use", "declared", "first"),
+    ("compacted", "in_use", "declared", "first", "then"),
     [
-        (7, GB, True, "it has no old revisions: delete keys, or set etcd_quota_backend_bytes to "),
-        (7, GB, False, "it has no old revisions: delete keys, or raise --quota-backend-bytes on every member"),
-        (6, GB, True, "run `nornir-etcd maintain`"),
-        (7, GB // 2, True, "run `nornir-etcd maintain`"),
+        (7, GB, True, SHRINK, "set etcd_quota_backend_bytes to "),
+        (7, GB, False, SHRINK_BY_HAND, "raise --quota-backend-bytes on every member"),
+        (6, GB, True, SHRINK, ""),
+        (7, GB // 2, True, SHRINK, ""),
     ],
 )
-def test_only_a_database_that_can_shrink_is_to_be_maintained_first(
-    compacted: int, in_use: int, declared: bool, first: str
+def test_a_full_database_without_old_revisions_gets_a_second_remedy(
+    compacted: int, in_use: int, declared: bool, first: str, then: str
 ) -> None:
     world = deployed()
     for name in world.names:
         status(world, name, version="3.5.30", db_size=GB, db_size_in_use=in_use, db_size_quota=GB, revision=7)
         endpoint(world, name, hash=HashKv(0xA, 7, compacted))
     state = cluster_state(replace(world.cluster, declared=declared), world.seen)
-    assert alarm_remedy("NOSPACE", state).startswith(first)
+    otherwise = "; if that has finished and the database is still full, delete keys, or "
+    shrink, _, second = alarm_remedy("NOSPACE", state).partition(otherwise)
+    assert shrink.startswith(first)
+    assert second.startswith(then)
+    assert bool(second) == bool(then)
