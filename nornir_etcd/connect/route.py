@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from contextlib import AbstractContextManager, closing, contextmanager
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
@@ -15,6 +15,7 @@ from nornir.core.plugins.connections import ConnectionPlugin
 from nornir_etcd.etcd.transport import WITH_FILES
 from nornir_etcd.etcd_client import https, tls
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILE_EXTRAS, Etcd
+from nornir_etcd.exceptions import EtcdRefused
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.signers.store import CertificateStore
 from nornir_etcd.ssh.tunnel import Tunnel, open_tunnel, opened_tunnel
@@ -23,12 +24,35 @@ from nornir_etcd.unknown import Unknown, maybe
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
+T = TypeVar("T")
 
 CONNECT_SHARE = 2 / 3
 """Share of `etcd_timeout` for one gRPC connection attempt."""
 DIRECT_SHARE = 0.5
 """Share of `etcd_timeout` for the attempt that decides `etcd_via: auto`. With 3 s, this is enough to resend a lost
 packet after 1 s (RFC 6298)."""
+
+
+class KeptSession:
+    """The HTTPS connection that all requests of one observation of a member share.
+
+    It must end with the observation: an etcd that is stopped waits for connections that have sent nothing yet.
+    """
+
+    def __init__(self) -> None:
+        self.session: https.Session | None = None
+        self._opened = ExitStack()
+
+    def open(self, opening: AbstractContextManager[https.Session]) -> https.Session:
+        """Keep a new session."""
+        self.close()
+        self.session = self._opened.enter_context(opening)
+        return self.session
+
+    def close(self) -> None:
+        """Close the session, if there is one."""
+        self.session = None
+        self._opened.close()
 
 
 class Route(NamedTuple):
@@ -39,12 +63,14 @@ class Route(NamedTuple):
         config: Nornir's configuration.
         member: its settings have address and time limits.
         tunnel: a tunnel through the host's SSH session; None to connect directly from the controller.
+        kept: where the HTTPS connection is kept; None if each request gets its own.
     """
 
     host: Host
     config: Config
     member: Member
     tunnel: Tunnel | None
+    kept: KeptSession | None = None
 
     @property
     def address(self) -> str:
@@ -67,18 +93,32 @@ class Route(NamedTuple):
         path = connection_extras(self.host, self.member).get("cert")
         return str(path) if path else None
 
-    def session(self) -> AbstractContextManager[https.Session]:
-        """Connect to the client port for HTTP requests."""
+    @property
+    def port(self) -> int:
+        """The port at which the member is asked."""
+        extras = self.host.get_connection_parameters(CONNECTION_NAME).extras or {}
+        return int(extras.get("port", self.member.client_port))
+
+    def session(self, dial: tls.Dial | None = None) -> AbstractContextManager[https.Session]:
+        """Connect to the client port for HTTP requests; with `dial` instead of the route's own function."""
         extras = connection_extras(self.host, self.member)
         files = {name: str(extras[name]) for name in FILE_EXTRAS if extras.get(name)}
-        port = int(extras.get("port", self.member.client_port))
         server_name = str(extras.get("server_name") or "")
+        dial = dial or self.dial
         if extras.get("tls") == "none":
-            return https.plain_session(self.address, port, timeout=self.timeout, dial=self.dial)
+            return https.plain_session(self.address, self.port, timeout=self.timeout, dial=dial)
         verify = extras.get("tls") != "auto"
         return https.session(
-            self.address, port, files, timeout=self.timeout, server_name=server_name, verify=verify, dial=self.dial
+            self.address, self.port, files, timeout=self.timeout, server_name=server_name, verify=verify, dial=dial
         )
+
+    def over_http(self, ask: Callable[[https.Session], T]) -> T:
+        """Return the result of requests that only read, on the kept connection or on a new one."""
+        if self.kept is not None and self.kept.session is not None and self.kept.session.is_open:
+            with suppress(EtcdRefused):  # the member may have closed it since
+                return ask(self.kept.session.renewed())
+        with self.session() as session:
+            return ask(session)
 
     def client(self) -> MultiEndpointEtcd3Client:
         """Return the host's gRPC connection, opened if necessary."""

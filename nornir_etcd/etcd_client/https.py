@@ -9,7 +9,8 @@ import io
 import socket
 import ssl
 import time
-from collections.abc import Iterator, Mapping
+import zlib
+from collections.abc import Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import lru_cache
 from http.client import HTTPException, HTTPResponse
@@ -22,8 +23,10 @@ from nornir_etcd.exceptions import EtcdRefused, EtcdTimeout, EtcdTlsError, EtcdU
 from nornir_etcd.pki import certificate as certificates
 
 LIMIT = 8 * 2**20
-"""Maximum bytes of a response, including headers. /metrics of a busy etcd has a few hundred kilobytes."""
-_HEADERS = "Host: etcd\r\nUser-Agent: nornir-etcd\r\nAccept: text/plain, */*\r\n"
+"""Maximum bytes of the responses to one round of requests. /metrics of a busy etcd has a few hundred kilobytes."""
+_HEADERS = "Host: etcd\r\nUser-Agent: nornir-etcd\r\nAccept: text/plain, */*\r\nAccept-Encoding: gzip\r\n"
+_GZIP = zlib.MAX_WBITS | 16
+_BUFFER_BYTES = 2**16
 
 
 class HttpAnswer(NamedTuple):
@@ -58,30 +61,87 @@ class Session(NamedTuple):
             EtcdTimeout: the session's time ended before the whole response arrived.
             EtcdRefused: the response is not HTTP, larger than LIMIT, or incomplete.
         """
-        return self._send(path, f"GET {path} HTTP/1.1\r\n{_HEADERS}\r\n")
+        (answer,) = self.get_all([path])
+        return answer
+
+    def get_all(self, paths: Sequence[str]) -> Generator[HttpAnswer, None, None]:
+        """Request paths in one round trip. etcd answers one after the other (RFC 9112, 9.3.2). See `get`."""
+        return self._exchange(paths, "".join(f"GET {path} HTTP/1.1\r\n{_HEADERS}\r\n" for path in paths))
 
     def post(self, path: str, body: str) -> HttpAnswer:
         """Send a text in ASCII to a path. See `get`."""
-        return self._send(path, f"POST {path} HTTP/1.1\r\n{_HEADERS}Content-Length: {len(body)}\r\n\r\n{body}")
+        request = f"POST {path} HTTP/1.1\r\n{_HEADERS}Content-Length: {len(body)}\r\n\r\n{body}"
+        (answer,) = self._exchange([path], request)
+        return answer
 
-    def _send(self, path: str, request: str) -> HttpAnswer:
-        url = f"{self.label}{path}"
+    @property
+    def is_open(self) -> bool:
+        """Whether it can be used: it was not closed, and has had no error."""
+        return self.connection.fileno() >= 0
+
+    @property
+    def certificate(self) -> bytes | None:
+        """The certificate that the member has served, as PEM; None without TLS."""
+        served = self.connection.getpeercert(binary_form=True) if isinstance(self.connection, ssl.SSLSocket) else None
+        return ssl.DER_cert_to_PEM_cert(served).encode() if served else None
+
+    def renewed(self) -> "Session":
+        """Return the session with its whole time limit, from now on."""
+        return self._replace(deadline=time.monotonic() + self.timeout)
+
+    def _exchange(self, paths: Sequence[str], requests: str) -> Generator[HttpAnswer, None, None]:
+        path = paths[0]
         bounded = Bounded(self.connection, self.deadline)
-        response = HTTPResponse(bounded, method="GET")  # type: ignore[arg-type]  # it only needs makefile
+        responses = _Responses(bounded, _BUFFER_BYTES)
         try:
             self.connection.settimeout(bounded.remaining_seconds())
-            self.connection.sendall(request.encode())
-            response.begin()
-            return HttpAnswer(response.status, response.read())
+            self.connection.sendall(requests.encode())
+            for path in paths:  # noqa: B007 - for the error
+                yield _read_answer(responses)
         except TimeoutError as error:
-            raise _timeout_error(url, self.timeout) from error
-        except (OSError, HTTPException, ValueError, OverflowError, MemoryError) as error:
-            # The last three: the size is not a number, in some versions of Python, or is larger than the memory.
+            self.connection.close()
+            raise _timeout_error(f"{self.label}{path}", self.timeout) from error
+        except (OSError, HTTPException, ValueError, OverflowError, MemoryError, zlib.error, _TooLarge) as error:
+            # ValueError and the next two: the size is not a number, or is larger than the memory.
+            self.connection.close()
+            is_too_large = bounded.spent or isinstance(error, _TooLarge)
             too_large = f"the answer is larger than {LIMIT} bytes"
-            reason = too_large if bounded.spent else f"no valid HTTP answer: {_one_line(error)}"
-            raise EtcdRefused(url, found=reason, remedy=errors.ADDRESS) from error
+            reason = too_large if is_too_large else f"no valid HTTP answer: {_one_line(error)}"
+            raise EtcdRefused(f"{self.label}{path}", found=reason, remedy=errors.ADDRESS) from error
         finally:
-            response.close()
+            bounded.close()
+
+
+class _TooLarge(Exception):
+    """A compressed body has more than LIMIT bytes."""
+
+
+class _Responses(io.BufferedReader):
+    """One buffer for several responses. Each HTTPResponse takes it for a socket, and would close it at its end."""
+
+    def makefile(self, _mode: str) -> "_Responses":
+        return self
+
+    def flush(self) -> None:
+        pass
+
+    def close(self) -> None:
+        pass
+
+
+def _read_answer(responses: _Responses) -> HttpAnswer:
+    response = HTTPResponse(responses, method="GET")  # type: ignore[arg-type]  # it only needs makefile
+    response.begin()
+    body = response.read()
+    if response.getheader("Content-Encoding") != "gzip":
+        return HttpAnswer(response.status, body)
+    unpacker = zlib.decompressobj(_GZIP)
+    body = unpacker.decompress(body, LIMIT)
+    if len(body) == LIMIT:
+        raise _TooLarge
+    if not unpacker.eof:
+        raise ValueError("the compressed body is incomplete")
+    return HttpAnswer(response.status, body)
 
 
 @contextmanager

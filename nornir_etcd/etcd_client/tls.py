@@ -32,13 +32,16 @@ def dial(address: str, port: int, timeout: float) -> socket.socket:
         EtcdUnreachable: no answer in time, no route, or the name cannot be resolved.
     """
     try:
-        return socket.create_connection((address, port), timeout)
+        connection = socket.create_connection((address, port), timeout)
     except ConnectionRefusedError:
         raise
     except TimeoutError as error:
         raise _unreachable(address, port, f"no answer within {timeout:g} s") from error
     except OSError as error:
         raise _unreachable(address, port, error.strerror or str(error)) from error
+    # Otherwise, the first request waits until the end of the handshake is acknowledged (RFC 896).
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return connection
 
 
 def port_open(address: str, port: int, *, timeout: float, dial: Dial = dial) -> bool:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from nornir_etcd.etcd.log_entries import LogEntry
     from nornir_etcd.etcd.raft_log import RaftLog
     from nornir_etcd.model.apiserver import ApiServer
-    from nornir_etcd.model.exposure import Exposure
+    from nornir_etcd.model.exposure import Exposure, Target
     from nornir_etcd.model.machine import Boot, OtherEtcd
     from nornir_etcd.runtimes.container import Container
     from nornir_etcd.texts.pod import Mount
@@ -239,6 +239,9 @@ class HostObservation:
     other_etcds: Maybe[tuple[OtherEtcd, ...]] = NOT_READ  # not in the inventory; only read before the machine stops
     process: Process | None = field(default=None, repr=False)  # None: no etcd is seen on its ports
     failure: Refusal | None = field(default=None, compare=False)  # the parts of `error`, if the attempt has failed
+    targets: tuple[
+        Target, ...
+    ] = ()  # all sockets of the member's process; none if it is unclear, or they were not read
 
     @property
     def unreadable(self) -> Refusal:

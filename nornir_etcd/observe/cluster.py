@@ -3,12 +3,13 @@
 import logging
 import time
 from collections.abc import Callable, Collection, Mapping
+from contextlib import ExitStack, closing
 from functools import partial
 from typing import Any
 
 from nornir.core import Nornir
 
-from nornir_etcd.connect.route import reroute
+from nornir_etcd.connect.route import KeptSession, reroute
 from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.exceptions import argument
@@ -28,6 +29,7 @@ from nornir_etcd.unknown import NOT_ASKED, Unknown
 Hosts = dict[str, HostObservation]
 Endpoints = dict[str, EndpointObservation]
 """Observations by host name."""
+Kept = Mapping[str, KeptSession]
 BLOCKED = Unknown("the port refuses the controller, but etcd listens on it; open the firewall, or set etcd_via: auto")
 
 
@@ -40,6 +42,7 @@ def observe(  # noqa: PLR0913 - one keyword for each part
     deep: bool = False,
     measure: bool = False,
     earlier: Mapping[str, Scrape] | None = None,
+    sockets: bool = False,
 ) -> ClusterObservation:
     """Observe a whole cluster: hosts and endpoints in parallel.
 
@@ -49,26 +52,32 @@ def observe(  # noqa: PLR0913 - one keyword for each part
         host_details: also read the host details that preflight checks.
         ssh: whether to read the hosts. If not, their state is unknown, and members are only queried directly.
         deep: also read a hash of the members' keys at one revision, /metrics, the probes, the cluster's version, and
-            whether authentication is on. This needs no additional SSH round trip.
+            whether authentication is on. With `host_details`, also whether the members accept each other.
         measure: with `deep`, also measure the members' disks between two scrapes of their metrics.
         earlier: the scrapes of an earlier run, by host name. They serve as the first ones.
+        sockets: also list all sockets on which the members listen.
     """
     nr.data.reset_failed_hosts()
-    read_hosts = partial(_observe_hosts, nr, cluster, host_details=host_details, ssh=ssh)
+    read_hosts = partial(
+        _observe_hosts, nr, cluster, ssh=ssh, host_details=host_details, handshakes=deep, sockets=sockets
+    )
     scrapes = dict(earlier or {})
-    with ThreadPool(max_workers=1) as pool:
-        reading = pool.submit(read_hosts, nr.inventory.hosts)
-        endpoints = run_on_hosts(nr, observe_endpoint, _not_queried, cluster=cluster, tunnel=False)
-        if deep and measure and ssh:  # without the hosts, no time would pass until the second scrape
-            scrapes |= _first_scrapes(nr, cluster, endpoints, scrapes)
-    hosts = reading.result()
-    if ssh:
-        endpoints |= _query_through_ssh(nr, cluster, hosts, endpoints)
-    hosts |= read_hosts(read_too_early(cluster, hosts, endpoints))
-    endpoints = without_replaced(hosts, endpoints)
-    hosts |= _probe_further(nr, cluster, ClusterObservation(0.0, hosts, endpoints))
-    if deep:
-        endpoints = _query_deeper(nr, cluster, endpoints, scrapes if measure else None)
+    with ExitStack() as opened:
+        kept = {name: opened.enter_context(closing(KeptSession())) for name in nr.inventory.hosts if deep}
+        with ThreadPool(max_workers=1) as pool:
+            reading = pool.submit(read_hosts, nr.inventory.hosts)
+            endpoints = run_on_hosts(nr, observe_endpoint, _not_queried, cluster=cluster, tunnel=False, kept=kept)
+            if deep and measure and ssh:  # without the hosts, no time would pass until the second scrape
+                scrapes |= _first_scrapes(nr, cluster, endpoints, scrapes, kept)
+        hosts = reading.result()
+        if ssh:
+            endpoints |= _query_through_ssh(nr, cluster, hosts, endpoints, kept)
+        hosts |= read_hosts(read_too_early(cluster, hosts, endpoints))
+        endpoints = without_replaced(hosts, endpoints)
+        names, further = _to_probe_further(cluster, ClusterObservation(0.0, hosts, endpoints))
+        hosts |= read_hosts(names, further=further)
+        if deep:
+            endpoints = _query_deeper(nr, cluster, endpoints, scrapes if measure else None, kept)
     return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints)
 
 
@@ -87,14 +96,13 @@ def read_too_early(cluster: Cluster, hosts: Hosts, endpoints: Endpoints) -> set[
     }
 
 
-def _probe_further(nr: Nornir, cluster: Cluster, observation: ClusterObservation) -> Hosts:
-    """Read hosts again that do not reach a healthy member, with its other addresses: etcd tries all its peer URLs."""
+def _to_probe_further(cluster: Cluster, observation: ClusterObservation) -> tuple[set[str], list[str]]:
+    """Return the hosts that do not reach a healthy member, and its other addresses: etcd tries all its peer URLs."""
     state = cluster_state(cluster, observation)
     peers = [peer for peer in state.on(state.healthy) if further_peer_addresses(peer)]
     shut = [(member, peer) for member in state.members for peer in peers if _is_shut(member, peer)]
     further = list(dict.fromkeys(address for _, peer in shut for address in further_peer_addresses(peer)))
-    names = {member.name for member, _ in shut}
-    return run_on_hosts(nr, observe_host, HostObservation, names, cluster=cluster, host_details=True, further=further)
+    return {member.name for member, _ in shut}, further
 
 
 def _is_shut(member: MemberState, peer: MemberState) -> bool:
@@ -143,18 +151,18 @@ def run_on_hosts(
     }
 
 
-def _observe_hosts(nr: Nornir, cluster: Cluster, names: Collection[str], *, host_details: bool, ssh: bool) -> Hosts:
+def _observe_hosts(nr: Nornir, cluster: Cluster, names: Collection[str], *, ssh: bool, **parts: Any) -> Hosts:
     if not ssh:
         reason = Unknown(f"{NOT_ASKED} ({argument('ssh', '=False')})")
         return {name: HostObservation(host=name, error=reason) for name in names}
-    return run_on_hosts(nr, observe_host, HostObservation, names, cluster=cluster, host_details=host_details)
+    return run_on_hosts(nr, observe_host, HostObservation, names, cluster=cluster, **parts)
 
 
 def _not_queried(_: str, reason: Unknown) -> EndpointObservation:
     return EndpointObservation(client_port=reason, peer_port=reason, blind=reason)
 
 
-def _query_through_ssh(nr: Nornir, cluster: Cluster, hosts: Hosts, endpoints: Endpoints) -> Endpoints:
+def _query_through_ssh(nr: Nornir, cluster: Cluster, hosts: Hosts, endpoints: Endpoints, kept: Kept) -> Endpoints:
     """Query members again through SSH, if their hosts show more than the controller could see.
 
     The hosts were read before, so this does not wait a second time for a host that does not answer.
@@ -176,7 +184,7 @@ def _query_through_ssh(nr: Nornir, cluster: Cluster, hosts: Hosts, endpoints: En
         elif host.error is None:
             names.add(name)
             reroute(nr.inventory.hosts[name], nr.config).aim(_listening_address(member, host))
-    return corrected | run_on_hosts(nr, observe_endpoint, _not_queried, names, cluster=cluster)
+    return corrected | run_on_hosts(nr, observe_endpoint, _not_queried, names, cluster=cluster, kept=kept)
 
 
 def _host_may_see_more(member: Member, host: HostObservation, endpoint: EndpointObservation) -> bool:
@@ -196,15 +204,22 @@ def _listening_address(member: Member, host: HostObservation) -> str:
     return advertised_address(host.texts.get(layout(member.settings).definition, ""), member.address) or member.address
 
 
-def _first_scrapes(nr: Nornir, cluster: Cluster, endpoints: Endpoints, known: Collection[str]) -> dict[str, Scrape]:
-    """Scrape the metrics of the members that have answered, unless there is an earlier scrape."""
+def _first_scrapes(
+    nr: Nornir, cluster: Cluster, endpoints: Endpoints, known: Collection[str], kept: Kept
+) -> dict[str, Scrape]:
+    """Scrape the metrics of the members that have answered, unless there is an earlier scrape.
+
+    This comes after all queries for alarms: each is written to every log, and a disk would be judged by these writes.
+    """
     measured = [member.name for member in cluster.members if member.settings.etcd_metrics_window != 0]
     names = [name for name in measured if name not in known and not isinstance(endpoints[name].status, Unknown)]
-    scrapes = run_on_hosts(nr, observe_metrics, hosts=names, cluster=cluster)
+    scrapes = run_on_hosts(nr, observe_metrics, hosts=names, cluster=cluster, kept=kept)
     return {name: scrape for name, scrape in scrapes.items() if not isinstance(scrape, Unknown)}
 
 
-def _query_deeper(nr: Nornir, cluster: Cluster, endpoints: Endpoints, earlier: dict[str, Scrape] | None) -> Endpoints:
+def _query_deeper(
+    nr: Nornir, cluster: Cluster, endpoints: Endpoints, earlier: dict[str, Scrape] | None, kept: Kept
+) -> Endpoints:
     """Run the deep queries on every member in parallel. Hashes are for the newest revision that all of them have."""
     statuses = [endpoint.status for endpoint in endpoints.values()]
     revisions = {status.revision for status in statuses if not isinstance(status, Unknown)} - {0}
@@ -216,4 +231,5 @@ def _query_deeper(nr: Nornir, cluster: Cluster, endpoints: Endpoints, earlier: d
         endpoints=endpoints,
         revision=min(revisions, default=None),
         earlier=earlier,
+        kept=kept,
     )

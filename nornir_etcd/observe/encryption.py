@@ -2,6 +2,7 @@
 
 import secrets
 from collections.abc import Iterator, Sequence
+from functools import partial
 from http import HTTPStatus
 from urllib.parse import quote
 
@@ -9,6 +10,7 @@ from nornir.core import Nornir
 from nornir.core.task import Task
 
 from nornir_etcd.connect.route import etcd_client
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.encryption import IDENTITY, KMS, Encryption, encryption_of
 from nornir_etcd.etcd.encryption_counts import SECRETS, EncryptionCount
 from nornir_etcd.etcd.urls import url_host
@@ -32,6 +34,8 @@ ASK_SECONDS = 3
 """Time limit for one request to an API server."""
 MOST_EXAMPLES = 10
 """Examples of a test restore's counts that are read again."""
+AT_ONCE = 10
+"""Values that are read at the same time."""
 MOST_ASKED = 6
 """Secrets that an API server is asked for."""
 ABSENT = "kube-system/nornir-etcd-absent"
@@ -124,16 +128,17 @@ def _sample(
     def read(task: Task) -> tuple[StoredValue, ...]:
         client = etcd_client(task.host, task.nornir.config, reader)
         timeout = reader.settings.etcd_timeout
-        places = {
-            name: (prefix, resource)
-            for prefix, resource in dict.fromkeys(_folders(servers))
-            for name in sample_keys(client, f"{prefix.rstrip('/')}/{resource}", timeout=timeout)
-        }
-        places |= {value.name: (value.prefix, value.resource) for value in examples[:MOST_EXAMPLES]}
+        folders = list(dict.fromkeys(_folders(servers)))
+        with ThreadPool(max_workers=AT_ONCE) as pool:
+            paths = (f"{prefix.rstrip('/')}/{resource}" for prefix, resource in folders)
+            listings = pool.map(partial(sample_keys, client, timeout=timeout), paths)
+            places = {name: folder for folder, names in zip(folders, listings, strict=True) for name in names}
+            places |= {value.name: (value.prefix, value.resource) for value in examples[:MOST_EXAMPLES]}
+            heads = list(pool.map(partial(encrypted_head, client, timeout=timeout), places))
         return tuple(
             StoredValue(prefix, resource, name, encryption_of(head), head)
-            for name, (prefix, resource) in places.items()
-            if (head := encrypted_head(client, name, timeout=timeout)) is not None
+            for (name, (prefix, resource)), head in zip(places.items(), heads, strict=True)
+            if head is not None
         )
 
     sample: Maybe[tuple[StoredValue, ...]] = run_on_hosts(nr, read, hosts=[reader.name])[reader.name]

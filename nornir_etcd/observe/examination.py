@@ -2,17 +2,18 @@
 
 import json
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 from http import HTTPStatus
 
 from nornir.core.task import Task
 
-from nornir_etcd.connect.route import Route
+from nornir_etcd.connect.route import KeptSession, Route
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import HashKv, Probes, Scrape
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
 from nornir_etcd.etcd_client.access import root_refusal
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
-from nornir_etcd.etcd_client.https import HttpAnswer
+from nornir_etcd.etcd_client.https import HttpAnswer, Session
 from nornir_etcd.exceptions import (
     EtcdError,
     EtcdRefused,
@@ -33,13 +34,14 @@ NO_ANSWER = 0
 REFUSED = Unknown("not asked: the client port refuses connections")
 
 
-def observe_deeper(
+def observe_deeper(  # noqa: PLR0913 - what the first queries have left
     task: Task,
     cluster: Cluster,
     *,
     endpoints: Mapping[str, EndpointObservation],
     revision: int | None,
     earlier: Mapping[str, Scrape] | None,
+    kept: Mapping[str, KeptSession],
 ) -> EndpointObservation:
     """Run the queries of `examine` on an observed member, through the same connection.
 
@@ -49,13 +51,14 @@ def observe_deeper(
         endpoints: the previous observations, by host name.
         revision: hash the keys up to this revision, which all members have; None if there is none.
         earlier: earlier scrapes of the metrics, by host name; None if the disk is not measured.
+        kept: the HTTPS connections of the previous observations, by host name.
 
     Returns:
         The previous observation with the additional values.
     """
     host = task.host
     member = cluster.member(host.name)
-    route = Route(host, task.nornir.config, member, opened_tunnel(host))
+    route = Route(host, task.nornir.config, member, opened_tunnel(host), kept.get(host.name))
     return examine(endpoints[host.name], route, revision, (earlier or {}).get(host.name), measure=earlier is not None)
 
 
@@ -79,35 +82,43 @@ def examine(
     if endpoint.blind is not None or endpoint.client_port is not True or endpoint.replaced_cluster:
         causes = (endpoint.blind, endpoint.replaced_cluster and endpoint.status, endpoint.client_port, REFUSED)
         return unexamined(endpoint, next(cause for cause in causes if isinstance(cause, Unknown)))
-    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
-
-    status = endpoint.status
-    read_seconds = endpoint.read_seconds
-    version, size = ("", 0) if isinstance(status, Unknown) else (status.version, status.db_size)
-    paths = probe_paths(version)
-    answers = maybe(lambda: _get(route, [VERSION_PATH, *paths]))
-    last = maybe(lambda: scrape(route, None if isinstance(answers, Unknown) else answers.get(METRICS_PATH)))
+    paths = probe_paths("" if isinstance(endpoint.status, Unknown) else endpoint.status.version)
+    with ThreadPool(max_workers=2) as pool:
+        hashing = pool.submit(_with_hash, endpoint, route, revision)
+        auth = pool.submit(_auth, endpoint, route)
+        answers = maybe(lambda: route.over_http(lambda session: _get(session, [VERSION_PATH, *paths])))
+        last = maybe(lambda: scrape(route, None if isinstance(answers, Unknown) else answers.get(METRICS_PATH)))
+    endpoint = hashing.result()._replace(auth=auth.result())
     if isinstance(answers, Unknown):
         endpoint = endpoint._replace(probes=answers, cluster_version=answers)
     else:
         probes = Probes({path: answers[path].status if path in answers else NO_ANSWER for path in paths})
         endpoint = endpoint._replace(probes=probes, cluster_version=_cluster_version(answers.get(VERSION_PATH)))
-    hash_kv: Maybe[HashKv] = Unknown("no member reports a revision at which to compare the hashes")
-    if revision is not None:
-        timeout = route.timeout + size / HASHED_BYTES
-        is_full = not isinstance(endpoint.alarms, Unknown) and any(alarm.kind == "NOSPACE" for alarm in endpoint.alarms)
-        hash_kv = maybe(lambda: _hash(route, revision, timeout, is_full=is_full))
-        if isinstance(hash_kv, Unknown) and endpoint.refusal is None and not isinstance(read_seconds, Unknown):
-            # Its user may be allowed to read all keys, and still not be root.
-            refusal = root_refusal(route.client(), route.certificate, timeout=route.timeout)
-            endpoint = endpoint._replace(refusal=refusal)
-    # If no quorum answered the read, do not wait for it again.
-    if isinstance(read_seconds, Unknown):
-        endpoint = endpoint._replace(auth=read_seconds)
-    else:
-        endpoint = endpoint._replace(auth=maybe(lambda: rpc.auth_enabled(route.client(), timeout=route.timeout)))
-    metrics = maybe(lambda: measured(route, last, first, measure=measure))  # last: it may have to wait
-    return endpoint._replace(hash=hash_kv, metrics=metrics)
+    # This comes last, because it may have to wait.
+    return endpoint._replace(metrics=maybe(lambda: measured(route, last, first, measure=measure)))
+
+
+def _auth(endpoint: EndpointObservation, route: Route) -> Maybe[bool]:
+    """Return whether authentication is on. If no quorum has answered the read, do not wait for it again."""
+    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
+
+    if isinstance(endpoint.read_seconds, Unknown):
+        return endpoint.read_seconds
+    return maybe(lambda: rpc.auth_enabled(route.client(), timeout=route.timeout))
+
+
+def _with_hash(endpoint: EndpointObservation, route: Route, revision: int | None) -> EndpointObservation:
+    """Return the observation with the member's hash, or with the reason why it refuses it."""
+    if revision is None:
+        return endpoint._replace(hash=Unknown("no member reports a revision at which to compare the hashes"))
+    size = 0 if isinstance(endpoint.status, Unknown) else endpoint.status.db_size
+    timeout = route.timeout + size / HASHED_BYTES
+    is_full = not isinstance(endpoint.alarms, Unknown) and any(alarm.kind == "NOSPACE" for alarm in endpoint.alarms)
+    hash_kv = maybe(lambda: _hash(route, revision, timeout, is_full=is_full))
+    if isinstance(hash_kv, Unknown) and endpoint.refusal is None and not isinstance(endpoint.read_seconds, Unknown):
+        # Its user may be allowed to read all keys, and still not be root.
+        endpoint = endpoint._replace(refusal=root_refusal(route.client(), route.certificate, timeout=route.timeout))
+    return endpoint._replace(hash=hash_kv)
 
 
 def _hash(route: Route, revision: int, timeout: float, *, is_full: bool) -> HashKv:
@@ -149,14 +160,14 @@ def probe_paths(version: str) -> list[str]:
     return [path for path in dict.fromkeys(paths) if path != "/metrics"]
 
 
-def _get(route: Route, paths: list[str]) -> dict[str, HttpAnswer]:
-    """Request several paths and then the metrics, on one connection and within the time limit of one request."""
+def _get(session: Session, paths: list[str]) -> dict[str, HttpAnswer]:
+    """Request several paths and then the metrics, in one round trip and within the time limit of one request."""
     answers: dict[str, HttpAnswer] = {}
-    with route.session() as session, suppress(EtcdTimeout):
+    with closing(session.get_all([*paths, METRICS_PATH])) as responses, suppress(EtcdTimeout):
         for path in paths:
-            answers[path] = session.get(path)
+            answers[path] = next(responses)
         with suppress(EtcdError):  # then they get a connection of their own
-            answers[METRICS_PATH] = session.get(METRICS_PATH)
+            answers[METRICS_PATH] = next(responses)
     return answers
 
 

@@ -1,4 +1,4 @@
-"""Finds out what members serve to those who have no certificate: lists their sockets, and reads from them."""
+"""Finds out what members serve to those who have no certificate, by reading from their sockets."""
 
 from contextlib import closing
 from functools import partial
@@ -6,6 +6,7 @@ from functools import partial
 from nornir.core import Nornir
 from nornir.core.task import Task
 
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.transport import Port
 from nornir_etcd.etcd_client.anonymous import Reader
 from nornir_etcd.exceptions import NornirEtcdError
@@ -19,27 +20,24 @@ from nornir_etcd.model.exposure import (
 )
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.model.targets import known_targets, listening_targets
+from nornir_etcd.model.targets import known_targets
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.observe.host import SURVEY_DEADLINE
-from nornir_etcd.observe.scripts import processes
-from nornir_etcd.observe.scripts.listeners import parse_listeners
 from nornir_etcd.settings.addresses import is_loopback
-from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.tunnel import Tunnel
-from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.unknown import Maybe, Unknown
 
+AT_ONCE = 8
+"""Maximum number of a member's sockets to read at the same time."""
 SILENT = Unknown("the member does not answer")
 CUT_OFF = Unknown("it ends the connection without an answer")
 
 
 def observe_exposures(nr: Nornir, state: ClusterState, *, ssh: bool) -> dict[str, Exposure]:
-    """Return what each member serves without a certificate, by host name. This takes one round trip to each host.
+    """Return what each member serves without a certificate, by host name.
 
     Args:
         nr: Nornir with exactly the hosts of the cluster.
-        state: the observed cluster.
+        state: the cluster, observed with its sockets.
         ssh: whether the run reads hosts.
     """
     names = [member.name for member in state.members]
@@ -47,45 +45,23 @@ def observe_exposures(nr: Nornir, state: ClusterState, *, ssh: bool) -> dict[str
 
 
 def observe_exposure(task: Task, state: ClusterState, *, ssh: bool) -> Exposure:
-    """List the sockets of the host's member, and read from those that may be open. See `observe_exposures`."""
+    """Read from those sockets of the host's member that may be open. See `observe_exposures`."""
     member = state.member(task.host.name)
     has_host = ssh and member.host.error is None
     if has_host and member.status is None and member.is_surely_down:
         return Exposure((), is_complete=False)
-    targets: Maybe[list[Target]] = (member.host.error or []) if ssh else []
-    if has_host:
-        targets = maybe(lambda: _listening(task, member))
+    targets: Maybe[tuple[Target, ...]] = (member.host.error or member.host.targets) if ssh else ()
     is_complete: Maybe[bool] = targets if isinstance(targets, Unknown) else bool(targets)
     if isinstance(targets, Unknown) or not targets:
         refusal = member.endpoint.refusal
         if member.status is None and not (refusal and refusal.is_about_user):
             return Exposure((), SILENT)  # another program may have its ports
-        targets = list(known_targets(member))
-    return Exposure(tuple(_access(task, member, target, has_host=has_host) for target in targets), is_complete)
-
-
-def sockets_script(pid: int) -> str:
-    """Return the script that shows a process and its sockets."""
-    return load_scripts(processes.FUNCTIONS, "observe/sockets.sh", pid=pid)
-
-
-def parse_targets(text: str) -> list[Target]:
-    """Return the targets in the output of `sockets_script`; none for a container with a network of its own."""
-    running = processes.parse_processes(text)
-    if len(running) != 1 or running[0].is_published:
-        return []
-    return listening_targets(parse_listeners(text), None if running[0].problem else running[0].flags)
-
-
-def _listening(task: Task, member: MemberState) -> list[Target]:
-    """Return the sockets of the member's process; none if it is unclear which process that is."""
-    listeners = member.host.listeners
-    pids = set() if isinstance(listeners, Unknown) else processes.holders_at(member.address, listeners)
-    if len(pids) != 1:
-        return []
-    script = sockets_script(*pids)
-    done = run_script(task.host, task.nornir.config, script, deadline=SURVEY_DEADLINE, purpose="list etcd's sockets")
-    return parse_targets(done.stdout.decode(errors="replace"))
+        targets = tuple(known_targets(member))
+    access = partial(_access, task, member, has_host=has_host)
+    if not any(target.schemes for target in targets):  # the usual case: its flags prove that all are closed
+        return Exposure(tuple(map(access, targets)), is_complete)
+    with ThreadPool(max_workers=AT_ONCE) as pool:
+        return Exposure(tuple(pool.map(access, targets)), is_complete)
 
 
 def _access(task: Task, member: MemberState, target: Target, *, has_host: bool) -> Access:

@@ -18,6 +18,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import CLOCK_LIMIT, ClockOffset, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.observe.handshakes import with_handshakes
 from nornir_etcd.observe.scripts.preflight import clock_offset
 from nornir_etcd.observe.scripts.survey import READ_CLOCK, Survey
 from nornir_etcd.ssh.result import Completed
@@ -36,7 +37,15 @@ CLOCK_PAUSE = 0.15
 machine answers late. busybox's date prints only whole seconds, so readings at different fractions of a second help."""
 
 
-def observe_host(task: Task, cluster: Cluster, *, host_details: bool = False, further: Sequence[str] = ()) -> Result:
+def observe_host(  # noqa: PLR0913 - one keyword for each part
+    task: Task,
+    cluster: Cluster,
+    *,
+    host_details: bool = False,
+    further: Sequence[str] = (),
+    handshakes: bool = False,
+    sockets: bool = False,
+) -> Result:
     """Read the host over SSH, in one round trip.
 
     Args:
@@ -44,6 +53,8 @@ def observe_host(task: Task, cluster: Cluster, *, host_details: bool = False, fu
         cluster: the host's cluster, as `nornir_etcd.clusters_in` gives it.
         host_details: also read what preflight checks.
         further: addresses of peers to probe besides those in the inventory.
+        handshakes: with `host_details`, also find out whether the peers accept the member's certificate.
+        sockets: also list all sockets on which the member listens.
 
     Returns:
         A `HostObservation`. If the host does not answer, its `error` has the reason.
@@ -52,21 +63,27 @@ def observe_host(task: Task, cluster: Cluster, *, host_details: bool = False, fu
     peers = [peer.address for peer in cluster.members if peer != member] + list(further)
     runtime = member.form.runtime
     token = secrets.token_hex(8)
-    survey = Survey(layout(member.settings), runtime, token, member.address, peers, host_details)
+    survey = Survey(layout(member.settings), runtime, token, member.address, peers, host_details, sockets)
+    read = partial(_read, task, survey)
     try:
-        done = _survey(task, survey.script(), "inspect the host")
+        host = with_handshakes(task, cluster, read) if handshakes and host_details else read()
     except NornirEtcdError as error:
         logger.warning("%s", harmless(str(error)))
         refusal = error if isinstance(error, (AuthenticationFailed, HostKeyUnknown)) else None
         unread = HostObservation(member.name, Unknown(str(error)), refusal, refuses_ssh=isinstance(error, HostRefused))
         unread = replace(unread, failure=Refusal.of("host.unreadable", error))
         return Result(task.host, result=unread, severity_level=logging.DEBUG)
+    return Result(task.host, result=with_program(host, member), severity_level=logging.DEBUG)
+
+
+def _read(task: Task, survey: Survey) -> HostObservation:
+    done = _survey(task, survey.script(), "inspect the host")
     times = (time.time() - done.seconds, time.time())
-    host = replace(survey.parse(member.name, done.stdout, times), sudo_seconds=done.sudo_seconds)
+    host = replace(survey.parse(task.host.name, done.stdout, times), sudo_seconds=done.sudo_seconds)
     details = host.host_details
     if not isinstance(details, Unknown) and isinstance(details.offset, ClockOffset):
         host = replace(host, host_details=details._replace(offset=_read_closely(task, details.offset)))
-    return Result(task.host, result=with_program(host, member), severity_level=logging.DEBUG)
+    return host
 
 
 def with_program(host: HostObservation, member: Member) -> HostObservation:

@@ -4,13 +4,17 @@
 """
 
 import logging
+import socket
+from collections.abc import Mapping
+from contextlib import suppress
 from functools import partial
 
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
-from nornir_etcd.connect.route import DIRECT_SHARE, Route, disconnect, reroute
+from nornir_etcd.connect.route import DIRECT_SHARE, KeptSession, Route, disconnect, reroute
+from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.transport import Port
 from nornir_etcd.etcd_client import scheme, tls
 from nornir_etcd.etcd_client.access import refusal_in, root_refusal
@@ -34,7 +38,14 @@ READS = 3
 """Maximum reads to measure their latency. A single slow one may be chance."""
 
 
-def observe_endpoint(task: Task, cluster: Cluster, *, tunnel: bool = True, deep: bool = False) -> Result:
+def observe_endpoint(
+    task: Task,
+    cluster: Cluster,
+    *,
+    tunnel: bool = True,
+    deep: bool = False,
+    kept: Mapping[str, KeptSession] | None = None,
+) -> Result:
     """Query a member: its ports, the certificates that it serves, its status, member list, alarms and health.
 
     `etcd_via` selects the connection: from the controller, through the host's SSH session, or (auto) through that
@@ -46,12 +57,13 @@ def observe_endpoint(task: Task, cluster: Cluster, *, tunnel: bool = True, deep:
         cluster: the host's cluster.
         tunnel: whether a new tunnel may be opened.
         deep: also run the queries of `examine`, except the hash: only `observe` knows a revision that all members have.
+        kept: where to leave the HTTPS connection for later queries, by host name. The caller closes it.
 
     Returns:
         An `EndpointObservation`.
     """
     member = cluster.member(task.host.name)
-    route = Route(task.host, task.nornir.config, member, opened_tunnel(task.host))
+    route = Route(task.host, task.nornir.config, member, opened_tunnel(task.host), (kept or {}).get(member.name))
     endpoint = silent(Unknown("not checked: there is no SSH session to the host yet"))
     if route.tunnel is None and member.settings.etcd_via != "ssh":
         endpoint = query_member(route)
@@ -73,21 +85,26 @@ def wants_tunnel(member: Member, endpoint: EndpointObservation) -> bool:
 def query_member(route: Route) -> EndpointObservation:
     """Check both ports of a member and query it, over one route."""
     disconnect(route.host)
+    if route.kept is not None:
+        route.kept.close()
     member = route.member
     is_quick = route.tunnel is None and member.settings.etcd_via == "auto"
     seconds = route.timeout * DIRECT_SHARE if is_quick else route.timeout
-    client_port, served_client = _check_port(route, "client", seconds)
-    if is_quick and isinstance(client_port, Unknown) and member.peer_port is not None:
-        reason = Unknown(f"not checked, because port {member.client_port} does not answer")
-        peer: tuple[Maybe[bool], Maybe[bytes]] = reason, reason
-    else:
-        peer = _check_port(route, "peer", seconds)
-    if client_port is not True:
-        endpoint = silent(served_client)
-    elif isinstance(served_client, _NoHandshake) and (refusal := _scheme_refusal(route)):
+    client_port, connection = _dial(route, member.client_port, seconds)
+    with ThreadPool(max_workers=2) as pool:
+        is_skipped = is_quick and isinstance(client_port, Unknown) and member.peer_port is not None
+        checking_peer = None if is_skipped else pool.submit(_check_port, route, "peer", seconds)
+        if isinstance(connection, Unknown):
+            served_client: Maybe[bytes] = connection
+            endpoint = silent(connection)
+        else:
+            shaking_hands = pool.submit(_client_certificate, route, connection)
+            endpoint = _query(route)
+            served_client = shaking_hands.result()
+    skipped = Unknown(f"not checked, because port {member.client_port} does not answer")
+    peer = checking_peer.result() if checking_peer else (skipped, skipped)
+    if isinstance(served_client, _NoHandshake) and (refusal := _scheme_refusal(route)):
         endpoint = _refused(silent(Unknown(refusal.error)), refusal)
-    else:
-        endpoint = _query(route)
     return endpoint._replace(
         client_port=client_port,
         peer_port=peer[0],
@@ -107,20 +124,44 @@ def _check_port(route: Route, name: Port, seconds: float) -> tuple[Maybe[bool], 
     port = route.member.client_port if name == "client" else route.member.peer_port
     if port is None:
         return NO_PEER_PORT, NO_PEER_PORT
+    is_open, connection = _dial(route, port, seconds)
+    return is_open, connection if isinstance(connection, Unknown) else _certificate(route, name, port, connection)
+
+
+def _dial(route: Route, port: int, seconds: float) -> tuple[Maybe[bool], Maybe[socket.socket]]:
+    """Return whether a port is open, and the connection to it."""
     try:
-        connection = route.dial(route.address, port, seconds)
+        return True, route.dial(route.address, port, seconds)
     except ConnectionRefusedError:
         return False, Unknown(f"port {port} refuses connections")
     except NornirEtcdError as error:
         return Unknown(str(error)), Unknown(str(error))
+
+
+def _certificate(route: Route, name: Port, port: int, connection: socket.socket) -> Maybe[bytes]:
+    """Return the certificate that is served on a new connection, whether it is valid or not. Close the connection."""
     # Peers with --peer-auto-tls accept any certificate, even an expired one.
     if route.member.tls(name) == "none" or (name, route.member.tls(name)) == ("peer", "auto"):
         connection.close()
-        return True, NO_CERTIFICATE
+        return NO_CERTIFICATE
     try:
-        return True, tls.certificate_on(connection, route.address, port, timeout=route.timeout)
+        return tls.certificate_on(connection, route.address, port, timeout=route.timeout)
     except NornirEtcdError as error:
-        return True, (_NoHandshake if isinstance(error, EtcdTlsError) else Unknown)(str(error))
+        return (_NoHandshake if isinstance(error, EtcdTlsError) else Unknown)(str(error))
+
+
+def _client_certificate(route: Route, connection: socket.socket) -> Maybe[bytes]:
+    """Return the client port's certificate. If the route keeps a connection, it is this one: that saves time."""
+    port = route.member.client_port
+    if route.kept is None or route.port != port or route.member.tls("client") == "none":
+        return _certificate(route, "client", port, connection)
+    with suppress(NornirEtcdError):
+        if certificate := route.kept.open(route.session(lambda *_: connection)).certificate:
+            return certificate
+    # Either side's certificate may be invalid. A handshake that checks nothing still shows the member's.
+    route.kept.close()
+    connection.close()
+    return _check_port(route, "client", route.timeout)[1]
 
 
 def _scheme_refusal(route: Route) -> Denial | None:
@@ -191,11 +232,10 @@ def _query(route: Route) -> EndpointObservation:
         return endpoint._replace(members=members)
     if is_denied and endpoint.refusal is None:
         endpoint = endpoint._replace(refusal=root_refusal(client, route.certificate, timeout=timeout))
-    return endpoint._replace(
-        read_seconds=seconds,
-        members=maybe(lambda: member_list(linearizable=True)),
-        alarms=maybe(lambda: rpc.alarms(client, timeout=timeout)),
-    )
+    with ThreadPool(max_workers=1) as pool:
+        listing = pool.submit(maybe, lambda: member_list(linearizable=True))
+        alarms = maybe(lambda: rpc.alarms(client, timeout=timeout))
+    return endpoint._replace(read_seconds=seconds, members=listing.result(), alarms=alarms)
 
 
 def _without_read(endpoint: EndpointObservation, route: Route, error: NornirEtcdError) -> EndpointObservation:

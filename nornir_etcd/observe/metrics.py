@@ -5,32 +5,37 @@ looks slow, or as long as `etcd_metrics_window` asks for.
 """
 
 import time
+from collections.abc import Mapping
 from http import HTTPStatus
 
 from nornir.core.task import Task
 
-from nornir_etcd.connect.route import Route
+from nornir_etcd.connect.route import KeptSession, Route
 from nornir_etcd.etcd.answers import Metrics, Scrape
 from nornir_etcd.etcd.metrics import BACKEND_COMMIT, WAL_FSYNC, continues, may_be_slow, parse_metrics, read_metrics
 from nornir_etcd.etcd_client.https import HttpAnswer
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 METRICS_PATH = "/metrics"
 MEASURE_SECONDS = 2
 """Seconds for which a disk that looks slow is measured. In less time, a single pause would decide."""
+SHORTEST_WINDOW = 0.1
+"""Seconds between two commits of a member that gets writes (--backend-batch-interval)."""
 
 
-def observe_metrics(task: Task, cluster: Cluster) -> Maybe[Scrape]:
-    """Scrape the metrics of a member that answers the controller itself."""
-    return maybe(lambda: scrape(Route(task.host, task.nornir.config, cluster.member(task.host.name), None)))
+def observe_metrics(task: Task, cluster: Cluster, kept: Mapping[str, KeptSession]) -> Maybe[Scrape]:
+    """Scrape the metrics of a member that has just answered. `kept` has the connections, by host name."""
+    host = task.host
+    route = Route(host, task.nornir.config, cluster.member(host.name), opened_tunnel(host), kept.get(host.name))
+    return maybe(lambda: scrape(route))
 
 
 def scrape(route: Route, answer: HttpAnswer | None = None) -> Maybe[Scrape]:
     """Return the values in the answer that a member has just given. Without one, ask it."""
     if answer is None:
-        with route.session() as session:
-            answer = session.get(METRICS_PATH)
+        answer = route.over_http(lambda session: session.get(METRICS_PATH))
     if answer.status != HTTPStatus.OK:
         return Unknown(f"{METRICS_PATH}: expected HTTP status 200, found {answer.status}")
     return parse_metrics(answer.body, time.time())
@@ -53,11 +58,14 @@ def measured(route: Route, last: Maybe[Scrape], first: Scrape | None, *, measure
         return read_metrics(last)
     first = first if first and continues(last, first) else None
     limits = {WAL_FSYNC: settings.etcd_wal_fsync_warning_ms, BACKEND_COMMIT: settings.etcd_backend_commit_warning_ms}
-    if least is None:
-        least = MEASURE_SECONDS if any(may_be_slow(name, ms / 1000, last, first) for name, ms in limits.items()) else 0
     window = last.at - first.at if first else 0.0
+    if least is None:
+        # In a very short time, even a slow disk may finish nothing. Then the time since the start counts too.
+        starts = [first, None] if window < SHORTEST_WINDOW else [first]
+        is_suspect = any(may_be_slow(name, ms / 1000, last, start) for name, ms in limits.items() for start in starts)
+        least = MEASURE_SECONDS if is_suspect else 0
     if window >= least:
-        return read_metrics(last, first, window=max(0.1, round(window, 1)))
+        return read_metrics(last, first, window=max(SHORTEST_WINDOW, round(window, 1)))
     first = first or last
     time.sleep(min(least, max(0.0, first.at + least - time.time())))
     last = scrape(route)

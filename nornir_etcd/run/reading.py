@@ -10,7 +10,7 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ApiServerState, ClusterObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import observe
-from nornir_etcd.observe.peers import observe_handshakes, observe_unlisted
+from nornir_etcd.observe.peers import observe_unlisted
 from nornir_etcd.run.command import Command
 from nornir_etcd.run.context import RunContext
 from nornir_etcd.run.situation import Situation, desired_state
@@ -78,8 +78,16 @@ def _observed(  # noqa: PLR0913 - the run, and how much to read
     ssh = run.options.ssh and cluster.declared
     only_reads = command.plans is None  # after a change, a member's start would be measured, not its disk
     has_former = command.hosts == "with former"
+    exposes = only_reads and exposure.check in command.checks and any(map(run.selection.selects, exposure.CODES))
     observation = observe(
-        nr, cluster, host_details=host_details, deep=deep, ssh=ssh, measure=only_reads, earlier=run.options.scrapes
+        nr,
+        cluster,
+        host_details=host_details,
+        deep=deep,
+        ssh=ssh,
+        measure=only_reads,
+        earlier=run.options.scrapes,
+        sockets=exposes,
     )
     if has_former:
         observation = replace(observation, unlisted=observe_unlisted(nr, cluster, observation))
@@ -91,9 +99,7 @@ def _observed(  # noqa: PLR0913 - the run, and how much to read
         from nornir_etcd.observe.logs import observe_milestones  # noqa: PLC0415 - only if there is trouble
 
         observation = replace(observation, milestones=observe_milestones(nr, cluster, observation))
-    if deep and ssh and len(cluster.members) > 1:
-        observation = observe_handshakes(nr, cluster, store_of(cluster), observation)
-    if only_reads and exposure.check in command.checks and any(map(run.selection.selects, exposure.CODES)):
+    if exposes:
         from nornir_etcd.observe.exposure import observe_exposures  # noqa: PLC0415 - only verify needs it
 
         exposures = observe_exposures(nr, cluster_state(cluster, observation), ssh=ssh)

@@ -169,8 +169,7 @@ def start_script(
         run = _prepare_run(host, config, purpose, deadline)
         with _watch_limit(run), ExitStack() as opened:
             channel = opened.enter_context(closing(run.transport.open_session(timeout=deadline)))
-            channel.exec_command(run.launcher.command)
-            line = _read_first_line(run, channel, run.launcher.lead + _build_stdin(script, b""))
+            line = _read_first_line(run, channel, _start(run, channel, _build_stdin(script, b"")))
             if line is not None:
                 opened.pop_all()  # the caller closes the channel
                 return channel, line
@@ -220,7 +219,7 @@ def _find_launcher(host: Host, transport: Transport) -> sudo.Launcher | RemoteEr
 @contextmanager
 def _watch_limit(run: _Run) -> Iterator[None]:
     """Limit how long paramiko waits, and convert its errors."""
-    # paramiko waits forever for the answer to an exec request, and for a full TCP buffer. This ends such waits.
+    # paramiko waits forever for a full TCP buffer. This ends such a wait.
     watchdog = threading.Timer(run.limit + _WATCHDOG_SECONDS, run.transport.close)
     watchdog.daemon = True
     watchdog.start()
@@ -249,11 +248,15 @@ def _build_stdin(script: str, payload: bytes) -> bytes:
     return f'{_BOOT}eval "$(take {len(body)} 2>/dev/null)"\n'.encode() + body + payload
 
 
+def _start(run: _Run, channel: paramiko.Channel, stdin: bytes) -> bytes:
+    """Start the shell, and return what it has not got yet of its stdin."""
+    return run.transport.start_command(channel, run.launcher.command, run.launcher.lead + stdin)
+
+
 def _execute(run: _Run, stdin: bytes, reply: Reply | None = None) -> Completed:
     """Run a script to its end, with any exit status. Kill it if it takes too long or prints too much."""
     with _watch_limit(run), closing(run.transport.open_session(timeout=max(0.001, run.remaining))) as channel:
-        channel.exec_command(run.launcher.command)
-        error = _exchange(run, channel, run.launcher.lead + stdin, reply)
+        error = _exchange(run, channel, _start(run, channel, stdin), reply)
         if error or not channel.status_event.wait(run.remaining):
             if run.transport.is_active() and not _kill_script(run):
                 run.transport.close()
@@ -267,7 +270,7 @@ def _exchange(run: _Run, channel: paramiko.Channel, stream: bytes, reply: Reply 
     Returns:
         The error that requires killing the command, if any.
     """
-    unsent = memoryview(stream)
+    unsent = _send_stdin(channel, memoryview(stream), is_last=reply is None)
     poller = select.poll()
     poller.register(channel.fileno(), select.POLLIN)
     while True:

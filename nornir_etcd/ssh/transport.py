@@ -7,9 +7,10 @@ import socket
 import subprocess
 import threading
 from contextlib import suppress
-from typing import IO, cast
+from typing import IO, Any, cast
 
 import paramiko
+from paramiko.common import CONNECTION_FAILED_CODE, cMSG_CHANNEL_DATA, cMSG_CHANNEL_REQUEST
 from paramiko.message import Message
 
 SILENCE = 20
@@ -25,6 +26,7 @@ PROBE_AFTER = 5
 PROBE_EVERY = 5
 """Seconds between two probes."""
 
+_HEADER_BYTES = 64  # what paramiko leaves free in a packet
 _LOGINS: dict[str, threading.BoundedSemaphore] = {}
 _DROPPED = r"(?:kex_exchange_identification: .*\s+Connection (?:closed|reset) by .*\s*)+"
 """What ssh prints if a jump host closes the connection before the handshake."""
@@ -116,19 +118,81 @@ class Proxy:
             self.process.kill()
 
 
-class Transport(paramiko.Transport):
-    """A transport that stores the reason why a channel was refused.
+class ChannelRefused(paramiko.ChannelException):
+    """The host has refused a channel.
 
-    paramiko's ChannelException has only the code. "Connect failed" (RFC 4254, 5.1) can mean a port that refuses
-    connections, but also a name that cannot be resolved.
+    paramiko's own error has only the code. "Connect failed" (RFC 4254, 5.1) can mean a port that refuses connections,
+    but also a name that cannot be resolved.
     """
 
-    refusal = ""
-    """The host's message for the last refused channel."""
+    def __init__(self, code: int, message: str) -> None:
+        super().__init__(code, CONNECTION_FAILED_CODE.get(code, "(unknown code)"))
+        self.message = message
+
+
+class Transport(paramiko.Transport):
+    """A transport on which several threads can open channels, and that starts a command without a round trip."""
+
+    def __init__(self, sock: socket.socket, **options: Any) -> None:
+        super().__init__(sock, **options)
+        # paramiko keeps only the last refusal, and gives it to the first thread that asks.
+        self._refusals: dict[int, ChannelRefused] = {}
+        self._opening = threading.local()
+
+    def open_channel(self, *arguments: Any, **options: Any) -> paramiko.Channel:
+        """Open a channel.
+
+        Raises:
+            ChannelRefused: the host has refused this channel.
+        """
+        self._opening.number = None
+        try:
+            return super().open_channel(*arguments, **options)
+        except paramiko.SSHException:
+            if refusal := self._refusals.pop(self._opening.number, None):
+                raise refusal from None
+            raise
+
+    def start_command(self, channel: paramiko.Channel, command: str, stdin: bytes) -> bytes:
+        """Like `exec_command`, but without waiting for the answer: a refusal closes the channel.
+
+        OpenSSH opens a channel's window only when it starts the command (session_set_fds in session.c), and does this
+        before it reads the next packet. So stdin can follow at once. It does only if it fits into one packet: a server
+        that dropped it must not get a rest, which would begin in the middle of a script.
+
+        Returns:
+            What is still to be sent of stdin.
+        """
+        request = _message(cMSG_CHANNEL_REQUEST, channel)
+        request.add_string("exec")
+        request.add_boolean(True)
+        request.add_string(command)
+        self._send_user_message(request)  # type: ignore[attr-defined]
+        if "OpenSSH" not in self.remote_version or len(stdin) > channel.out_max_packet_size - _HEADER_BYTES:
+            return stdin
+        with channel.lock:
+            if channel.closed or channel.out_window_size:
+                return stdin
+            channel.out_window_size -= len(stdin)
+        data = _message(cMSG_CHANNEL_DATA, channel)
+        data.add_string(stdin)
+        self._send_user_message(data)  # type: ignore[attr-defined]
+        return b""
+
+    def _next_channel(self) -> int:
+        number: int = super()._next_channel()  # type: ignore[misc]
+        self._opening.number = number
+        return number
 
     def _parse_channel_open_failure(self, m: Message) -> None:
-        m.get_int()  # the channel
-        m.get_int()  # the code
-        self.refusal = m.get_text()
+        number = m.get_int()
+        self._refusals[number] = ChannelRefused(m.get_int(), m.get_text())
         m.rewind()
         super()._parse_channel_open_failure(m)  # type: ignore[misc]  # one of paramiko's handlers, made to be overridden
+
+
+def _message(kind: bytes, channel: paramiko.Channel) -> Message:
+    message = Message()
+    message.add_byte(kind)
+    message.add_int(channel.remote_chanid)
+    return message

@@ -22,6 +22,7 @@ from nornir_etcd.exceptions import ConnectionLost, EtcdUnreachable, NornirEtcdEr
 from nornir_etcd.ssh.result import host_in_errors
 from nornir_etcd.ssh.session import CONNECTION_NAME as SSH
 from nornir_etcd.ssh.session import LeanLinux, connect
+from nornir_etcd.ssh.transport import ChannelRefused
 
 CONNECTION_NAME = "etcd_tunnel"
 """A host stores its tunnel under this name, so that it is closed with the host's connections."""
@@ -50,8 +51,7 @@ class Tunnel:
     def __init__(self, host: Host, config: Config) -> None:
         self._host = host
         self._config = config
-        # paramiko stores the reason for a refused channel in the transport, not in the channel. So open one at a time.
-        self._opening = threading.Lock()
+        self._lock = threading.Lock()
         self._links: set[ForwardedConnection] = set()
         self._listener: TunnelSocket | None = None
         self._closed = False
@@ -128,7 +128,7 @@ class Tunnel:
         """Close every connection and the target; the SSH session stays."""
         if self._listener is not None:
             self._listener.close()
-        with self._opening:
+        with self._lock:
             self._closed = True
             links = list(self._links)
         for link in links:
@@ -143,11 +143,14 @@ class Tunnel:
             ConnectionRefusedError: nothing listens on the port.
             RemoteError: there is no channel.
         """
-        with self._opening, host_in_errors(self._host.name):
+        with host_in_errors(self._host.name):
             channel = self._open_channel(address, port, timeout)
-            link = ForwardedConnection(local, channel, self._links.discard)
+        link = ForwardedConnection(local, channel, self._links.discard)
+        with self._lock:
             self._links.add(link)
             link.start()
+            if self._closed:  # while the channel was opened
+                link.close()
 
     def _open_channel(self, address: str, port: int, timeout: float) -> paramiko.Channel:
         plugin = self._host.connections.get(SSH)
@@ -158,8 +161,8 @@ class Tunnel:
             raise lost
         try:
             return transport.open_channel("direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=timeout)
-        except paramiko.ChannelException as cause:
-            raise _channel_error(name, cause, transport.refusal) from cause
+        except ChannelRefused as cause:
+            raise _channel_error(name, cause) from cause
         except (paramiko.SSHException, EOFError, OSError) as cause:
             if not transport.is_active():
                 raise lost from cause
@@ -185,7 +188,7 @@ def opened_tunnel(host: Host) -> Tunnel | None:
     return cast("Tunnel | None", host.connections.get(CONNECTION_NAME))
 
 
-def _channel_error(port: str, cause: paramiko.ChannelException, refusal: str) -> Exception:
+def _channel_error(port: str, cause: ChannelRefused) -> Exception:
     if cause.code == _PROHIBITED:
         return RemoteError(
             f"sshd forwards no connections to {port}",
@@ -194,9 +197,9 @@ def _channel_error(port: str, cause: paramiko.ChannelException, refusal: str) ->
             "PermitOpen) and for the key in authorized_keys (restrict, no-port-forwarding), or let the controller "
             "reach the port and set etcd_via: direct",
         )
-    if "connection refused" in refusal.lower():
-        return ConnectionRefusedError(refusal)
-    return _unreachable(port, (refusal or cause.text).lower())
+    if "connection refused" in cause.message.lower():
+        return ConnectionRefusedError(cause.message)
+    return _unreachable(port, (cause.message or cause.text).lower())
 
 
 def _unreachable(port: str, reason: str) -> RemoteError:

@@ -13,8 +13,10 @@ from nornir_etcd import verify
 from nornir_etcd.cli.endpoints import nornir_for
 from nornir_etcd.etcd_client.anonymous import Reader
 from nornir_etcd.model.exposure import SCHEMES
-from nornir_etcd.observe.exposure import parse_targets, read, sockets_script
+from nornir_etcd.observe.exposure import read
+from nornir_etcd.observe.scripts import processes, targets
 from nornir_etcd.report.model import Severity
+from nornir_etcd.ssh.script import load_scripts
 from tests.contract.etcd_cluster import EtcdCluster, Node, etcd_binary
 from tests.contract.releases import DEBIAN, RELEASES, need_debian, programs
 from tests.contract.test_without_tls import PATIENT, running
@@ -30,9 +32,9 @@ pytestmark = pytest.mark.contract
 
 def targets_of(node: Node) -> dict[int, Target]:
     assert node.process is not None
-    script = sockets_script(node.process.pid)
+    script = f"{load_scripts(processes.FUNCTIONS, targets.FUNCTIONS)}\nshow_sockets /proc/{node.process.pid}"
     done = subprocess.run(["/bin/sh"], input=script, capture_output=True, text=True, check=True, timeout=60)
-    return {target.number: target for target in parse_targets(done.stdout)}
+    return {target.number: target for target in targets.parse_targets(done.stdout)}
 
 
 def answers(node: Node) -> dict[int, tuple[str | None, str, str | None]]:

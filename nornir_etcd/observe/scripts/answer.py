@@ -1,6 +1,7 @@
 """Splits the output of the script that reads a host into parts. Pure: no I/O."""
 
 import re
+import zlib
 from collections.abc import Callable
 from typing import NamedTuple, TypeVar
 
@@ -9,6 +10,8 @@ from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 T = TypeVar("T")
 
 _END = r"(\S+) (\d{1,3})"
+_GZIP_MARK = b"\x1f\x8b"  # RFC 1952, 2.3.1
+_MOST_BYTES = 16 * 2**20  # as for the output of any script
 
 
 class CommandOutput(NamedTuple):
@@ -43,6 +46,26 @@ class HostOutput(dict[str, CommandOutput]):
         except ValueError as error:
             reason = str(error)
         return Unknown(f"{subject} could not be read: {reason}" if subject else reason)
+
+
+def packed(script: str) -> str:
+    """Return a script that prints the output of another one in few packets, compressed if the host has gzip.
+
+    Otherwise, each of some hundred lines is a packet, which sshd encrypts and paramiko decrypts. And a new TCP
+    connection sends only 14 KB before it waits for a round trip (RFC 6928).
+    """
+    pack = "if command -v gzip >/dev/null; then GZIP='' gzip; else dd obs=65536 2>/dev/null || cat; fi"
+    return f"{{\n{script}\n}} | {pack}"
+
+
+def unpacked(stdout: bytes) -> str:
+    """Return what the script in `packed` has printed: as far as it arrived, and nothing if it is damaged."""
+    if stdout.startswith(_GZIP_MARK):
+        try:
+            stdout = zlib.decompressobj(zlib.MAX_WBITS | 16).decompress(stdout, _MOST_BYTES)
+        except zlib.error:
+            return ""
+    return stdout.decode(errors="replace")
 
 
 def split(text: str, token: str) -> HostOutput:

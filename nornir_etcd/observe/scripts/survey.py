@@ -13,8 +13,8 @@ from nornir_etcd.etcd.wal import HEAD_BYTES, identify
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState, HostObservation, Listener, Process
 from nornir_etcd.model.paths import PURGED, REMOVED, REPLACED, RESTORED, Layout
-from nornir_etcd.observe.scripts import listeners, processes
-from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput, split
+from nornir_etcd.observe.scripts import listeners, processes, targets
+from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput, packed, split, unpacked
 from nornir_etcd.observe.scripts.boot import boot_script, parse_boot
 from nornir_etcd.observe.scripts.preflight import clock_bounds, host_details_script, parse_host_details
 from nornir_etcd.runtimes import Runtime
@@ -58,6 +58,7 @@ class Survey(NamedTuple):
         address: the member's own address. If it is an IP address, checks whether the host has it.
         peers: addresses of the other members.
         host_details: also read what preflight checks.
+        sockets: also list all sockets of the processes on etcd's ports.
     """
 
     paths: Layout
@@ -66,6 +67,7 @@ class Survey(NamedTuple):
     address: str = ""
     peers: Sequence[str] = ()
     host_details: bool = False
+    sockets: bool = False
 
     def script(self) -> str:
         """Return the script (POSIX sh) that reads a host."""
@@ -75,7 +77,9 @@ class Survey(NamedTuple):
             "observe/scripts/packages.sh",
             "observe/scripts/service.sh",
             processes.FUNCTIONS,
+            targets.FUNCTIONS,
             "observe/scripts/survey.sh",
+            all_sockets="yes" if self.sockets else "",
             token=self.token,
             observed=" ".join(paths.observed),
             texts=" ".join(paths.texts),
@@ -100,8 +104,7 @@ class Survey(NamedTuple):
         if self.host_details:
             survey = f"{boot_script(paths)}\n{host_details_script(paths, runtime)}\npreflight"
         script = f"{listeners.functions()}\n{functions}\n{list_containers}\n{list_images}\n{survey}"
-        # Otherwise, each of some hundred lines is a packet, which sshd encrypts and paramiko decrypts.
-        return f"{{\n{script}\n}} | {{ dd obs=65536 2>/dev/null || cat; }}"
+        return packed(script)
 
     def parse(self, host: str, stdout: bytes, times: tuple[float, float] | None = None) -> HostObservation:
         """Return a host's observation. Missing parts are unknown.
@@ -114,7 +117,7 @@ class Survey(NamedTuple):
         paths = self.paths
         runtime = self.runtime
         peers = self.peers
-        output = split(stdout.decode(errors="replace"), self.token)
+        output = split(unpacked(stdout), self.token)
         if not {"uid", "clock", "ended" if self.host_details else "images"} <= output.keys():
             return HostObservation(
                 host=host, error=Unknown(f"{host}: the script that reads the host's state broke off")
@@ -154,6 +157,7 @@ class Survey(NamedTuple):
             apiserver=_apiserver(output, files, texts, paths, runtime),
             host_details=parse_host_details(output, paths, runtime, peers, times) if self.host_details else NOT_READ,
             boot=output.read("boot", parse_boot, "the start at boot"),
+            targets=targets.targets_at(self.address, sockets, output),
         )
 
 

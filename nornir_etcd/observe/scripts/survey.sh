@@ -1,9 +1,9 @@
 # shellcheck shell=sh
 # Reads a host: `survey` prints parts between marker lines with a random token. The runtime's script provides
 # `list_containers` and `list_images`; listeners.sh provides `ports` and `etcds`, packages.sh `packages`,
-# service.sh `service` and `program`, and processes.sh `show_processes`.
+# service.sh `service` and `program`, processes.sh `show_processes`, and targets.sh `holders` and `show_sockets`.
 : "${token?}" "${observed?}" "${texts?}" "${limit?}" "${data?}" "${guard?}" "${wal_head?}" "${fifths?}" "${peers?}"
-: "${address?}" "${unit?}" "${user?}" "${removed?}" "${replaced?}" "${processes?}"
+: "${address?}" "${unit?}" "${user?}" "${removed?}" "${replaced?}" "${processes?}" "${all_sockets?}"
 
 exec 3>&1
 # part NAME COMMAND...: prints a command's stdout, then its exit code and stderr.
@@ -120,6 +120,7 @@ survey() {
     part addresses ip -o address show
     part ports ports
     [ -z "$processes" ] || part processes show_processes
+    [ -z "$all_sockets" ] || for pid in $(holders); do part "sockets:$pid" show_sockets "/proc/$pid"; done
     part containers list_containers
     # Read this after the runtime: if an etcd has ended by now, its container may already be removed.
     part etcds etcds

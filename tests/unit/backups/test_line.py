@@ -145,7 +145,6 @@ def empty(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Nornir:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
     monkeypatch.setattr("nornir_etcd.observe.exposure.observe_exposures", lambda *_, **__: {})
-    monkeypatch.setattr(reading, "observe_handshakes", lambda _nr, _cluster, _store, observation: observation)
     monkeypatch.setattr(changes, "preflighted", lambda _required, _desired, _observation, planned: (planned, []))
     monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
     monkeypatch.setattr(changes.Change, "_attempt", attempt)

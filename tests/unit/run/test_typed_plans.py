@@ -35,7 +35,6 @@ def _hosts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
     monkeypatch.setattr(type(store_of(world.cluster)), "read", lambda *_, **__: world.store)
-    monkeypatch.setattr(reading, "observe_handshakes", lambda _nr, _cluster, _store, observation: observation)
     monkeypatch.setattr("nornir_etcd.observe.exposure.observe_exposures", lambda *_, **__: {})
     monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
     monkeypatch.setattr("nornir_etcd.phases.upgrade.observe_v2store", lambda *_: {})

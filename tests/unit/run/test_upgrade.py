@@ -451,7 +451,6 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
     for module in (reading, outcome):
         monkeypatch.setattr(module, "store_of", lambda _: store)
     monkeypatch.setattr(reading, "observe", ground.observe)
-    monkeypatch.setattr(reading, "observe_handshakes", lambda *given: given[-1])
     monkeypatch.setattr(situation, "named_ca", lambda *_: None)
     monkeypatch.setattr(
         changes, "cluster_locks", lambda *_, **__: nullcontext(ClusterLocks(hosts={}, etcd=None, notes=("a note",)))

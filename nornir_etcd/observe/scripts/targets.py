@@ -1,0 +1,28 @@
+"""The parser for all sockets of a member's process, which are then read without a certificate. Pure: no I/O."""
+
+from nornir_etcd.model.exposure import Target
+from nornir_etcd.model.observation import Listener
+from nornir_etcd.model.targets import listening_targets
+from nornir_etcd.observe.scripts import processes
+from nornir_etcd.observe.scripts.answer import HostOutput
+from nornir_etcd.observe.scripts.listeners import parse_listeners
+from nornir_etcd.unknown import Maybe, Unknown
+
+FUNCTIONS = "observe/scripts/targets.sh"
+
+
+def targets_at(address: str, listeners: Maybe[tuple[Listener, ...]], output: HostOutput) -> tuple[Target, ...]:
+    """Return the sockets of the process at a member's address; none if it is unclear which process that is."""
+    pids = set() if isinstance(listeners, Unknown) else processes.holders_at(address, listeners)
+    if len(pids) != 1:
+        return ()
+    (pid,) = pids
+    return tuple(parse_targets(output[f"sockets:{pid}"].stdout))
+
+
+def parse_targets(text: str) -> list[Target]:
+    """Return the targets in the output of `show_sockets`; none for a container with a network of its own."""
+    running = processes.parse_processes(text)
+    if len(running) != 1 or running[0].is_published:
+        return []
+    return listening_targets(parse_listeners(text), None if running[0].problem else running[0].flags)
