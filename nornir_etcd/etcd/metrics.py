@@ -35,6 +35,8 @@ BUSY = 0.5
 """Share of that time from which even fewer samples are enough: the disk is so slow that there cannot be more."""
 SUSPECT = 1000
 """Fewest samples since the start whose percentile may make a disk suspect. Fewer are mostly those of the start."""
+COMMIT_INTERVAL = 0.1
+"""Seconds between two commits of a member that gets writes (--backend-batch-interval)."""
 PROBES = 3
 """Fewest round trips to a peer from which a median is computed. The first one includes a TLS handshake."""
 LINES = 10_000
@@ -147,7 +149,7 @@ def continues(last: Scrape, first: Scrape) -> bool:
 def may_be_slow(name: str, limit: float, last: Scrape, first: Scrape | None) -> bool:
     """Whether a disk is worth a longer look: an operation between two scrapes was slow.
 
-    With a single scrape: many were, since the member's start.
+    With a single scrape, or two so close that even a slow disk may have finished nothing: many were, since the start.
 
     Args:
         name: the histogram.
@@ -160,8 +162,10 @@ def may_be_slow(name: str, limit: float, last: Scrape, first: Scrape | None) -> 
         buckets = scrape.histograms.get((name, ""), {})
         return buckets.get(math.inf, 0) - max((buckets[bound] for bound in buckets if bound <= limit), default=0)
 
-    if first is not None:
-        return slow(last) > slow(first)
+    if first is not None and slow(last) > slow(first):
+        return True
+    if first is not None and last.at - first.at >= COMMIT_INTERVAL:
+        return False
     overall = _percentile(name, last, None, 0)
     return isinstance(overall, Quantile) and overall.samples >= SUSPECT and overall.seconds > limit
 

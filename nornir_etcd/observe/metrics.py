@@ -21,8 +21,6 @@ from nornir_etcd.unknown import Maybe, Unknown, maybe
 METRICS_PATH = "/metrics"
 MEASURE_SECONDS = 2
 """Seconds for which a disk that looks slow is measured. In less time, a single pause would decide."""
-SHORTEST_WINDOW = 0.1
-"""Seconds between two commits of a member that gets writes (--backend-batch-interval)."""
 
 
 def observe_metrics(task: Task, cluster: Cluster, kept: Mapping[str, KeptSession]) -> Maybe[Scrape]:
@@ -58,14 +56,11 @@ def measured(route: Route, last: Maybe[Scrape], first: Scrape | None, *, measure
         return read_metrics(last)
     first = first if first and continues(last, first) else None
     limits = {WAL_FSYNC: settings.etcd_wal_fsync_warning_ms, BACKEND_COMMIT: settings.etcd_backend_commit_warning_ms}
-    window = last.at - first.at if first else 0.0
     if least is None:
-        # In a very short time, even a slow disk may finish nothing. Then the time since the start counts too.
-        starts = [first, None] if window < SHORTEST_WINDOW else [first]
-        is_suspect = any(may_be_slow(name, ms / 1000, last, start) for name, ms in limits.items() for start in starts)
-        least = MEASURE_SECONDS if is_suspect else 0
+        least = MEASURE_SECONDS if any(may_be_slow(name, ms / 1000, last, first) for name, ms in limits.items()) else 0
+    window = last.at - first.at if first else 0.0
     if window >= least:
-        return read_metrics(last, first, window=max(SHORTEST_WINDOW, round(window, 1)))
+        return read_metrics(last, first, window=max(0.1, round(window, 1)))
     first = first or last
     time.sleep(min(least, max(0.0, first.at + least - time.time())))
     last = scrape(route)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import socket
 import ssl
 import threading
@@ -16,7 +17,7 @@ from nornir_etcd.etcd.answers import Quantile
 from nornir_etcd.etcd.metrics import parse_metrics, read_metrics
 from nornir_etcd.etcd_client import https
 from nornir_etcd.etcd_client.rpc import member_status
-from nornir_etcd.etcd_client.tls import dial
+from nornir_etcd.etcd_client.tls import dial, served_certificate
 from nornir_etcd.exceptions import EtcdRefused, EtcdTimeout, EtcdTlsError, EtcdUnreachable, PkiError
 from nornir_etcd.observe.examination import probe_paths
 from nornir_etcd.unknown import Unknown
@@ -200,6 +201,11 @@ def endlessly(head: bytes, piece: bytes, pause: float = 0.0) -> Callable[[ssl.SS
 OK = b"HTTP/1.1 200 OK\r\n"
 
 
+def compressed(body: bytes) -> bytes:
+    """Return a response that calls its body gzip."""
+    return OK + b"Content-Encoding: gzip\r\nContent-Length: %d\r\n\r\n" % len(body) + body
+
+
 @pytest.mark.parametrize(
     ("respond", "kind", "found"),
     [
@@ -208,6 +214,9 @@ OK = b"HTTP/1.1 200 OK\r\n"
         (lambda tls: tls.sendall(OK + b"Content-Length: 9\r\n\r\nabc"), EtcdRefused, "IncompleteRead|EOF"),
         (lambda tls: tls.sendall(OK + b"Transfer-Encoding: chunked\r\n\r\nzz\r\n"), EtcdRefused, "IncompleteRead|EOF"),
         (endlessly(OK + b"\r\n", b"x" * 65536), EtcdRefused, "the answer is larger than"),
+        (lambda tls: tls.sendall(compressed(gzip.compress(bytes(2 * https.LIMIT)))), EtcdRefused, "is larger than"),
+        (lambda tls: tls.sendall(compressed(gzip.compress(b"text")[:-4])), EtcdRefused, "body is incomplete"),
+        (lambda tls: tls.sendall(compressed(b"text")), EtcdRefused, "incorrect header check"),
         (endlessly(OK, b"X-Header: x\r\n"), EtcdRefused, "got more than 100 headers"),
         (endlessly(b"", b"x" * 65536), EtcdRefused, "got more than 65536 bytes"),
         (endlessly(OK + b"Content-Length: 999\r\n\r\n", b"x", 0.05), EtcdTimeout, r"no answer within 0\.7 s"),
@@ -258,3 +267,27 @@ def test_a_server_without_tls_is_reported(ca: TestCa) -> None:
         ):
             pass
         thread.join(10)
+
+
+def test_requests_that_are_sent_together_are_answered_in_their_order(three: EtcdCluster) -> None:
+    with https.session(three.nodes[0].address, 2379, files(three), timeout=TIMEOUT) as session:
+        assert session.certificate == served_certificate(three.nodes[0].address, 2379, timeout=TIMEOUT)
+        for _ in range(2):
+            version, scrape, absent, health = session.get_all(["/version", "/metrics", "/no-such-path", "/health"])
+            assert b"etcdcluster" in version.body
+            assert not isinstance(parse_metrics(scrape.body), Unknown)
+            assert (absent.status, health.status) == (404, 200)
+            assert b'"health":"true"' in health.body
+
+
+def test_an_error_names_the_request_that_got_no_answer_and_ends_the_session(ca: TestCa) -> None:
+    with (
+        server(ca, lambda tls: tls.sendall(OK + b"Content-Length: 2\r\n\r\nok")) as port,
+        https.session("127.0.0.1", port, {"cacert": str(ca.path)}, timeout=10) as session,
+    ):
+        answers = session.get_all(["/first", "/second"])
+        assert next(answers) == (200, b"ok")
+        assert session.is_open
+        with pytest.raises(EtcdRefused, match=f"{port}/second: "):
+            next(answers)
+        assert not session.is_open

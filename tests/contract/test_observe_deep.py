@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import signal
+import socket
 import time
 from contextlib import closing
 from types import SimpleNamespace
@@ -16,6 +17,7 @@ from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.etcd_client.rpc import hash_kv, member_status
 from nornir_etcd.exceptions import EtcdRefused
 from nornir_etcd.model.observation import EndpointObservation, HostObservation
+from nornir_etcd.observe import cluster as observing
 from nornir_etcd.observe import metrics
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.member import observe_endpoint
@@ -24,7 +26,7 @@ from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
     from pathlib import Path
 
     from nornir_etcd.model.observation import ClusterObservation
@@ -212,3 +214,65 @@ def test_missing_certificate_files_are_reported_and_nothing_is_asked(three: Etcd
     for one in observe(nr, cluster, ssh=False, deep=True).endpoints.values():
         assert one.blind is not None
         assert one.hash == one.metrics == one.probes == one.cluster_version == one.auth == one.blind
+
+
+@pytest.fixture
+def dialled(monkeypatch: pytest.MonkeyPatch) -> list[socket.socket]:
+    """The connections to client ports, except those of gRPC."""
+    connections = []
+    create = socket.create_connection
+
+    def noted(target: tuple[str, int], timeout: float) -> socket.socket:
+        connection = create(target, timeout)
+        if target[1] == 2379:
+            connections.append(connection)
+        return connection
+
+    monkeypatch.setattr(socket, "create_connection", noted)
+    return connections
+
+
+def measured_with(
+    cluster: EtcdCluster, monkeypatch: pytest.MonkeyPatch, before_deep: Callable[[Any], None]
+) -> ClusterObservation:
+    """Observe as verify does. `before_deep` gets the kept sessions after the first scrapes."""
+    query_deeper = observing._query_deeper
+
+    def deeper(*arguments: Any) -> Any:
+        before_deep(arguments[-1])
+        return query_deeper(*arguments)
+
+    unread = Unknown("these members have no hosts")
+    monkeypatch.setattr(
+        observing, "_observe_hosts", lambda _, __, names, **___: {name: HostObservation(name, unread) for name in names}
+    )
+    monkeypatch.setattr(observing, "_query_deeper", deeper)
+    nr, found = nornir(cluster, etcd_wal_fsync_warning_ms=60000, etcd_backend_commit_warning_ms=60000, etcd_timeout=30)
+    try:
+        return observe(nr, found, deep=True, measure=True)
+    finally:
+        nr.close_connections()
+
+
+def test_certificate_probes_and_both_scrapes_share_one_connection_that_ends_with_the_observation(
+    three: EtcdCluster, dialled: list[socket.socket], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sessions: list[Any] = []
+    seen = measured_with(three, monkeypatch, lambda kept: sessions.extend(one.session for one in kept.values()))
+    assert len(dialled) == 3
+    assert [session.is_open for session in sessions] == [False] * 3
+    for one in seen.endpoints.values():
+        assert isinstance(one.served_client, bytes)
+        assert isinstance(one.metrics, Metrics)
+        assert isinstance(one.probes, Probes)
+
+
+def test_a_kept_connection_that_has_ended_meanwhile_is_replaced(
+    three: EtcdCluster, dialled: list[socket.socket], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    seen = measured_with(
+        three, monkeypatch, lambda kept: socket.socket.shutdown(kept["m2"].session.connection, socket.SHUT_RDWR)
+    )
+    assert len(dialled) == 4
+    assert isinstance(seen.endpoints["m2"].metrics, Metrics)
+    assert seen.endpoints["m2"].probes == seen.endpoints["m1"].probes

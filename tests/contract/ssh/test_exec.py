@@ -231,3 +231,10 @@ def ends(pid: int) -> bool:
     while proc.runs(pid) and time.monotonic() < patience:
         time.sleep(0.05)
     return not proc.runs(pid)
+
+
+def test_scripts_run_alike_whether_or_not_they_fit_into_the_packet_that_goes_with_the_request(on_host: Run) -> None:
+    fitting = 2**15 - 64 - len(_build_stdin("cat", b""))
+    for size in (0, fitting - 1, fitting, fitting + 1, 3 * fitting):
+        payload = (BINARY * 400)[:size]
+        assert on_host("cat", payload=payload).stdout == payload

@@ -321,3 +321,18 @@ def test_a_database_comes_whole_through_the_tunnel_and_a_cut_session_ends_it(
         with pytest.raises(EtcdUnreachable, match=r": broke off with \d+ bytes still to come"):
             take(sshd.cut)
         plugin.close()
+
+
+def test_channels_that_are_opened_at_once_each_get_their_own_answer(
+    sshd: Server, config: Config, cluster: EtcdCluster, unused_port: int
+) -> None:
+    def state(target: tuple[str, int]) -> bool | None:
+        try:
+            return tls.port_open(*target, timeout=60, dial=tunnel.dial)
+        except RemoteError:
+            return None
+
+    # A name with a space is refused without asking a name server.
+    expected = {(cluster.nodes[0].address, 2379): True, ("127.0.0.1", unused_port): False, ("no name", 2379): None}
+    with tunnelled(sshd.host(), config) as tunnel, ThreadPoolExecutor(12) as pool:
+        assert list(pool.map(state, [*expected] * 30)) == [*expected.values()] * 30

@@ -283,7 +283,12 @@ def counted(fast: int, slow: int, **others: str) -> Scrape:
 def test_a_disk_is_worth_a_longer_look_if_it_was_just_slow_or_nothing_newer_is_known(
     first: tuple[int, int] | None, last: tuple[int, int], expected: bool
 ) -> None:
-    assert metrics.may_be_slow(WAL_FSYNC, 0.01, counted(*last), first and counted(*first)) is expected
+    assert metrics.may_be_slow(WAL_FSYNC, 0.01, counted(*last)._replace(at=1), first and counted(*first)) is expected
+
+
+@pytest.mark.parametrize(("counts", "expected"), [((1000, 1000), True), ((5000, 3), False)])
+def test_two_scrapes_right_after_each_other_do_not_clear_a_disk(counts: tuple[int, int], expected: bool) -> None:
+    assert metrics.may_be_slow(WAL_FSYNC, 0.01, counted(*counts)._replace(at=0.02), counted(*counts)) is expected
 
 
 def test_a_scrape_continues_only_an_earlier_one_of_its_own_process() -> None:

@@ -513,3 +513,30 @@ def test_a_stat_that_makes_no_sense_leaves_the_path_unknown() -> None:
 def test_an_observation_that_broke_off_holds_no_fact() -> None:
     seen = Survey(PATHS, CONTAINERD, TOKEN).parse("h", b"")
     assert seen == replace(HostObservation("h"), error=Unknown("h: the script that reads the host's state broke off"))
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+def test_a_host_with_gzip_gives_the_same_observation_in_fewer_bytes(shell: str, tree: Tree) -> None:
+    tree.shell = shell
+    tree.deploy()
+    plain = tree.output()
+    tree.tools = (*TOOLS, "gzip")
+    packed = tree.output()
+    assert len(packed) < len(plain) / 2
+    first, second = (tree.asked.parse("node-1", output) for output in (plain, packed))
+    assert first.error is None
+    assert (second.files, second.texts, second.data, second.images) == (
+        first.files,
+        first.texts,
+        first.data,
+        first.images,
+    )
+
+
+def test_compressed_output_that_is_cut_or_damaged_is_no_observation(tree: Tree) -> None:
+    tree.deploy()
+    tree.tools = (*TOOLS, "gzip")
+    packed = tree.output()
+    middle = len(packed) // 2
+    for output in (packed[:2], packed[:middle], packed[:middle] + bytes(8) + packed[middle + 8 :]):
+        assert "broke off" in str(tree.asked.parse("node-1", output).error)
