@@ -12,6 +12,7 @@ import random
 import socket
 import threading
 import time
+from concurrent.futures import Future
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
@@ -39,7 +40,8 @@ if TYPE_CHECKING:
 CONNECTION_NAME = "etcd_ssh"
 
 _PAUSES = (0.5, 1.0, 2.0)  # seconds after a dropped connection
-_LOCKS: dict[int, threading.Lock] = {}
+_CONNECTING: dict[int, Future[LeanLinux]] = {}
+"""The calls of `connect` that are running, by the identity of their host. A run has copies of the caller's hosts."""
 
 _ANSWER_SECONDS = 2.0  # a slower session is replaced by a new one
 
@@ -236,7 +238,10 @@ def connect(host: Host, config: Config) -> LeanLinux:
 
     There are three differences from a session that nornir-netmiko opens. The extras of host, groups and defaults are
     merged key by key (Nornir uses only the first layer's, so a host's `key_file` would drop a group's `ssh_strict`).
-    Host keys are checked unless `ssh_strict` is false. A shell is opened only when a task needs it. Thread-safe.
+    Host keys are checked unless `ssh_strict` is false. A shell is opened only when a task needs it.
+
+    Threads that call this during a login share its session or its error, so that a wrong password is tried only once.
+    A later call tries again.
 
     Args:
         host: a host of the inventory. ssh gets `connection_options.netmiko.hostname`, otherwise the host's `hostname`,
@@ -250,18 +255,33 @@ def connect(host: Host, config: Config) -> LeanLinux:
         InventoryError: an option is invalid.
         RemoteError: the subclass for the problem.
     """
-    with _LOCKS.setdefault(id(host), threading.Lock()):
-        plugin = host.connections.get(CONNECTION_NAME)
-        if plugin is not None and plugin.connection.is_alive():
-            return cast("LeanLinux", plugin.connection)
-        if plugin is not None:
-            host.close_connection(CONNECTION_NAME)
-        opened = EtcdSsh()
-        opened.connection = open_session(host.name, merged_options(host), config)
-        host.connections[CONNECTION_NAME] = cast("Any", opened)
-        if host.connections.get(NETMIKO) in {None, plugin}:
-            host.connections[NETMIKO] = cast("Any", opened)
-        return opened.connection
+    own_call: Future[LeanLinux] = Future()
+    running_call = _CONNECTING.setdefault(id(host), own_call)
+    if running_call is not own_call:
+        return running_call.result()
+    try:
+        session = _live_session(host, config)
+    except BaseException as error:
+        del _CONNECTING[id(host)]  # first, so that a thread that has got the error can try again
+        own_call.set_exception(error)
+        raise
+    del _CONNECTING[id(host)]
+    own_call.set_result(session)
+    return session
+
+
+def _live_session(host: Host, config: Config) -> LeanLinux:
+    plugin = host.connections.get(CONNECTION_NAME)
+    if plugin is not None and plugin.connection.is_alive():
+        return cast("LeanLinux", plugin.connection)
+    if plugin is not None:
+        host.close_connection(CONNECTION_NAME)
+    opened = EtcdSsh()
+    opened.connection = open_session(host.name, merged_options(host), config)
+    host.connections[CONNECTION_NAME] = cast("Any", opened)
+    if host.connections.get(NETMIKO) in {None, plugin}:
+        host.connections[NETMIKO] = cast("Any", opened)
+    return opened.connection
 
 
 def usable_session(host: Host) -> ConnectionPlugin | None:

@@ -10,6 +10,7 @@ import socket
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
 import pytest
@@ -24,7 +25,7 @@ from nornir_etcd.exceptions import (
     HostUnreachable,
 )
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.session import CONNECTION_NAME, connect
+from nornir_etcd.ssh.session import _CONNECTING, CONNECTION_NAME, connect
 from tests.ports import free_port
 
 if TYPE_CHECKING:
@@ -55,6 +56,25 @@ def test_one_handshake_serves_many_commands_and_threads(sshd: Server, config: Co
         work(number)
     assert sorted(results) == sorted(b"%d\n" % number for number in [*range(8), *range(3)])
     assert sshd.handshakes == 1
+    host.close_connections()
+
+
+def test_threads_that_wait_for_a_login_share_its_error_and_a_later_call_tries_again(
+    sshd: Server, config: Config
+) -> None:
+    authorized_keys = sshd.folder / "authorized_keys"
+    authorized_keys.write_text("")
+    ssh_config = sshd.folder / "ssh_config"
+    ssh_config.write_text('Match exec "sleep 1"\n')  # so that all threads arrive during the first login
+    host = sshd.host(ssh_config_file=str(ssh_config))
+    with ThreadPoolExecutor(4) as pool:
+        errors = {call.exception() for call in [pool.submit(connect, host, config) for _ in range(4)]}
+    assert [type(error) for error in errors] == [AuthenticationFailed]
+    assert sshd.final_log().count("authenticating user") == 1
+    assert not _CONNECTING
+    shutil.copy(sshd.folder / "user.pub", authorized_keys)
+    assert connect(host, config).is_alive()
+    assert not _CONNECTING
     host.close_connections()
 
 
