@@ -177,8 +177,8 @@ def channel_credentials(host: str, files: Mapping[str, str]) -> grpc.ChannelCred
     if not files.get("cert"):
         return grpc.ssl_channel_credentials(cacert)
     cert, public = load_pem_file(host, files["cert"], _read_certificates)
-    key, private = load_pem_file(host, files["key"], lambda text: (usable_private_key(text), keys.load_key(text)))
-    if private.public_key() != public:
+    key, public_of_key = load_pem_file(host, files["key"], _read_key)
+    if public_of_key != public:
         problem = f"file {files['key']} is not the key of the certificate {files['cert']}"
         raise PkiError(problem, host=host, remedy=FILES)
     return grpc.ssl_channel_credentials(cacert, key, cert)
@@ -190,6 +190,11 @@ def _read_certificates(text: bytes) -> tuple[bytes, PublicKeyTypes]:
         return certificates.only_certificates(text), certificates.load_certificate(text).public_key()
     except (ValueError, UnsupportedAlgorithm) as error:
         raise PkiError("certificate", expected="a supported type of key", found=str(error)) from error
+
+
+def _read_key(text: bytes) -> tuple[bytes, PublicKeyTypes]:
+    """Return the private key, and its public key."""
+    return usable_private_key(text), keys.public_key_of(text)
 
 
 def usable_private_key(text: bytes) -> bytes:

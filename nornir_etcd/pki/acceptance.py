@@ -45,7 +45,7 @@ def faults(
     try:
         info = certificates.describe(certificate_pem)
         leaf, *between = certificates.load_all(certificate_pem)
-        public_key = keys.load_key(key_pem).public_key()
+        public_key = keys.public_key_of(key_pem)
     except PkiError as error:
         return [f"unreadable ({error})"]
     usages = USAGES_OF[request.usage]

@@ -1,6 +1,8 @@
 """Private keys: creates them, and reads and writes them as PEM."""
 
 import re
+import threading
+from functools import lru_cache
 from typing import Literal
 
 from cryptography.exceptions import UnsupportedAlgorithm
@@ -15,6 +17,9 @@ KeyType = Literal["ecdsa-p256", "rsa-2048", "rsa-3072", "rsa-4096"]
 PrivateKey = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey | ed25519.Ed25519PrivateKey
 """Types of keys for existing CAs: those that cfssl 1.6 and kubeadm write (ecdsa, rsa, ed25519)."""
 
+PublicKey = ec.EllipticCurvePublicKey | rsa.RSAPublicKey | ed25519.Ed25519PublicKey
+
+_LOADING = threading.Lock()  # with lru_cache alone, all threads that miss at the same time would load
 _LEAST_RSA = 2048
 _PUBLIC_EXPONENT = 65537  # the documentation of cryptography recommends it for all new keys
 
@@ -81,6 +86,21 @@ def load_key(pem: bytes, passphrase: bytes | None = None) -> PrivateKey:
     if not isinstance(key, PrivateKey):
         raise PkiError("private key", expected="an ECDSA, RSA or Ed25519 key", found=type_of(key.public_key()))
     return key
+
+
+def public_key_of(pem: bytes) -> PublicKey:
+    """Return the public key of an unencrypted private key. Each is loaded once: that tests the primes of an RSA key.
+
+    Raises:
+        PkiError: see `load_key`.
+    """
+    with _LOADING:
+        return _public_key_of(pem)
+
+
+@lru_cache(maxsize=256)  # the keys of the clusters that run at the same time
+def _public_key_of(pem: bytes) -> PublicKey:
+    return load_key(pem).public_key()
 
 
 def first_key(pem: bytes) -> bytes:

@@ -6,7 +6,6 @@ Configure hosts as for nornir_netmiko (`connection_options.netmiko`). `connect` 
 from __future__ import annotations
 
 import getpass
-import io
 import logging
 import random
 import socket
@@ -14,7 +13,6 @@ import threading
 import time
 from concurrent.futures import Future
 from contextlib import suppress
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
 import paramiko
@@ -26,9 +24,9 @@ from nornir.core.plugins.connections import ConnectionPlugin
 from nornir_netmiko.connections import CONNECTION_NAME as NETMIKO
 from nornir_netmiko.connections import Netmiko
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import AuthenticationFailed, HostRefused, HostUnreachable, InventoryError, RemoteError
 from nornir_etcd.ssh.known_hosts import HostKeyCheck
+from nornir_etcd.ssh.login_key import Client, load_login_key
 from nornir_etcd.ssh.options import OPTIONS_NAME, Destination, host_key_check_of, merged_options, resolve_options
 from nornir_etcd.ssh.result import host_in_errors
 from nornir_etcd.ssh.transport import Proxy, Transport, open_socket
@@ -153,7 +151,7 @@ class LeanLinux(LinuxSSH):
         return True  # load_key reports problems with the file
 
     def _build_ssh_client(self) -> paramiko.SSHClient:
-        client = paramiko.SSHClient()
+        client = Client()
         client.set_missing_host_key_policy(self.host_key_check)
         return client
 
@@ -297,45 +295,6 @@ def usable_session(host: Host) -> ConnectionPlugin | None:
     except (paramiko.SSHException, OSError, EOFError):
         return None
     return plugin
-
-
-def _key_text(path: str) -> str:
-    return textfile.output_text(textfile.read_bytes(Path(path)), path)
-
-
-def load_login_key(path: str, passphrase: str | None) -> paramiko.PKey:
-    """Return the private key in a file, with its certificate if there is one.
-
-    Raises:
-        AuthenticationFailed: it cannot be used.
-    """
-    problem = (
-        f"it has no private key of type Ed25519, ECDSA or RSA{', or the passphrase is wrong' if passphrase else ''}"
-    )
-    for kind in (paramiko.Ed25519Key, paramiko.ECDSAKey, paramiko.RSAKey):
-        try:
-            key = kind.from_private_key(io.StringIO(_key_text(path)), passphrase)
-        except OSError as cause:
-            reason = cause.strerror or "unreadable"
-            problem = reason[0].lower() + reason[1:]
-            break
-        except paramiko.PasswordRequiredException:
-            problem = "it is encrypted and no passphrase is set"
-            break
-        except (paramiko.SSHException, ValueError, IndexError, InventoryError):
-            continue
-        if Path(certificate := f"{path}-cert.pub").is_file():
-            try:
-                key.load_certificate(_key_text(certificate))
-            except (OSError, ValueError, InventoryError):
-                problem = f"its certificate {certificate} cannot be read"
-                break
-        return key
-    raise AuthenticationFailed(
-        f"key file {path} cannot be used",
-        found=problem,
-        remedy=f"correct key_file or passphrase in connection_options.{OPTIONS_NAME}.extras",
-    )
 
 
 def explain_session_error(cause: Exception, session: LeanLinux, proxy: Proxy | None) -> RemoteError:
