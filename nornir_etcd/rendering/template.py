@@ -1,5 +1,6 @@
 """Renders one template for one member. `model.definition` has the variables and the safeguards."""
 
+import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache, lru_cache
@@ -13,6 +14,8 @@ from nornir_jinja2.plugins.tasks import template_string
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import FirstStart, require_safeguards, template_filters, template_variables
+
+_RENDERING = threading.Lock()  # otherwise all clusters that start together would compile the same template
 
 
 def render(  # noqa: PLR0913 - the member, and all that its text depends on
@@ -42,7 +45,7 @@ def render(  # noqa: PLR0913 - the member, and all that its text depends on
     # `nr.run` would start threads, show the text to processors, and log a mistake in a template with a traceback.
     task = Task(template_string, nr, global_dry_run=False, processors=Processors())
     task.host = nr.inventory.hosts[member.name]
-    with _errors_in_one_line(member):
+    with _RENDERING, _errors_in_one_line(member):
         result = template_string(task, template=template, jinja_env=_environment(form.flag_word), **variables)
         text = form.completed(result.result)
     require_safeguards(text, member, trusted)
