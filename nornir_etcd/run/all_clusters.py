@@ -72,7 +72,8 @@ def _run_clusters(
     # A progress display is a processor. It counts the steps of the plan, which it cannot see in Nornir's tasks.
     listeners = (getattr(processor, "show_event", None) for processor in nr.processors)
     options = options._replace(events=to_all(options.events, *listeners))
-    texts = templates(workspace_folder(inventory.defaults.data))
+    workspace = workspace_folder(inventory.defaults.data)
+    texts = templates(workspace)
     run = RunContext(
         command.name,
         options,
@@ -83,7 +84,7 @@ def _run_clusters(
         refused={},
         interrupted=interrupted,
         changes_hosts=command.changes_hosts and not dry_run,
-        stores=IdleStores(),
+        stores=IdleStores(workspace),
         clusters=tuple(clusters),
     )
     selected = [cluster for cluster in clusters if any(host.name in run.scope for host in cluster.hosts)]

@@ -1,13 +1,16 @@
 """Reads how old the backups of a cluster are, while its hosts are observed."""
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import datetime
+from pathlib import Path
 from queue import Empty, SimpleQueue
-from threading import Lock, Thread
+from threading import Condition, Thread
 
 from nornir_etcd.backups.catalogue import Newest
+from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.backups.local import is_local
 from nornir_etcd.backups.manifest import Backup
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupError
@@ -16,31 +19,56 @@ from nornir_etcd.report.figures import duration
 from nornir_etcd.report.model import BackupReport
 from nornir_etcd.report.usage.encryption import secrets_text
 from nornir_etcd.settings import Settings
+from nornir_etcd.settings.backups import S3
 from nornir_etcd.unknown import Maybe, Unknown
 
 STORE_WAIT_SECONDS = 5.0
 """Seconds to wait for the store after the hosts have answered."""
 MOST_IDLE = 16
+TURN_SECONDS = 1.0
+"""Seconds for which a cluster waits for a store that another one is reading, before it opens its own."""
 
 
 class IdleStores:
-    """Stores that clusters of a run have finished reading. A folder has a process, which takes 60 ms to start."""
+    """Stores that clusters of a run have finished reading. A folder has a process, which takes 60 ms to start.
 
-    def __init__(self) -> None:
+    Args:
+        workspace: a folder on its own disk is read without such a process.
+    """
+
+    def __init__(self, workspace: Path | None = None) -> None:
+        self._workspace = workspace
         self._idle: deque[tuple[object, Store]] = deque(maxlen=MOST_IDLE)
-        self._lock = Lock()
+        self._readers: Counter[object] = Counter()
+        self._changed = Condition()
 
     @contextmanager
-    def lent(self, settings: Settings) -> Iterator[Store]:
+    def lent(self, settings: Settings, cluster: str) -> Iterator[Store]:
         """Yield a store that no other cluster is reading. If it works, it is kept for the next one."""
+        root = Path(settings.etcd_backup_store).absolute()
+        is_folder = not settings.etcd_backup_store.startswith(S3)
+        if is_folder and self._workspace and is_local(root / cluster, self._workspace):
+            yield FolderStore(root)
+            return
         place = settings.etcd_backup_store, settings.etcd_backup_endpoint
-        with self._lock:
-            if entry := next((entry for entry in self._idle if entry[0] == place), None):
+        with self._changed:
+            self._changed.wait_for(lambda: self._idle_at(place) or not self._readers[place], TURN_SECONDS)
+            if entry := self._idle_at(place):
                 self._idle.remove(entry)
-        entry = entry or (place, backup_store(settings))
-        yield entry[1]
-        with self._lock:
-            self._idle.append(entry)
+            self._readers[place] += 1
+        working = []
+        try:
+            entry = entry or (place, backup_store(settings))
+            yield entry[1]
+            working.append(entry)
+        finally:
+            with self._changed:
+                self._idle += working
+                self._readers[place] -= 1
+                self._changed.notify_all()
+
+    def _idle_at(self, place: object) -> tuple[object, Store] | None:
+        return next((entry for entry in self._idle if entry[0] == place), None)
 
 
 def reading(
@@ -58,7 +86,7 @@ def reading(
         from nornir_etcd.backups.catalogue import newest  # noqa: PLC0415 - only verify needs it
 
         try:
-            with (stores or IdleStores()).lent(settings) as store:
+            with (stores or IdleStores()).lent(settings, cluster.name) as store:
                 return newest(store, cluster.name, (member.peer_url for member in cluster.members))
         except BackupError as error:
             return None if isinstance(error.__cause__, PermissionError) and not needed else Unknown(str(error))

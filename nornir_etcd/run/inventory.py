@@ -10,6 +10,7 @@ from nornir.core import Nornir
 from nornir.core.inventory import Host, Hosts, Inventory
 from nornir.init_nornir import load_inventory
 
+from nornir_etcd.backups.local import in_workspace
 from nornir_etcd.connect.plugin import variables_of
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, load_pem_file
 from nornir_etcd.exceptions import InventoryError, PkiError, argument, one_line
@@ -114,17 +115,8 @@ def _ignore_secrets(cluster: Cluster, workspace: Path) -> None:
     settings = cluster.members[0].settings
     ignore(Path(settings.generate_certs_dir))
     for folder in (Path(settings.etcd_backup_store), workspace / "snapshots" / cluster.name):
-        if _in_workspace(folder.absolute(), workspace) and any(folder.glob(SNAPSHOTS)):
+        if in_workspace(folder.absolute(), workspace) and any(folder.glob(SNAPSHOTS)):
             ignore(folder, f"{SNAPSHOTS}\n".encode())
-
-
-def _in_workspace(folder: Path, root: Path) -> bool:
-    """Whether a folder is in the workspace itself, and not on a drive, which might not answer."""
-    mounts = ""
-    with suppress(OSError):  # macOS has no list of mounts
-        mounts = Path("/proc/self/mountinfo").read_text(encoding="utf-8", errors="surrogateescape")
-    inside = [path for path in (folder, *folder.parents) if path != root and path.is_relative_to(root)]
-    return bool(inside) and not any(f" {path} " in mounts or path.is_symlink() for path in reversed(inside))
 
 
 def named_ca(inventory: Inventory, cluster: Cluster) -> Path | None:

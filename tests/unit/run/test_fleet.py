@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nornir_etcd import InventoryError, clusters_in, deploy, load_workspace, runbooks, upgrade, verify
+from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.checks import plugins
 from nornir_etcd.cli.fleet import Lines
 from nornir_etcd.cli.progress import ProgressProcessor
@@ -22,7 +23,7 @@ from nornir_etcd.report.document import from_json
 from nornir_etcd.report.fleet import Standing
 from nornir_etcd.report.html import to_html
 from nornir_etcd.report.model import ClusterReport, Outcome, Severity
-from nornir_etcd.run import fleet, one_cluster, workers
+from nornir_etcd.run import backup_ages, fleet, one_cluster, workers
 from nornir_etcd.run.backup_ages import IdleStores
 from tests.unit.program import PROGRAM, full_device, run
 from tests.unit.report import samples
@@ -125,14 +126,51 @@ def test_no_cluster_is_queued_in_a_pool_to_start_after_a_bad_one(nr: Nornir, clu
 def test_clusters_read_their_backups_through_a_store_that_is_idle_and_has_worked(nr: Nornir) -> None:
     settings = clusters_in(nr.inventory)[0][0].members[0].settings
     stores = IdleStores()
-    with stores.lent(settings) as first, stores.lent(settings) as second:
+    with stores.lent(settings, "c0") as first, stores.lent(settings, "c0") as second:
         assert first is not second
-    with stores.lent(settings.model_copy(update={"etcd_backup_store": "other"})) as other:
+    with stores.lent(settings.model_copy(update={"etcd_backup_store": "other"}), "c0") as other:
         assert other not in (first, second)
-    with pytest.raises(TimeoutError), stores.lent(settings) as broken:
+    with pytest.raises(TimeoutError), stores.lent(settings, "c0") as broken:
         raise TimeoutError
-    with stores.lent(settings) as kept:
+    with stores.lent(settings, "c0") as kept:
         assert {broken, kept} == {first, second}
+
+
+def test_clusters_that_start_together_share_one_store(nr: Nornir, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(backup_ages, "TURN_SECONDS", 60)
+    settings = clusters_in(nr.inventory)[0][0].members[0].settings
+    stores = IdleStores()
+
+    def read(cluster: str) -> object:
+        with stores.lent(settings, cluster) as store:
+            store.names(cluster)
+            return store
+
+    with ThreadPoolExecutor(8) as pool:
+        assert len(set(pool.map(read, "abcdefgh"))) == 1
+
+
+def test_only_backups_on_the_disk_of_the_workspace_are_read_without_a_process(nr: Nornir, tmp_path: Path) -> None:
+    settings = clusters_in(nr.inventory)[0][0].members[0].settings
+    workspace = tmp_path / "workspace"
+    for cluster in ("plain", "with-link"):
+        (workspace / "backups" / cluster).mkdir(parents=True)
+    for link in ("drive", "backups/linked", "backups/with-link/backup.json"):
+        (workspace / link).symlink_to(tmp_path)
+
+    def is_watched(folder: object, cluster: str, root: Path = workspace) -> bool:
+        elsewhere = settings.model_copy(update={"etcd_backup_store": str(folder)})
+        with IdleStores(root).lent(elsewhere, cluster) as store:
+            return isinstance(store, WatchedFolder)
+
+    assert not is_watched(workspace / "backups", "plain")
+    assert not is_watched(workspace / "missing", "plain")
+    assert is_watched(workspace / "backups", "linked")
+    assert is_watched(workspace / "backups", "with-link")
+    assert is_watched(workspace / "drive", "plain")
+    assert is_watched(workspace / ".." / "backups", "plain")
+    assert is_watched(tmp_path / "backups", "plain")
+    assert is_watched("/proc/backups", "plain", tmp_path.parents[-1])  # a mount
 
 
 def test_what_changes_no_host_covers_all_clusters(nr: Nornir, clusters: Clusters) -> None:
