@@ -33,7 +33,7 @@ class Client(paramiko.SSHClient):
 def _private_key(kind: type[paramiko.PKey], text: str, passphrase: str | None) -> paramiko.PKey:
     """Return the key in a text, or raise paramiko's error. It is a copy, to which a certificate may be added."""
     with _PARSING:
-        outcome = copy(_parse(kind, text, passphrase))
+        outcome = copy(_parse(kind, text, passphrase))  # type: ignore[arg-type]  # a class is hashable
     if isinstance(outcome, Exception):
         raise outcome
     return outcome

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.exceptions import HostRefused, HostUnreachable
-from nornir_etcd.ssh.session import ConnectionDropped, connect
+from nornir_etcd.ssh.lean_linux import ConnectionDropped
+from nornir_etcd.ssh.session import connect
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -139,3 +139,10 @@ def test_a_key_never_shows_in_its_repr() -> None:
     key = keys.make_key("ecdsa-p256")
     assert "PRIVATE" not in repr(key)
     assert f"{key.private_numbers().private_value:x}" not in repr(key)  # type: ignore[union-attr]
+
+
+def test_the_public_key_of_a_private_one_is_loaded_once() -> None:
+    key = keys.make_key("ecdsa-p256")
+    public_key = keys.public_key_of(keys.dump_key(key))
+    assert public_key == key.public_key()
+    assert keys.public_key_of(keys.dump_key(key)) is public_key
