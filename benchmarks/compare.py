@@ -10,7 +10,7 @@ from benchmarks.figures import ANSIBLE, FIRST, FLOOR, IMPORTS, OURS, PYINFRA, SE
 from benchmarks.floor import Floor
 from benchmarks.imports import RARE_COLLECTIONS, bare_start
 from benchmarks.rivals import FILES, Ansible, Pyinfra, Rival
-from benchmarks.subject import PROGRAM, Subject, on_new_lab
+from benchmarks.subject import PROGRAM, Subject, be_patient, on_new_lab
 from nornir_etcd.lab import Node
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ def measure(hosts: int, runs: int, setting: str) -> Figures:
     with on_new_lab(hosts) as subject:
         lab = subject.lab
         folder = subject.directory.parent
-        subject.be_patient()
+        be_patient(subject.directory, subject.lab.hosts)
         floor = Floor(lab)
         ansible = Ansible(lab, folder / ANSIBLE)
         pyinfra = Pyinfra(lab, folder / PYINFRA)

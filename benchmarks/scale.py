@@ -14,7 +14,7 @@ import yaml
 
 from benchmarks.cost import SECONDS, retried, sshd_pids
 from benchmarks.figures import FLEET, MEMBERS, OURS, START, WITH_SSH, WITHOUT_SSH, Figures
-from benchmarks.subject import Subject, on_new_lab
+from benchmarks.subject import Subject, be_patient, on_new_lab
 from nornir_etcd.lab import Node
 
 if TYPE_CHECKING:
@@ -63,7 +63,7 @@ def _accept_many_logins(lab: Lab) -> None:
 def _aliases(real: Subject, hosts: int) -> Subject:
     """Return a workspace with this number of hosts. Each cluster has its own name and its own copy of the files."""
     subject = Subject(real.lab, real.directory.with_name(f"aliases-{hosts}"), LAUNCHER)
-    subject.be_patient()
+    be_patient(subject.directory, subject.lab.hosts)
     members = yaml.safe_load((real.directory / "hosts.yaml").read_text(encoding="utf-8"))
     # One host at a time: the peak RSS of a child process is at least that of this one.
     with (subject.directory / "hosts.yaml").open("w", encoding="utf-8") as inventory:

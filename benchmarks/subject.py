@@ -39,18 +39,6 @@ class Subject:
         hosts = {node.name: {"deploy_name": f"cluster-{count // MEMBERS}"} for count, node in enumerate(lab.nodes)}
         write_inventory(lab, directory, hosts=hosts)
 
-    def be_patient(self) -> None:
-        """Wait as long as the other programs do, and work on all hosts of the lab at once, as they do."""
-        paths = [self.directory / "groups.yaml", self.directory / "config.yaml"]
-        groups, config = (yaml.safe_load(path.read_text(encoding="utf-8")) for path in paths)
-        groups["etcd"]["data"] = {"etcd_timeout": PATIENCE, "etcd_health_timeout": SECONDS // 2}
-        extras = groups["etcd"]["connection_options"]["netmiko"]["extras"]
-        extras |= dict.fromkeys(("conn_timeout", "banner_timeout", "auth_timeout"), PATIENCE)
-        runner = config["runner"]["options"]
-        runner["num_workers"] = max(runner["num_workers"], self.lab.hosts)
-        for path, content in zip(paths, (groups, config), strict=True):
-            path.write_text(yaml.safe_dump(content), encoding="utf-8")
-
     def forget(self) -> None:
         """Remove CA and certificates, as before a first deployment."""
         shutil.rmtree(self.directory / "certs", ignore_errors=True)
@@ -79,6 +67,19 @@ class Subject:
             cost.wall = own.wall
             cost.memory = own.memory
         return cost
+
+
+def be_patient(workspace: Path, hosts: int) -> None:
+    """Let a workspace wait as long as the other programs do, and work on this many hosts at once, as they do."""
+    paths = [workspace / "groups.yaml", workspace / "config.yaml"]
+    groups, config = (yaml.safe_load(path.read_text(encoding="utf-8")) for path in paths)
+    groups["etcd"].setdefault("data", {}).update(etcd_timeout=PATIENCE, etcd_health_timeout=SECONDS // 2)
+    extras = groups["etcd"]["connection_options"]["netmiko"]["extras"]
+    extras |= dict.fromkeys(("conn_timeout", "banner_timeout", "auth_timeout"), PATIENCE)
+    runner = config["runner"]["options"]
+    runner["num_workers"] = max(runner["num_workers"], hosts)
+    for path, content in zip(paths, (groups, config), strict=True):
+        path.write_text(yaml.safe_dump(content), encoding="utf-8")
 
 
 @contextmanager

@@ -1,4 +1,4 @@
-"""How often a run turns to a host: counted in the hosts' own sshd logs, no time taken."""
+"""How often a run turns to a host, and how often it waits for one. Both are counted, and no time is taken."""
 
 from __future__ import annotations
 
@@ -6,7 +6,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.lab.workspace import Workspace
+from benchmarks.subject import be_patient
+from nornir_etcd.lab import Node
+from tests.lab.lock_step import counted, describe
+from tests.lab.workspace import PROGRAM, Workspace
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -14,6 +17,16 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
 
 pytestmark = pytest.mark.lab
+
+# The most round trips, one after another, for three hosts. Lower them when a change saves one.
+VERIFY = 34
+SECOND_DEPLOY = 27
+FIRST_DEPLOY = 68
+"""63 and a margin: it polls until the members answer, and they do not start at the same moment."""
+ATTEMPTS = 3
+"""A busy machine can add a round trip to a run. A new exchange adds one to every run."""
+NEVER_SLOW = {"etcd_wal_fsync_warning_ms": 60_000, "etcd_backend_commit_warning_ms": 60_000}
+"""If a disk looks slow, verify reads the metrics once more."""
 
 # sshd's own words at LogLevel VERBOSE: one line a login, one line a command.
 LOGIN = "Accepted publickey for "
@@ -23,7 +36,8 @@ COMMAND = "Starting session: command for "
 @pytest.fixture
 def workspace(fresh_lab: Lab, tmp_path: Path) -> Workspace:
     made = Workspace(fresh_lab, tmp_path)
-    made.inventory()
+    made.inventory(data=NEVER_SLOW)
+    be_patient(tmp_path, fresh_lab.hosts)
     return made
 
 
@@ -45,3 +59,30 @@ def test_a_run_logs_in_once_and_asks_at_most_three_times_if_nothing_changes(work
         for name, (logins, commands) in seen(workspace.lab).items():
             assert logins - before[name][0] == 1, (words, name)
             assert 1 <= commands - before[name][1] <= 3, (words, name)
+
+
+def assert_round_trips(workspace: Workspace, command: str, most: int, *, wiped: bool = False) -> None:
+    attempts = []
+    for _ in range(ATTEMPTS):
+        if wiped:
+            workspace.lab.each(Node.wipe)
+        with counted(workspace.lab) as rounds:
+            run = workspace.finish(workspace.launch(str(PROGRAM), command))
+        assert run.code == 0, run.out + run.err
+        assert rounds, "the program did not use the relay"
+        if len(rounds) <= most:
+            return
+        attempts.append(rounds)
+    counts = [len(rounds) for rounds in attempts]
+    fewest = describe(min(attempts, key=len))
+    pytest.fail(f"{command}: expected at most {most} round trips, found {counts}\n{fewest}", pytrace=False)
+
+
+def test_a_first_deploy_waits_for_no_more_round_trips_than_before(workspace: Workspace) -> None:
+    assert_round_trips(workspace, "deploy", FIRST_DEPLOY, wiped=True)
+
+
+def test_verify_and_a_second_deploy_wait_for_no_more_round_trips_than_before(workspace: Workspace) -> None:
+    workspace.deployed()
+    assert_round_trips(workspace, "verify", VERIFY)
+    assert_round_trips(workspace, "deploy", SECOND_DEPLOY)
