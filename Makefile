@@ -57,8 +57,14 @@ faults: setup
 	@[ '$(PART)' = list ] || .ci/packages tests
 	@$(BIN)/python -m tests.parts --part='$(PART)' --again='$(AGAIN)'
 
-# The programs to compare with have an environment of their own: pyinfra needs an older paramiko.
-bench: setup packages
+# The programs to compare with have an environment of their own: pyinfra needs an older paramiko. So has this one,
+# which is installed as users install it: from a wheel, and without the packages for development.
+bench: setup
+	@.ci/packages bench
+	rm -rf $(VENV)/.wheel
+	$(PYTHON) -m venv --without-pip $(VENV)/.wheel
+	$(BIN)/python -m hatchling build --target wheel --directory $(VENV)/.wheel/dist
+	.ci/uv pip install --quiet --compile-bytecode --python $(VENV)/.wheel --constraint requirements.lock $(VENV)/.wheel/dist/*.whl
 	@[ -d $(VENV)/.bench ] || $(PYTHON) -m venv --without-pip $(VENV)/.bench
 	.ci/uv pip install --quiet --compile-bytecode --python $(VENV)/.bench --require-hashes -r benchmarks/requirements.lock
 	$(BIN)/python -m benchmarks $(BENCH)

@@ -19,23 +19,30 @@ from typing import Any
 
 from benchmarks import compare, imports, restarts, scale, tables, usage
 from benchmarks.cost import run
-from benchmarks.figures import ANSIBLE, MEMBERS, OURS, PYINFRA, RESULTS, load, read, save
+from benchmarks.figures import ANSIBLE, MEMBERS, OURS, PROGRAMS, PYINFRA, RESULTS, load, read, save
 from benchmarks.page import with_block
 from benchmarks.rivals import BIN
-from benchmarks.subject import on_new_lab
+from benchmarks.subject import PROGRAM, on_new_lab
 
 ROOT = Path(__file__).parent.parent
 PAGE = ROOT / "docs/project/performance.md"
-ALL = "--hosts 3 30 --scale 10 100 1000 3000 5000 --imports --usage"
+ALL = "--hosts 3 30 --distance --scale 10 100 1000 3000 5000 --imports --usage"
 
 
 def main() -> None:
     """Run the benchmark."""
     options = _options()
+    rounds = dict.fromkeys(PROGRAMS, options.runs) | dict(options.fewer)
+    rivals = [who for who in (ANSIBLE, PYINFRA) if rounds[who]]
     for hosts in _whole_clusters(options.hosts, least=1):
-        figures = compare.measure(hosts, options.runs, _setting(ANSIBLE, PYINFRA))
+        figures = compare.measure(hosts, rounds, _setting(*rivals))
         save(f"compare-{hosts}", asdict(figures), RESULTS)
         _write(f"compare-{hosts}", tables.comparison(figures))
+        _draw()
+    if options.distance:
+        figures = compare.measure_far(rounds, _setting(*rivals))
+        save(f"distance-{figures.hosts}", asdict(figures), RESULTS)
+        _write("distance", tables.distance(figures))
         _draw()
     if options.scale:
         for figures in scale.measure(_whole_clusters(options.scale, least=2), options.runs, _setting()):
@@ -63,20 +70,33 @@ def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks", description=__doc__, epilog=f"All parts: {ALL}")
     numbers: dict[str, Any] = {"type": int, "nargs": "+", "default": [], "metavar": "N"}
     parser.add_argument("--hosts", **numbers, help="compare the four programs on labs of these sizes")
+    parser.add_argument("--distance", action="store_true", help="compare them on three hosts that are 50 ms away")
     parser.add_argument("--scale", **numbers, help="run verify with inventories of these sizes")
     parser.add_argument("--restarts", action="store_true", help="only print the pauses of stand-ins for API servers")
     parser.add_argument("--imports", action="store_true", help="measure imports; needs no root")
     parser.add_argument("--usage", action="store_true", help="count a million keys; needs no root, and 15 GiB of disk")
     parser.add_argument("--redraw", action="store_true", help="write the plot and the tables from the saved figures")
-    parser.add_argument("--runs", type=int, default=5, help="rounds of --hosts, --scale and --usage (default: 5)")
+    parser.add_argument("--runs", type=int, default=5, help="rounds of each part that has some (default: 5)")
+    fewer = "give another program only the first N rounds, as in ansible-core=1; 0 leaves it out"
+    parser.add_argument("--fewer", type=_fewer, nargs="+", default=[], metavar="PROGRAM=N", help=fewer)
     options = parser.parse_args()
     if options.runs < 1:
         parser.error(f"--runs: expected at least 1, found {options.runs}")
-    if not any((options.hosts, options.scale, options.restarts, options.imports, options.usage, options.redraw)):
+    parts = ("hosts", "distance", "scale", "restarts", "imports", "usage", "redraw")
+    if not any(getattr(options, part) for part in parts):
         options = parser.parse_args(ALL.split(), options)
-    if (options.hosts or options.scale or options.redraw) and not BIN.is_dir():
-        parser.error(f"{BIN.parent} is missing; `make bench` creates it")
+    for folder in (BIN, PROGRAM.parent):
+        if not folder.is_dir():
+            parser.error(f"{folder.parent} is missing; `make bench` creates it")
     return options
+
+
+def _fewer(text: str) -> tuple[str, int]:
+    who, _, count = text.partition("=")
+    others = [name for name in PROGRAMS if name != OURS]
+    if who not in others or not count.isdecimal():
+        raise argparse.ArgumentTypeError(f"expected PROGRAM=N with one of {', '.join(others)}, found {text}")
+    return who, int(count)
 
 
 def _whole_clusters(sizes: list[int], least: int) -> list[int]:
@@ -123,6 +143,8 @@ def _redraw() -> None:
     sizes = load("scale", RESULTS)
     for figures in labs:
         _write(f"compare-{figures.hosts}", tables.comparison(figures))
+    for figures in load("distance", RESULTS):
+        _write("distance", tables.distance(figures))
     if sizes:
         _write("scale", tables.scale(sizes))
     if labs or sizes:

@@ -2,56 +2,109 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
 
 from benchmarks.cost import RunFailed, retried, run
-from benchmarks.figures import ANSIBLE, FIRST, FLOOR, IMPORTS, OURS, PYINFRA, SECOND, VERIFY, Cost, Figures
+from benchmarks.distance import far_from
+from benchmarks.figures import (
+    ANSIBLE,
+    FIRST,
+    FLOOR,
+    IMPORTS,
+    MEMBERS,
+    OURS,
+    PYINFRA,
+    RSA,
+    SECOND,
+    VERIFY,
+    Cost,
+    Figures,
+)
 from benchmarks.floor import Floor
 from benchmarks.imports import RARE_COLLECTIONS, bare_start
 from benchmarks.rivals import FILES, Ansible, Pyinfra, Rival
 from benchmarks.subject import PROGRAM, Subject, be_patient, on_new_lab
 from nornir_etcd.lab import Node
+from nornir_etcd.lab.machine import run_program
+from tests.lab.lock_step import counted
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
     from nornir_etcd.lab import Lab
 
+Program = Subject | Rival | Floor
 
-def measure(hosts: int, runs: int, setting: str) -> Figures:
-    """Return the figures of `runs` rounds, in each of which every program has one turn."""
+
+def measure(hosts: int, rounds: Mapping[str, int], setting: str) -> Figures:
+    """Return the figures without distance. Each program has a turn in the first of its number of `rounds`."""
     figures = Figures(hosts, setting)
-    with on_new_lab(hosts) as subject:
-        lab = subject.lab
-        folder = subject.directory.parent
-        be_patient(subject.directory, subject.lab.hosts)
-        floor = Floor(lab)
-        ansible = Ansible(lab, folder / ANSIBLE)
-        pyinfra = Pyinfra(lab, folder / PYINFRA)
-        # Not measured: this fills bytecode and page cache, and creates the files that the others copy.
-        retried(OURS, partial(_turn, subject, floor), figures.failures)
-        for copier in (floor, ansible, pyinfra):
-            copier.keep_files()
-        retried(ANSIBLE, ansible.verify, figures.failures)
-        starts = {
-            OURS: bare_start([str(PROGRAM), "verify"], subject.directory, RARE_COLLECTIONS),
-            PYINFRA: bare_start(pyinfra.command("verify"), pyinfra.directory),
-        }
-        # The closest rivals run right before and after ours, so that their ratios see the same load.
-        programs: dict[str, Subject | Rival | Floor] = {FLOOR: floor, OURS: subject, PYINFRA: pyinfra, ANSIBLE: ansible}
-        for _ in range(runs):
-            for who, program in programs.items():
-                for case, cost in retried(who, partial(_turn, program, floor), figures.failures).items():
-                    figures.add(case, who, cost)
-                if who in starts:
-                    figures.add(IMPORTS, who, run(starts[who], folder))
+    with _prepared(figures, rounds) as (subject, floor, programs):
+        starts = {OURS: bare_start([str(PROGRAM), "verify"], subject.directory, RARE_COLLECTIONS)}
+        if isinstance(pyinfra := programs.get(PYINFRA), Pyinfra):
+            starts[PYINFRA] = bare_start(pyinfra.command("verify"), pyinfra.directory)
+        for who in _turns(programs, rounds):
+            _add_turn(figures, who, programs[who], floor)
+            if who in starts:
+                figures.add(IMPORTS, who, run(starts[who], subject.directory.parent))
+        # Each first deploy of ours has made a new CA, so the members must have its last certificates.
+        retried(OURS, partial(_deploy_on_wiped_hosts, subject), figures.failures)
+        _change_to_rsa_key(subject.lab)
+        for who in _turns({who: programs[who] for who in starts}, rounds):
+            figures.add(RSA, who, retried(who, programs[who].verify, figures.failures))
     return figures
 
 
-def _turn(program: Subject | Rival | Floor, floor: Floor) -> dict[str, Cost]:
+def measure_far(rounds: Mapping[str, int], setting: str) -> Figures:
+    """Return the figures of one cluster at a distance, and the round trips of one more turn of each program."""
+    figures = Figures(MEMBERS, setting)
+    with _prepared(figures, rounds) as (subject, floor, programs):
+        with far_from(subject.lab) as milliseconds:
+            figures.round_trip_ms = milliseconds
+            for who in _turns(programs, rounds):
+                _add_turn(figures, who, programs[who], floor)
+        for who, program in programs.items():
+            figures.round_trips[who] = retried(who, partial(_count_round_trips, program), figures.failures)
+    return figures
+
+
+@contextmanager
+def _prepared(figures: Figures, rounds: Mapping[str, int]) -> Iterator[tuple[Subject, Floor, dict[str, Program]]]:
+    """Create a lab, and yield ours, the floor, and the programs that have rounds, in the order of their turns."""
+    with on_new_lab(figures.hosts) as subject:
+        lab = subject.lab
+        folder = subject.directory.parent
+        be_patient(subject.directory, lab.hosts)
+        floor = Floor(lab)
+        ansible = Ansible(lab, folder / ANSIBLE)
+        pyinfra = Pyinfra(lab, folder / PYINFRA)
+        # Not measured: this fills the page cache, and creates the files that the others copy.
+        retried(OURS, partial(_deploy_on_wiped_hosts, subject), figures.failures)
+        for copier in (floor, ansible, pyinfra):
+            copier.keep_files()
+        # The closest rivals run right before and after ours, so that their ratios see the same load.
+        everyone: dict[str, Program] = {FLOOR: floor, OURS: subject, PYINFRA: pyinfra, ANSIBLE: ansible}
+        programs = {who: program for who, program in everyone.items() if rounds[who]}
+        for who, program in programs.items():
+            retried(who, program.verify, figures.failures)
+        yield subject, floor, programs
+
+
+def _turns(programs: Mapping[str, Program], rounds: Mapping[str, int]) -> list[str]:
+    return [who for number in range(rounds[OURS]) for who in programs if number < rounds[who]]
+
+
+def _add_turn(figures: Figures, who: str, program: Program, floor: Floor) -> None:
+    for case, cost in retried(who, partial(_turn, program, floor), figures.failures).items():
+        figures.add(case, who, cost)
+
+
+def _turn(program: Program, floor: Floor) -> dict[str, Cost]:
     """Measure the three cases on wiped hosts, and check the result without trusting the program."""
     lab = program.lab
-    lab.each(Node.wipe)
-    costs = {FIRST: program.deploy()}
+    costs = {FIRST: _deploy_on_wiped_hosts(program)}
     floor.verify()
     written = _modification_times(lab)
     costs[SECOND] = program.deploy_again()
@@ -59,6 +112,31 @@ def _turn(program: Subject | Rival | Floor, floor: Floor) -> dict[str, Cost]:
         raise RunFailed("the second deploy has written files again")
     costs[VERIFY] = program.verify()
     return costs
+
+
+def _deploy_on_wiped_hosts(program: Program) -> Cost:
+    program.lab.each(Node.wipe)
+    return program.deploy()
+
+
+def _count_round_trips(program: Program) -> dict[str, int]:
+    program.lab.each(Node.wipe)
+    counts = {}
+    for case, work in {FIRST: program.deploy, SECOND: program.deploy_again, VERIFY: program.verify}.items():
+        with counted(program.lab) as rounds:
+            work()
+        counts[case] = len(rounds)
+    return counts
+
+
+def _change_to_rsa_key(lab: Lab) -> None:
+    """Replace the login key with one of 3072 bits, the default of ssh-keygen for RSA."""
+    public = lab.key_file.with_name(f"{lab.key_file.name}.pub")
+    lab.key_file.unlink()
+    public.unlink()
+    run_program("ssh-keygen", "-q", "-t", "rsa", "-b", "3072", "-N", "", "-f", str(lab.key_file))
+    for node in lab.nodes:
+        node.write("/root/.ssh/authorized_keys", public.read_bytes(), 0o600)
 
 
 def _modification_times(lab: Lab) -> list[int]:

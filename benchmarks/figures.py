@@ -12,6 +12,7 @@ MEMBERS = 3
 """Members of a cluster."""
 OURS, ANSIBLE, PYINFRA, FLOOR = PROGRAMS = ("nornir-etcd", "ansible-core", "pyinfra", "floor")
 FIRST, SECOND, VERIFY = CASES = ("first deploy", "second deploy", "verify")
+RSA = "verify, RSA key"
 IMPORTS = "imports"
 WITH_SSH, WITHOUT_SSH = MODES = ("with SSH", "without SSH")
 START = "one cluster"
@@ -37,14 +38,19 @@ class Figures:
     Attributes:
         hosts: in the inventory.
         setting: date, machine and versions.
-        runs: by case and program, or by mode and inventory. Runs at the same index belong to one round.
+        runs: by case and program, or by mode and inventory. Runs at the same index belong to one round, and a
+            program with fewer runs took part in the first rounds.
         failures: who failed, once for each attempt that was discarded.
+        round_trip_ms: between controller and hosts, as measured; 0 without a delay.
+        round_trips: how many a run waits for, by program and case.
     """
 
     hosts: int
     setting: str
     runs: dict[str, dict[str, list[Cost]]] = field(default_factory=dict)
     failures: list[str] = field(default_factory=list)
+    round_trip_ms: float = 0.0
+    round_trips: dict[str, dict[str, int]] = field(default_factory=dict)
 
     def add(self, case: str, who: str, cost: Cost) -> None:
         """Store the cost of a run, and print it."""
@@ -75,7 +81,7 @@ def read(name: str, folder: Path) -> dict[str, Any]:
 
 
 def load(part: str, folder: Path) -> list[Figures]:
-    """Return the saved figures of `compare` or `scale`, fewest hosts first."""
+    """Return the saved figures of `compare`, `distance` or `scale`, fewest hosts first."""
     saved = []
     for path in folder.glob(f"{part}-*.json"):
         content = read(path.stem, folder)

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import re
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 from statistics import median
 from typing import TYPE_CHECKING
 
 from benchmarks.cost import SECONDS, environment
-from benchmarks.subject import PROGRAM
+from benchmarks.subject import PROGRAM, PYTHON
 from benchmarks.tables import markdown, spread
 
 if TYPE_CHECKING:
@@ -51,10 +50,10 @@ def measure() -> dict[str, list[float]]:
         directory = Path(folder)
         for name, content in {"config.yaml": "{}\n", "hosts.yaml": HOSTS, "groups.yaml": "etcd: {}\n"}.items():
             (directory / name).write_text(content, encoding="utf-8")
-        modules = _loaded(sys.executable, [str(PROGRAM), "verify"], directory)
+        modules = _loaded(str(PYTHON), [str(PROGRAM), "verify"], directory)
         own = [name for name in modules if name.split(".")[0] == "nornir_etcd"]
         steps = IN_TWO_STEPS.format(packages=[name for name in modules if name not in own], own=own)
-        command = [sys.executable, "-c", RARE_COLLECTIONS + LOAD + steps]
+        command = [str(PYTHON), "-c", RARE_COLLECTIONS + LOAD + steps]
         runs = [_run(command, directory).stdout.split() for _ in range(RUNS)]
     return {"packages": [float(run[0]) for run in runs], f"our own {len(own)} modules": [float(run[1]) for run in runs]}
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import matplotlib as mpl
 from matplotlib.figure import Figure
 
-from benchmarks.figures import CASES, MODES, PROGRAMS, Figures, load
+from benchmarks.figures import CASES, FIRST, MODES, PROGRAMS, Figures, load
 from benchmarks.tables import UNITS
 
 if TYPE_CHECKING:
@@ -24,15 +24,16 @@ STYLE |= {"axes.spines.top": False, "axes.spines.right": False}
 
 
 def main(results: Path, target: Path) -> None:
-    """Draw one row for each number of hosts in the comparison, and one for the large inventories."""
-    labs = load("compare", results)
+    """Draw one row for each comparison, and one for the large inventories."""
+    labs = load("compare", results) + load("distance", results)
     sizes = load("scale", results)
     count = len(labs) + bool(sizes)
     mpl.rcParams.update(STYLE)
     figure = Figure(figsize=(10, 3 * count), layout="constrained")
     rows = figure.subfigures(count, 1, squeeze=False)[:, 0]
     for row, figures in zip(rows, labs, strict=False):
-        row.suptitle(f"{figures.hosts} hosts: medians, with lowest and highest", fontweight="bold")
+        away = f", {figures.round_trip_ms:.0f} ms away" if figures.round_trip_ms else ""
+        row.suptitle(f"{figures.hosts} hosts{away}: medians, with lowest and highest", fontweight="bold")
         wall, cpu = row.subplots(1, 2)
         _bars(wall, figures, "wall", "wall, s")
         _bars(cpu, figures, "cpu", "CPU of the controller, s")
@@ -47,6 +48,8 @@ def main(results: Path, target: Path) -> None:
 
 def _bars(axes: Axes, figures: Figures, quantity: str, label: str) -> None:
     for index, (who, color) in enumerate(zip(PROGRAMS, COLORS, strict=True)):
+        if who not in figures.runs[FIRST]:
+            continue
         runs = [figures.values(case, who, quantity) for case in CASES]
         whiskers = [[median(run) - min(run) for run in runs], [max(run) - median(run) for run in runs]]
         positions = [number + (index - 1.5) * 0.22 for number in range(len(CASES))]

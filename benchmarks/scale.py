@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import shutil
 import signal
-import sys
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -14,7 +13,7 @@ import yaml
 
 from benchmarks.cost import SECONDS, retried, sshd_pids
 from benchmarks.figures import FLEET, MEMBERS, OURS, START, WITH_SSH, WITHOUT_SSH, Figures
-from benchmarks.subject import Subject, be_patient, on_new_lab
+from benchmarks.subject import PYTHON, Subject, be_patient, on_new_lab
 from nornir_etcd.lab import Node
 
 if TYPE_CHECKING:
@@ -22,7 +21,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-LAUNCHER = (sys.executable, Path(__file__).with_name("shared_addresses.py"))
+LAUNCHER = (PYTHON, Path(__file__).with_name("shared_addresses.py"))
 OPTIONS = {WITHOUT_SSH: ("--no-ssh",), WITH_SSH: ()}
 STREAMED = ("--output", "fleet.jsonl")
 MOST_RUNS = {500: 3, 2000: 1}

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import sys
 import tempfile
 from contextlib import contextmanager
 from pathlib import Path
@@ -20,7 +19,9 @@ from nornir_etcd.lab.inventory import write_inventory
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-PROGRAM = Path(sys.executable).with_name("nornir-etcd")
+PROGRAM = Path(__file__).parent.parent / ".venv/.wheel/bin/nornir-etcd"
+"""`make bench` installs a wheel of the checkout there."""
+PYTHON = PROGRAM.with_name("python")
 
 
 class Subject:

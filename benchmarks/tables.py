@@ -6,7 +6,7 @@ from collections import Counter
 from statistics import median
 from typing import TYPE_CHECKING
 
-from benchmarks.figures import CASES, FIRST, FLEET, IMPORTS, MODES, OURS, PROGRAMS, Figures
+from benchmarks.figures import CASES, FIRST, FLEET, IMPORTS, MODES, OURS, PROGRAMS, RSA, Figures
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -32,10 +32,20 @@ def comparison(figures: Figures) -> str:
     columns += ["beyond imports, ms/host", "hosts' CPU, s", "commands/host"]
     parts = (
         f"### {figures.hosts} hosts",
-        f"{figures.setting}. Rounds: {len(figures.runs[FIRST][OURS])}. {_discarded(figures.failures)}",
-        markdown(columns, (_row(figures, case, who) for case in CASES for who in PROGRAMS)),
+        _caption(figures),
+        markdown(columns, (_row(figures, case, who) for case, who in _measured(figures))),
     )
     return "\n\n".join(parts)
+
+
+def distance(figures: Figures) -> str:
+    """Return the figures with a delay between controller and hosts."""
+    rows = [
+        [case, who, *_with_ratio(figures, case, who, "wall"), figures.round_trips[who][case]]
+        for case, who in _measured(figures)
+    ]
+    caption = f"{_caption(figures)} Measured round trip: {figures.round_trip_ms:.1f} ms."
+    return "\n\n".join((caption, markdown(["case", "program", "wall, s", "ratio", "round trips"], rows)))
 
 
 def scale(sizes: Sequence[Figures]) -> str:
@@ -55,11 +65,25 @@ def scale(sizes: Sequence[Figures]) -> str:
     return "\n\n".join((caption, markdown(columns, rows)))
 
 
+def _caption(figures: Figures) -> str:
+    rounds = {who: len(costs) for who, costs in figures.runs[FIRST].items()}
+    fewer = "".join(f"; {who} only in the first {count}" for who, count in rounds.items() if count < rounds[OURS])
+    return f"{figures.setting}. Rounds: {rounds[OURS]}{fewer}. {_discarded(figures.failures)}"
+
+
+def _measured(figures: Figures) -> list[tuple[str, str]]:
+    return [(case, who) for case in (*CASES, RSA) for who in PROGRAMS if who in figures.runs.get(case, {})]
+
+
+def _with_ratio(figures: Figures, case: str, who: str, quantity: str) -> list[str]:
+    ratio = "" if who == OURS else f"{_ratio(figures, case, who, quantity):.2f}"
+    return [spread(figures.values(case, who, quantity)), ratio]
+
+
 def _row(figures: Figures, case: str, who: str) -> list[str]:
     cells = [case, who]
     for quantity in ("wall", "cpu"):
-        ratio = "" if who == OURS else f"{_ratio(figures, case, who, quantity):.2f}"
-        cells += [spread(figures.values(case, who, quantity)), ratio]
+        cells += _with_ratio(figures, case, who, quantity)
     has_imports = who in figures.runs[IMPORTS]
     cells.append(f"{1000 * _beyond_imports(figures, case, who) / figures.hosts:.0f}" if has_imports else "")
     host_cpu, commands = (median(figures.values(case, who, quantity)) for quantity in ("host_cpu", "commands"))
@@ -71,8 +95,8 @@ def _beyond_imports(figures: Figures, case: str, who: str) -> float:
 
 
 def _ratio(figures: Figures, case: str, other: str, quantity: str) -> float:
-    """Return the median of the rounds' ratios: the load of the machine changes from one round to the next."""
-    rounds = zip(figures.values(case, OURS, quantity), figures.values(case, other, quantity), strict=True)
+    """Return the median ratio of the rounds that both took part in: the machine's load changes between rounds."""
+    rounds = zip(figures.values(case, OURS, quantity), figures.values(case, other, quantity), strict=False)
     return median(ours / theirs for ours, theirs in rounds)
 
 

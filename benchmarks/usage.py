@@ -16,8 +16,9 @@ from statistics import median, quantiles
 from typing import TYPE_CHECKING, Any
 
 from benchmarks.cost import SECONDS, run
-from benchmarks.figures import MEMBERS, OURS, Cost
+from benchmarks.figures import MEMBERS, Cost
 from benchmarks.kubernetes_data import fill
+from benchmarks.subject import PROGRAM
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.report.document import from_json
 from nornir_etcd.report.figures import size
@@ -29,7 +30,6 @@ if TYPE_CHECKING:
 
     from etcd3 import MultiEndpointEtcd3Client
 
-PROGRAM = Path(sys.executable).with_name(OURS)
 FLAGS = ("--quota-backend-bytes=8589934592", "--heartbeat-interval=100", "--election-timeout=1000")
 SMALL = 0.01
 """The share of the keys with which memory is compared."""

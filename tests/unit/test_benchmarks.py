@@ -7,6 +7,7 @@ import pytest
 
 from benchmarks import tables
 from benchmarks.figures import (
+    ANSIBLE,
     CASES,
     FLEET,
     IMPORTS,
@@ -14,6 +15,7 @@ from benchmarks.figures import (
     PROGRAMS,
     PYINFRA,
     RESULTS,
+    RSA,
     START,
     WITHOUT_SSH,
     Cost,
@@ -55,6 +57,32 @@ def test_the_cpu_beyond_imports_is_divided_by_the_hosts() -> None:
     assert [row(table, f"verify | {who}")[5] for who in PROGRAMS] == ["500", "", "167", ""]
 
 
+def test_a_program_with_fewer_rounds_is_compared_only_with_these() -> None:
+    figures = compared(3, ours=[1, 8, 8], others=[2, 2, 2])
+    for case in CASES:
+        del figures.runs[case][ANSIBLE][1:]
+        del figures.runs[case][PYINFRA]
+    table = tables.comparison(figures)
+    assert "Rounds: 3; ansible-core only in the first 1." in table
+    assert row(table, "verify | ansible-core")[1:3] == ["2.00", "0.50"]
+    assert PYINFRA not in table
+
+
+def test_the_rsa_key_has_rows_of_its_own() -> None:
+    figures = compared(30, [1], [1])
+    figures.runs[RSA] = {OURS: [Cost(cpu=6, wall=1)], PYINFRA: [Cost(cpu=2, wall=1)]}
+    assert row(tables.comparison(figures), f"{RSA} | pyinfra")[3:5] == ["2.00", "3.00"]
+
+
+def test_the_distance_has_the_measured_delay_and_the_round_trips() -> None:
+    figures = compared(3, [1], [2])
+    figures.round_trip_ms = 51.26
+    figures.round_trips = {who: dict.fromkeys(CASES, 9) for who in PROGRAMS}
+    table = tables.distance(figures)
+    assert "Measured round trip: 51.3 ms." in table
+    assert row(table, "verify | pyinfra") == ["pyinfra", "2.00", "0.50", "9"]
+
+
 def test_discarded_attempts_are_reported() -> None:
     figures = compared(30, [1], [1])
     figures.failures += [OURS, OURS]
@@ -68,6 +96,7 @@ def test_the_cost_of_a_host_leaves_out_the_run_with_one_cluster() -> None:
 def test_the_page_has_the_saved_figures() -> None:
     page = PAGE.read_text(encoding="utf-8")
     saved = [*map(tables.comparison, load("compare", RESULTS)), tables.scale(load("scale", RESULTS))]
+    saved += map(tables.distance, load("distance", RESULTS))
     assert [table for table in saved if table not in page] == []
 
 
@@ -79,7 +108,7 @@ def test_saved_figures_load_with_the_fewest_hosts_first(tmp_path: Path) -> None:
     assert load("scale", tmp_path) == []
 
 
-@pytest.mark.parametrize("name", ["plot", "compare-3", "compare-30", "scale", "imports", "usage"])
+@pytest.mark.parametrize("name", ["plot", "compare-3", "compare-30", "distance", "scale", "imports", "usage"])
 def test_a_part_replaces_only_its_own_block_of_the_page(name: str) -> None:
     page = PAGE.read_text(encoding="utf-8")
     before = page.partition(f"<!-- {name} -->")[0]
