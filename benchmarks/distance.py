@@ -8,7 +8,6 @@ import tempfile
 import time
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from statistics import median
 from typing import TYPE_CHECKING
 
 from benchmarks.cost import PATIENCE, RunFailed
@@ -23,7 +22,7 @@ if TYPE_CHECKING:
 
 ROUND_TRIP_MS = 50
 TOLERANCE = 0.2
-PROBES = 9
+PROBES = 20
 
 
 @contextmanager
@@ -42,7 +41,7 @@ def far_from(lab: Lab) -> Iterator[float]:
         controller.bring_up(lab)
         ends = f"{folder}/hosts:{folder}/controller"
         stack.enter_context(_running("wirefilter", "-v", ends, "-d", str(ROUND_TRIP_MS / 2)))
-        round_trip = median(_connect_ms(lab.nodes[0].address) for _ in range(PROBES))
+        round_trip = min(_connect_ms(lab.nodes[0].address) for _ in range(PROBES))  # load only adds time
         if abs(round_trip / ROUND_TRIP_MS - 1) > TOLERANCE:
             raise RunFailed(f"expected a round trip of {ROUND_TRIP_MS} ms, found {round_trip:.1f} ms")
         yield round_trip
