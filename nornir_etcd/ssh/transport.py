@@ -133,6 +133,9 @@ class ChannelRefused(paramiko.ChannelException):
 class Transport(paramiko.Transport):
     """A transport on which several threads can open channels, and that starts a command without a round trip."""
 
+    _active_check_timeout = 1.0
+    """Seconds after which paramiko's thread wakes up in an idle session, for keep-alives. Its own value is 0.1."""
+
     def __init__(self, sock: socket.socket, **options: Any) -> None:
         super().__init__(sock, **options)
         # paramiko keeps only the last refusal, and gives it to the first thread that asks.
@@ -178,6 +181,14 @@ class Transport(paramiko.Transport):
         data.add_string(stdin)
         self._send_user_message(data)  # type: ignore[attr-defined]
         return b""
+
+    def stop_thread(self) -> None:
+        """End paramiko's thread at once. Closing the socket would not wake it up, and the host would not see the end."""
+        self.active = False
+        if isinstance(self.sock, socket.socket):
+            with suppress(OSError):  # the host has already closed it
+                self.sock.shutdown(socket.SHUT_RDWR)
+        super().stop_thread()
 
     def _next_channel(self) -> int:
         number: int = super()._next_channel()  # type: ignore[misc]

@@ -38,8 +38,9 @@ mounts_of() {
     [ "$1/root" -ef / ] ||
         awk 'NR == FNR { print "own " $0; used[$3]; next } $3 in used { print "host " $0 }' "$1/mountinfo" /proc/self/mountinfo
 }
-# show_process PROCESS: prints all of that, each line after a word for its kind.
-show_process() {
+# show_process PROCESS: prints all of that, each line after a word for its kind. `show_flags` leaves out the mounts.
+show_process() { show_flags "$1"; mounts_of "$1"; }
+show_flags() {
     printf 'process %s\n' "${1#/proc/}"
     readlink "$1/exe" | sed 's,.*/,program ,'
     shares_network "$1" || echo 'network own'
@@ -47,7 +48,6 @@ show_process() {
     tr '\000' '\n' <"$1/cmdline" | sed 's/^/word /'
     variables_of "$1" | sed 's/^/variable /'
     config_of "$1" | awk '{ print "config " $0 }'
-    mounts_of "$1"
 }
 show_processes() {
     for each in $(etcd_processes); do show_process "$each"; done 2>/dev/null

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Shows an etcd with the TCP sockets on which it listens, whatever their ports. listeners.sh provides `ports`, and
-# processes.sh `show_process`.
+# processes.sh `show_flags`.
 
 # holders: prints the IDs of the processes that listen on etcd's ports.
 holders() { ports | sed -n 's/^owner \([0-9]*\)|.*/\1/p'; }
@@ -12,6 +12,6 @@ show_sockets() {
         ls -l "$1/fd" | sed -nE 's/.*socket:\[([0-9]+)\]$/\1/p'
         grep -h ':0000 0A ' "$1/net/tcp" "$1/net/tcp6"
     } 2>/dev/null | awk 'NF == 1 { own[$1]; next } $10 in own'
-    show_process "$1" 2>/dev/null
+    show_flags "$1" 2>/dev/null
     return 0
 }
