@@ -26,6 +26,7 @@ from nornir_etcd.cli.options import (
     arguments_for,
     check_command_options,
     source_file,
+    split_pairs,
 )
 from nornir_etcd.cli.parameters import offered, option_names, option_values, own_arguments
 from nornir_etcd.cli.streams import outlive_readers
@@ -35,10 +36,15 @@ from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.report.exit_codes import INTERRUPTED, NOT_CHECKED, USAGE
 
 if TYPE_CHECKING:
+    from nornir.core import Nornir
+
     from nornir_etcd.report.model import Report
 
 
 logger = logging.getLogger(__name__)
+
+_SHORT_RUNS = ("nornir_etcd.runbooks.verify", "nornir_etcd.runbooks.deploy")
+"""Commands that read all hosts, and often nothing else. For them, the time of a login matters."""
 SETTINGS = {"help_option_names": ["--help", "-h"]}
 """Typer's settings for a whole command line."""
 
@@ -155,47 +161,25 @@ def run_as_script(runbook: Callable[..., Report]) -> None:
 
 def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, values: Mapping[str, Any]) -> int:
     """Run a runbook, write and print its report, and return the exit code."""
-    from nornir_etcd.cli import last_run
-    from nornir_etcd.cli.fleet import Lines, executor_for
-    from nornir_etcd.report.advised_commands import with_config
-    from nornir_etcd.run.interruption import RunInterrupted
-    from nornir_etcd.workspace import working_in
-
     own = {name: values[name] for name in own_arguments(runbook)}
     values = {name: value for name, value in values.items() if name not in own}
-    is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks") or hasattr(runbook, "steps")
-    only_reads = values.get("dry_run") or (is_shipped and "dry_run" not in signature(runbook).parameters)
     needs_hosts = "dry_run" in values or not source_file(values)  # a file alone can only be counted
     logging.lastResort = logging.NullHandler()  # messages from Nornir and paramiko belong only in the log
     style = session.exit_style
-    interrupted = False
     last_report = None
     try:
-        last_report = session.only_changes and last_run.checked(session.only_changes)
+        if session.only_changes:
+            from nornir_etcd.cli.last_run import checked
+
+            last_report = checked(session.only_changes)
         check_command_options(session, values)
         with locked(session.lock) if session.lock else nullcontext():
-            stream = Lines(session.output or [], whole=session.verbose or bool(session.only_changes))
-            with (
-                executor_for(session.processes, session.dask) as executor,
-                session.nornir(UNCHANGED if only_reads else CONTINUES, needs_hosts=needs_hosts) as nr,
-            ):
-                fleet = {"executor": executor, "results": stream if stream.paths else None}
-                arguments = arguments_for(runbook, nr, session, {**values, **fleet}) | own
-                try:
-                    with working_in(session.workspace()):
-                        report = runbook(nr, **arguments)
-                except RunInterrupted as error:
-                    report = error.report
-                    interrupted = True
-            on_interrupt("the run was complete, but its report is not")
-            report = stream.completed(report)
-            if stream.has_begun:
-                session = session._replace(output=[path for path in session.output or [] if path not in stream.paths])
-            if session.config != CommonOptions().config:
-                report = with_config(report, session.config)
-            if interrupted:  # its report shows nothing about the clusters
-                session = session._replace(only_changes=None)
-            code = _finish(session, report, stream.failures)  # before another run may write the same files
+            nr = session.nornir(needs_hosts=needs_hosts)
+            if _reads_all_hosts_from_here(runbook, session, values):
+                from nornir_etcd.run.early_logins import begin_logins
+
+                begin_logins(nr, dict(split_pairs("--set", values.get("overrides"))))
+            code, interrupted = _run_locked(runbook, session, nr, values, own)
         return _print_failure(style, INTERRUPTED, f"interrupted; {CONTINUES}") if interrupted else code
     except LockHeld as error:
         return _print_failure(style, NOT_CHECKED, str(error))
@@ -204,8 +188,59 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
     except Exception as error:  # a bug: one line here, the traceback in the log
         logger.exception("the run ended early")
         lines = [f"internal error: {type(error).__name__}: {' '.join(str(error).split())}; see the log"]
-    is_known = last_report and not last_run.is_new_failure(last_report, runbook.__name__, lines)
+    from nornir_etcd.cli.last_run import is_new_failure
+
+    is_known = last_report and not is_new_failure(last_report, runbook.__name__, lines)
     return USAGE if is_known and style != "nagios" and not prompts.is_there() else _print_failure(style, USAGE, *lines)
+
+
+def _reads_all_hosts_from_here(
+    runbook: Callable[..., Report], session: CommonOptions, values: Mapping[str, Any]
+) -> bool:
+    """Whether it is certain that this process logs in to every member's host, with the present working directory."""
+    is_limited = session.filters or session.endpoints or values.get("hosts") or values.get("ssh")  # --no-ssh
+    is_elsewhere = session.processes or session.dask or session.workspace().resolve() != Path.cwd()
+    return runbook.__module__ in _SHORT_RUNS and not is_limited and not is_elsewhere
+
+
+def _run_locked(
+    runbook: Callable[..., Report],
+    session: CommonOptions,
+    nr: Nornir,
+    values: Mapping[str, Any],
+    own: dict[str, Any],
+) -> tuple[int, bool]:
+    """Run and report, before another run may write the same files. Return the exit code, and if it was interrupted."""
+    from nornir_etcd.cli.fleet import Lines, executor_for
+    from nornir_etcd.report.advised_commands import with_config
+    from nornir_etcd.run.interruption import RunInterrupted
+    from nornir_etcd.workspace import working_in
+
+    is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks") or hasattr(runbook, "steps")
+    only_reads = values.get("dry_run") or (is_shipped and "dry_run" not in signature(runbook).parameters)
+    interrupted = False
+    stream = Lines(session.output or [], whole=session.verbose or bool(session.only_changes))
+    with (
+        executor_for(session.processes, session.dask) as executor,
+        session.with_progress(nr, UNCHANGED if only_reads else CONTINUES) as shown,
+    ):
+        fleet = {"executor": executor, "results": stream if stream.paths else None}
+        arguments = arguments_for(runbook, shown, session, {**values, **fleet}) | own
+        try:
+            with working_in(session.workspace()):
+                report = runbook(shown, **arguments)
+        except RunInterrupted as error:
+            report = error.report
+            interrupted = True
+    on_interrupt("the run was complete, but its report is not")
+    report = stream.completed(report)
+    if stream.has_begun:
+        session = session._replace(output=[path for path in session.output or [] if path not in stream.paths])
+    if session.config != CommonOptions().config:
+        report = with_config(report, session.config)
+    if interrupted:  # its report shows nothing about the clusters
+        session = session._replace(only_changes=None)
+    return _finish(session, report, stream.failures), interrupted
 
 
 def _finish(session: CommonOptions, report: Report, unwritten: Mapping[Path, str]) -> int:

@@ -85,25 +85,26 @@ class CommonOptions(NamedTuple):
         return self.exit_style == "default" and not self.is_quiet
 
     @contextmanager
-    def nornir(self, then: str = UNCHANGED, *, needs_hosts: bool = True) -> "Iterator[Nornir]":
-        """Yield Nornir as configured, with a progress display or, with -v, every task result.
+    def with_progress(self, nr: "Nornir", then: str = UNCHANGED) -> "Iterator[Nornir]":
+        """Yield Nornir with a progress display or, with -v, every task result.
 
         Args:
+            nr: from `nornir`.
             then: what to print after Ctrl-C, with the tasks in progress.
-            needs_hosts: if not, there may be no workspace.
-
-        Raises:
-            InventoryError: the configuration or the inventory cannot be read.
         """
         from nornir_etcd.cli.progress import ProgressProcessor, ResultProcessor
 
-        nr = self._inventory(needs_hosts=needs_hosts)
         results = [ResultProcessor()] if self.verbose and self.draws else []
         with ProgressProcessor(drawn=not results) as progress:
             on_interrupt(then, progress.interrupted, finish=lambda: not prompts.ASKING.locked() and progress.finish())
             yield nr.with_processors([*nr.processors, *results, progress])
 
-    def _inventory(self, *, needs_hosts: bool) -> "Nornir":
+    def nornir(self, *, needs_hosts: bool = True) -> "Nornir":
+        """Return Nornir as configured. Without `needs_hosts`, there may be no workspace.
+
+        Raises:
+            InventoryError: the configuration or the inventory cannot be read.
+        """
         if not needs_hosts and self.config == CommonOptions().config and not self.config.exists():
             from nornir.core import Nornir
             from nornir.core.inventory import Hosts, Inventory
@@ -141,11 +142,12 @@ def check_command_options(session: CommonOptions, values: Mapping[str, Any]) -> 
     Raises:
         InventoryError: with every problem.
     """
-    from nornir_etcd.report.outputs import check_outputs
-
     if problems := [*_version_problems(values.get("to"), values), *_session_problems(session, values)]:
         raise InventoryError(*problems)
-    check_outputs(session.output or [])
+    if session.output:
+        from nornir_etcd.report.outputs import check_outputs
+
+        check_outputs(session.output)
 
 
 def _version_problems(version: str | None, values: Mapping[str, Any]) -> Iterator[str]:

@@ -73,7 +73,7 @@ def safe_to_stop(
             raise InventoryError("--release: cannot be used with --hold")
         check_command_options(session, {"overrides": settings})
         overrides = dict(split_pairs("--set", settings))
-        with session.nornir() as nr, working_in(session.workspace()):
+        with session.with_progress(session.nornir()) as nr, working_in(session.workspace()):
             if release:
                 answer = question.release_hold(nr, host, owner=owner, ssh=not no_ssh, overrides=overrides)
             else:

@@ -11,8 +11,8 @@ from nornir.core.state import GlobalState
 from nornir.core.task import AggregatedResult, Task
 
 from nornir_etcd.context.threads import in_this_context
+from nornir_etcd.ssh.session import BEGUN_LOGIN, usable_session
 from nornir_etcd.ssh.session import CONNECTION_NAME as SSH
-from nornir_etcd.ssh.session import usable_session
 
 
 class _ContextRunner:
@@ -40,6 +40,8 @@ def isolated(nr: Nornir, hosts: Iterable[Host], *, dry_run: bool = False) -> Ite
         copies[host.name] = copy(host)
         session = borrowed[host.name] = usable_session(host)
         copies[host.name].connections = {SSH: session} if session else {}
+        if BEGUN_LOGIN in host.connections:  # it was begun for this run
+            copies[host.name].connections[BEGUN_LOGIN] = host.connections.pop(BEGUN_LOGIN)
     inventory = Inventory(copies, nr.inventory.groups, nr.inventory.defaults)
     config = copy(nr.config)
     config.core = copy(config.core)

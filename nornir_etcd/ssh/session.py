@@ -5,6 +5,7 @@ Configure hosts as for nornir_netmiko (`connection_options.netmiko`). `connect` 
 
 from __future__ import annotations
 
+import threading
 from concurrent.futures import Future
 from typing import Any, cast
 
@@ -15,15 +16,27 @@ from nornir.core.plugins.connections import ConnectionPlugin
 from nornir_netmiko.connections import CONNECTION_NAME as NETMIKO
 from nornir_netmiko.connections import Netmiko
 
+from nornir_etcd.context.threads import in_this_context
 from nornir_etcd.exceptions import InventoryError, RemoteError
 from nornir_etcd.ssh.known_hosts import HostKeyCheck
 from nornir_etcd.ssh.lean_linux import LeanLinux
 from nornir_etcd.ssh.options import OPTIONS_NAME, host_key_check_of, merged_options, resolve_options
 from nornir_etcd.ssh.result import host_in_errors
 
-__all__ = ["CONNECTION_NAME", "EtcdSsh", "LeanLinux", "connect", "open_session", "usable_session"]
+__all__ = [
+    "BEGUN_LOGIN",
+    "CONNECTION_NAME",
+    "EtcdSsh",
+    "LeanLinux",
+    "begin_login",
+    "connect",
+    "open_session",
+    "usable_session",
+]
 
 CONNECTION_NAME = "etcd_ssh"
+BEGUN_LOGIN = "etcd_ssh_login"
+"""A host stores a login that has begun under this name, among its connections."""
 
 _CONNECTING: dict[int, Future[LeanLinux]] = {}
 """The calls of `connect` that are running, by the identity of their host. A run has copies of the caller's hosts."""
@@ -118,6 +131,29 @@ def connect(host: Host, config: Config) -> LeanLinux:
     return session
 
 
+class _BegunLogin:
+    """A login that runs in a thread, which does not keep the program from ending."""
+
+    def __init__(self, host: Host, config: Config) -> None:
+        self.session: Future[LeanLinux] = Future()
+        threading.Thread(target=in_this_context(self._log_in), args=(host, config), daemon=True, name="login").start()
+
+    def _log_in(self, host: Host, config: Config) -> None:
+        try:
+            self.session.set_result(open_session(host.name, merged_options(host), config))
+        except Exception as error:  # noqa: BLE001 - `connect` raises it
+            self.session.set_exception(error)
+
+    def close(self) -> None:
+        """End a session that nobody has asked for."""
+        self.session.add_done_callback(lambda login: login.exception() or login.result().disconnect())
+
+
+def begin_login(host: Host, config: Config) -> None:
+    """Start to log in, without waiting. The next `connect` gets the session, or the error."""
+    host.connections[BEGUN_LOGIN] = cast("Any", _BegunLogin(host, config))
+
+
 def _live_session(host: Host, config: Config) -> LeanLinux:
     plugin = host.connections.get(CONNECTION_NAME)
     if plugin is not None and plugin.connection.is_alive():
@@ -125,7 +161,8 @@ def _live_session(host: Host, config: Config) -> LeanLinux:
     if plugin is not None:
         host.close_connection(CONNECTION_NAME)
     opened = EtcdSsh()
-    opened.connection = open_session(host.name, merged_options(host), config)
+    begun = cast("_BegunLogin | None", host.connections.pop(BEGUN_LOGIN, None))
+    opened.connection = begun.session.result() if begun else open_session(host.name, merged_options(host), config)
     host.connections[CONNECTION_NAME] = cast("Any", opened)
     if host.connections.get(NETMIKO) in {None, plugin}:
         host.connections[NETMIKO] = cast("Any", opened)

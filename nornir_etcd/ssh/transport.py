@@ -183,7 +183,7 @@ class Transport(paramiko.Transport):
         return b""
 
     def stop_thread(self) -> None:
-        """End paramiko's thread at once. Closing the socket would not wake it up, and the host would not see the end."""
+        """End paramiko's thread at once. Closing the socket would neither wake it up nor tell the host."""
         self.active = False
         if isinstance(self.sock, socket.socket):
             with suppress(OSError):  # the host has already closed it

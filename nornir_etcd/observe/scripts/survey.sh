@@ -90,6 +90,7 @@ begun() {
     done
 }
 owned() { stat -c %u "$data" "$guard" "$guard"/* "$guard"/snap/* "$guard"/wal/* 2>/dev/null || :; }
+listed_ports() { printf '%s\n' "$on_ports"; return "$ports_code"; }
 routes() {
     for peer in $peers; do
         to=$peer
@@ -118,9 +119,11 @@ survey() {
     part routes routes
     [ -z "$address" ] || part own ip -o route get "$address"
     part addresses ip -o address show
-    part ports ports
+    # The kernel takes 20 ms to list its sockets, so this list is used twice.
+    on_ports=$(ports 2>/dev/null); ports_code=$?
+    part ports listed_ports
     [ -z "$processes" ] || part processes show_processes
-    [ -z "$all_sockets" ] || for pid in $(holders); do part "sockets:$pid" show_sockets "/proc/$pid"; done
+    [ -z "$all_sockets" ] || for pid in $(listed_ports | holders); do part "sockets:$pid" show_sockets "/proc/$pid"; done
     part containers list_containers
     # Read this after the runtime: if an etcd has ended by now, its container may already be removed.
     part etcds etcds

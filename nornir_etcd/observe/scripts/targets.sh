@@ -1,9 +1,8 @@
 # shellcheck shell=sh
-# Shows an etcd with the TCP sockets on which it listens, whatever their ports. listeners.sh provides `ports`, and
-# processes.sh `show_flags`.
+# Shows an etcd with the TCP sockets on which it listens, whatever their ports. processes.sh provides `show_flags`.
 
-# holders: prints the IDs of the processes that listen on etcd's ports.
-holders() { ports | sed -n 's/^owner \([0-9]*\)|.*/\1/p'; }
+# holders: prints the IDs of the processes in the output of `ports` (listeners.sh).
+holders() { sed -n 's/^owner \([0-9]*\)|.*/\1/p'; }
 # show_sockets PROCESS: prints the sockets of a process below /proc, and then the process.
 show_sockets() {
     [ -d "$1/fd" ] || return 0
