@@ -19,7 +19,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.own_urls import further_peer_addresses
 from nornir_etcd.model.paths import layout
-from nornir_etcd.model.state import cluster_state, without_replaced
+from nornir_etcd.model.state import cluster_state, is_healthy, without_replaced
 from nornir_etcd.observe.examination import observe_deeper, unexamined
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.member import observe_endpoint, silent, wants_tunnel
@@ -67,8 +67,12 @@ def observe(  # noqa: PLR0913 - one keyword for each part
         with ThreadPool(max_workers=1) as pool:
             reading = pool.submit(read_hosts, nr.inventory.hosts)
             endpoints = run_on_hosts(nr, observe_endpoint, _not_queried, cluster=cluster, tunnel=False, kept=kept)
-            if deep and measure and ssh:  # without the hosts, no time would pass until the second scrape
-                scrapes |= _first_scrapes(nr, cluster, endpoints, scrapes, kept)
+            direct = dict(endpoints)
+            examined = None
+            if deep and measure and ssh and (first := _first_scrapes(nr, cluster, endpoints, scrapes, kept)):
+                scrapes |= first  # the second ones wait for the hosts, so that some time passes
+            elif deep and all(map(is_healthy, direct.values())):
+                examined = _query_deeper(nr, cluster, direct, scrapes if measure else None, kept)
         hosts = reading.result()
         if ssh:
             endpoints |= _query_through_ssh(nr, cluster, hosts, endpoints, kept)
@@ -76,7 +80,9 @@ def observe(  # noqa: PLR0913 - one keyword for each part
         endpoints = without_replaced(hosts, endpoints)
         names, further = _to_probe_further(cluster, ClusterObservation(0.0, hosts, endpoints))
         hosts |= read_hosts(names, further=further)
-        if deep:
+        if examined is not None and endpoints == direct:  # the hosts have shown nothing else
+            endpoints = examined
+        elif deep:
             endpoints = _query_deeper(nr, cluster, endpoints, scrapes if measure else None, kept)
     return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints)
 

@@ -146,7 +146,12 @@ class _BegunLogin:
 
     def close(self) -> None:
         """End a session that nobody has asked for."""
-        self.session.add_done_callback(lambda login: login.exception() or login.result().disconnect())
+        self.session.add_done_callback(self._disconnect)
+
+    @staticmethod
+    def _disconnect(attempt: Future[LeanLinux]) -> None:
+        if attempt.exception() is None:
+            attempt.result().disconnect()
 
 
 def begin_login(host: Host, config: Config) -> None:

@@ -19,10 +19,10 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 # The most round trips, one after another, for three hosts. Lower them when a change saves one.
-VERIFY = 34
-SECOND_DEPLOY = 27
-FIRST_DEPLOY = 68
-"""63 and a margin: it polls until the members answer, and they do not start at the same moment."""
+VERIFY = 11
+SECOND_DEPLOY = 11
+FIRST_DEPLOY = 42
+"""37 and a margin: it polls until the members answer, and they do not start at the same moment."""
 ATTEMPTS = 3
 """A busy machine can add a round trip to a run. A new exchange adds one to every run."""
 NEVER_SLOW = {"etcd_wal_fsync_warning_ms": 60_000, "etcd_backend_commit_warning_ms": 60_000}
@@ -59,6 +59,13 @@ def test_a_run_logs_in_once_and_asks_at_most_three_times_if_nothing_changes(work
         for name, (logins, commands) in seen(workspace.lab).items():
             assert logins - before[name][0] == 1, (words, name)
             assert 1 <= commands - before[name][1] <= 3, (words, name)
+
+
+def test_no_host_is_contacted_early_that_the_run_would_not_contact(workspace: Workspace) -> None:
+    before = seen(workspace.lab)
+    for words in (("verify", "--no-ssh"), ("verify", "--set", "etcd_timeout=soon"), ("deploy", "--hosts", "nobody")):
+        assert workspace.run(*words).code != 0, words
+        assert seen(workspace.lab) == before, words
 
 
 def assert_round_trips(workspace: Workspace, command: str, most: int, *, wiped: bool = False) -> None:

@@ -14,7 +14,8 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
 import pytest
-from nornir.core.inventory import ConnectionOptions, Group, ParentGroups
+from nornir.core import Nornir
+from nornir.core.inventory import ConnectionOptions, Group, Hosts, Inventory, ParentGroups
 
 from nornir_etcd.ansible.proxy_command import of_jump
 from nornir_etcd.exceptions import (
@@ -24,8 +25,9 @@ from nornir_etcd.exceptions import (
     HostRefused,
     HostUnreachable,
 )
+from nornir_etcd.run.isolation import isolated
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.session import _CONNECTING, CONNECTION_NAME, connect
+from nornir_etcd.ssh.session import _CONNECTING, BEGUN_LOGIN, CONNECTION_NAME, begin_login, connect
 from tests.ports import free_port
 
 if TYPE_CHECKING:
@@ -76,6 +78,33 @@ def test_threads_that_wait_for_a_login_share_its_error_and_a_later_call_tries_ag
     assert connect(host, config).is_alive()
     assert not _CONNECTING
     host.close_connections()
+
+
+def test_a_login_that_has_begun_is_the_only_one_of_a_run(sshd: Server, config: Config) -> None:
+    host = sshd.host()
+    begin_login(host, config)
+    with isolated(Nornir(Inventory(Hosts({host.name: host})), config), [host]) as limited:
+        session = connect(limited.inventory.hosts[host.name], config)
+        assert session.is_alive()
+    assert not session.is_alive()
+    assert (sshd.handshakes, host.connections) == (1, {})
+
+
+def test_a_login_that_has_begun_and_fails_is_not_tried_again_by_connect(sshd: Server, config: Config) -> None:
+    (sshd.folder / "authorized_keys").write_text("")
+    host = sshd.host()
+    begin_login(host, config)
+    with pytest.raises(AuthenticationFailed, match=f"^{host.name}: authentication failed"):
+        connect(host, config)
+    assert sshd.final_log().count("authenticating user") == 1
+
+
+def test_a_login_that_nobody_asks_for_ends_with_the_hosts_connections(sshd: Server, config: Config) -> None:
+    host = sshd.host()
+    begin_login(host, config)
+    session = host.connections[BEGUN_LOGIN].session.result(60)
+    host.close_connections()
+    assert not session.is_alive()
 
 
 def test_a_dead_session_is_opened_again(sshd: Server, config: Config) -> None:
