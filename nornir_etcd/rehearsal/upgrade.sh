@@ -7,7 +7,7 @@
 : "${member?}" "${wal?}" "${copies?}" "${copy?}" "${prompt?}" "${size?}" "${reserve?}" "${start?}" "${clean?}"
 : "${port?}" "${seconds?}"
 
-log=$copy/log database=$copy/member/snap/db
+log=$copy/log database=$copy/member/snap/db copied=0
 # pause SECONDS: its output ends the script, by SIGPIPE, if the controller is gone.
 pause() { echo .; sleep "$1" 2>/dev/null || sleep 1; }
 
@@ -20,14 +20,17 @@ require_space() {
 }
 clone() { cp --reflink=always "$1" "$2" 2>/dev/null; }
 # copy_slowly FILE COPY: never by a hard link, through which etcd would write to the original. Each 4 MiB are flushed, so
-# the member waits for that at most. After each, the disk rests: at most 80 MiB a second are written.
+# the member waits for that at most. From 128 MiB of the whole copy on, the disk rests after each: at most 80 MiB a
+# second are written then. Only a long copy can fill the cache of a disk, and a short one would mostly consist of rests.
 copy_slowly() {
     bytes=$(stat -c %s "$1" 2>/dev/null) || return 0  # etcd has removed an old file
     block=0 written=0
     while [ $((block * 1048576)) -lt "$bytes" ] && [ -e "$1" ]; do
         attempt "$2" dd if="$1" of="$2" bs=1048576 skip="$block" seek="$block" count=4 conv="fsync$sparse"
         before=$written written=$(stat -c %b "$2") block=$((block + 4))
-        [ $((written - before)) -lt 2048 ] || pause 0.05  # most of the newest WAL file is a hole
+        [ $((written - before)) -ge 2048 ] || continue  # most of the newest WAL file is a hole
+        copied=$((copied + 4))
+        if [ "$copied" -gt 128 ]; then pause 0.05; else echo .; fi
     done
 }
 # The log comes first, and only then is the database's moment chosen. etcd commits the database before it records a

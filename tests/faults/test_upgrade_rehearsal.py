@@ -138,6 +138,23 @@ def test_the_copy_of_a_busy_database_is_whole_private_and_removed_after_a_kill(
     wait_for(lambda: not left(workspace), "nothing is left")
 
 
+def test_only_a_long_copy_lets_the_disk_rest(workspace: Workspace, faults: Faults) -> None:
+    faults.disk("node-1", "/var/lib/etcd", "1200m")  # it has no reflinks
+    workspace.deploy()
+    words = ("upgrade", "--rehearse-only", "--hosts", "node-1")
+    faults.hold("node-1", "sleep", "0.05")
+    short = workspace.run(*words, timeout=60)
+    assert short.code == 0, short.out
+    # etcd ignores a file with such a name.
+    workspace.lab.run("node-1", "head -c 140M /dev/urandom >/var/lib/etcd/member/wal/filler.wal")
+    with Watched(workspace, *words) as run:
+        faults.held("node-1", "sleep")
+        (filler,) = (workspace.lab.root("node-1") / "var/lib/etcd").glob(".rehearsal-*/member/wal/filler.wal")
+        assert 120 <= filler.stat().st_size / 2**20 <= 132  # the real log was copied before it
+        faults.release("node-1", "sleep")
+        assert run.finish().code == 0
+
+
 def last_snapshot(member: Path) -> int:
     """Return the index of the last snapshot of raft that a WAL has: etcd 3.7 starts from it."""
     files = [path.read_bytes() for path in sorted(member.glob("wal/*.wal"))]
