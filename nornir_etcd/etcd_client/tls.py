@@ -5,7 +5,8 @@ import select
 import socket
 import ssl
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import cache
 from tempfile import TemporaryFile
 
@@ -147,9 +148,6 @@ def unverified() -> ssl.SSLContext:
 def use_certificate(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
     """Let a TLS context use a client certificate.
 
-    OpenSSL only reads both from files. This one has no name, and ends with this call. (os.memfd_create is missing in
-    Pythons that were built for old releases of Linux, such as those of uv.)
-
     Args:
         context: the TLS context.
         certificate: PEM of the certificate and of the CAs that are sent with it.
@@ -158,11 +156,38 @@ def use_certificate(context: ssl.SSLContext, certificate: bytes, key: bytes) -> 
     Raises:
         OSError: they are unreadable or do not match, or the key has a passphrase.
     """
-    with TemporaryFile() as file:
-        file.write(certificate + key)
-        file.flush()
+    with _as_file(certificate + key) as path:
         # An encrypted key must not prompt for its password on the terminal.
-        context.load_cert_chain(f"/proc/self/fd/{file.fileno()}", password=lambda: "")
+        context.load_cert_chain(path, password=lambda: "")
+
+
+def presenting(certificate: bytes, key: bytes) -> SSL.Context:
+    """Return a context of pyOpenSSL that sends a certificate, and accepts any. See `_anonymous` and `use_certificate`.
+
+    Raises:
+        SSL.Error: they are unreadable or do not match, or the key has a passphrase.
+        OSError: there is no folder for temporary files.
+    """
+    context = SSL.Context(SSL.TLS_CLIENT_METHOD)
+    context.set_min_proto_version(SSL.TLS1_2_VERSION)
+    context.set_passwd_cb(lambda *_: b"")
+    with _as_file(certificate + key) as path:
+        context.use_certificate_chain_file(path)
+        context.use_privatekey_file(path)
+    context.check_privatekey()
+    return context
+
+
+@contextmanager
+def _as_file(content: bytes) -> Iterator[str]:
+    """Yield a path for OpenSSL, which reads keys from files. This one has no name, and ends with the block.
+
+    os.memfd_create is missing in Pythons that were built for old releases of Linux, such as those of uv.
+    """
+    with TemporaryFile() as file:
+        file.write(content)
+        file.flush()
+        yield f"/proc/self/fd/{file.fileno()}"
 
 
 def _unreachable(address: str, port: int, reason: str) -> EtcdUnreachable:

@@ -4,16 +4,18 @@ An open port proves little: etcd rejects a peer whose certificate does not conta
 for example with a second address, a VIP or NAT between the members (https://etcd.io/docs/v3.5/op-guide/security/).
 """
 
-import ssl
+import time
 from collections.abc import Callable, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import replace
 from typing import NamedTuple
 
+import paramiko
 from nornir.core.task import Task
+from OpenSSL import SSL
 
 from nornir_etcd.context.threads import ThreadPool
-from nornir_etcd.etcd_client.tls import unverified, use_certificate
+from nornir_etcd.etcd_client.tls import presenting
 from nornir_etcd.exceptions import NornirEtcdError, PkiError
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import HostObservation
@@ -26,13 +28,14 @@ from nornir_etcd.unknown import Unknown
 
 _REQUEST = b"GET /version HTTP/1.1\r\nHost: etcd\r\nConnection: close\r\n\r\n"
 """The peer port also answers this path (NewPeerHandler in server/etcdserver/api/etcdhttp/peer.go)."""
+_CHUNK = 2**16
 
 
 class _Identity(NamedTuple):
     """A member's certificate as the controller has it."""
 
     certificate: bytes
-    context: ssl.SSLContext
+    context: SSL.Context
 
 
 def with_handshakes(task: Task, cluster: Cluster, read_host: Callable[[], HostObservation]) -> HostObservation:
@@ -74,30 +77,53 @@ def _identity(cluster: Cluster, member: Member) -> _Identity | None:
         pair = store_of(cluster).member(member.name)
         if pair.certificate is None or pair.key is None:
             return None
-        context = unverified()  # other checks find problems with the certificates that members serve
-        use_certificate(context, pair.certificate, pair.key)
-    except (OSError, PkiError):  # a controller that is only used for verification has no keys
+        context = presenting(pair.certificate, pair.key)  # other checks judge the certificates that members serve
+    except (OSError, PkiError, SSL.Error):  # a controller that is only used for verification has no keys
         return None
     return _Identity(pair.certificate, context)
 
 
-def _rejection(tunnel: Tunnel, context: ssl.SSLContext, peer: Member, dial_seconds: float) -> str | None:
+def _rejection(tunnel: Tunnel, context: SSL.Context, peer: Member, dial_seconds: float) -> str | None:
     """Return why a member rejects the certificate; empty if it does not, and None without a connection."""
     try:
-        connection = tunnel.dial(peer.address, peer.peer_port or 0, dial_seconds)
+        channel = tunnel.channel(peer.address, peer.peer_port or 0, dial_seconds)
     except (NornirEtcdError, OSError):
         return None
-    connection.settimeout(peer.settings.etcd_timeout)
     rejection = f"{peer.name} does not accept its certificate"
     try:
-        with context.wrap_socket(connection) as tls:
-            tls.sendall(_REQUEST)
-            if tls.recv(1):
-                return ""
-    except ssl.SSLError as error:
-        return f"{rejection}: {(error.reason or str(error)).lower().replace('_', ' ')}"
-    except ConnectionResetError:
-        pass  # as if it had closed the connection without an answer
-    except OSError:
-        return ""  # the member's own observation shows that it does not answer
-    return f"{rejection} from this host's address"
+        is_answered = _answers(channel, context, time.monotonic() + peer.settings.etcd_timeout)
+    except SSL.ZeroReturnError:
+        is_answered = False
+    except SSL.Error as error:  # with OpenSSL's errors, each as library, function and reason
+        return f"{rejection}: {error.args[0][0][-1] if error.args and error.args[0] else 'TLS has failed'}"
+    except (OSError, EOFError, paramiko.SSHException):
+        return ""  # no answer in time, or no session: the other observations show that
+    finally:
+        with suppress(OSError, EOFError, paramiko.SSHException):
+            channel.close()
+    return "" if is_answered or not channel.get_transport().is_active() else f"{rejection} from this host's address"
+
+
+def _answers(channel: paramiko.Channel, context: SSL.Context, deadline: float) -> bool:
+    """Shake hands and send a request. Return whether an answer comes before the connection ends.
+
+    Raises:
+        SSL.Error: the peer has sent an alert, or no TLS.
+        TimeoutError: the deadline has passed.
+    """
+    tls = SSL.Connection(context, None)  # it reads and writes buffers, since a channel is no socket
+    tls.set_connect_state()
+    is_sent = False
+    while (seconds := deadline - time.monotonic()) > 0:
+        with suppress(SSL.WantReadError):
+            if not is_sent:
+                tls.do_handshake()
+                is_sent = bool(tls.send(_REQUEST))
+            return bool(tls.recv(1))
+        channel.settimeout(seconds)
+        with suppress(SSL.WantReadError):  # there is nothing to send
+            channel.sendall(tls.bio_read(_CHUNK))
+        if not (received := channel.recv(_CHUNK)):
+            return False
+        tls.bio_write(received)
+    raise TimeoutError

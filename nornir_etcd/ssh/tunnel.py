@@ -97,6 +97,11 @@ class Tunnel:
         near.settimeout(timeout)
         return near
 
+    def channel(self, address: str, port: int, timeout: float) -> paramiko.Channel:
+        """Like `dial` in an open session, but return the channel itself: it needs no threads. The caller closes it."""
+        with host_in_errors(self._host.name):
+            return self._open_channel(address, port, timeout)
+
     def listen(self, address: str, port: int) -> str:
         """Return a gRPC target that connects to this port on the host.
 
@@ -143,9 +148,7 @@ class Tunnel:
             ConnectionRefusedError: nothing listens on the port.
             RemoteError: there is no channel.
         """
-        with host_in_errors(self._host.name):
-            channel = self._open_channel(address, port, timeout)
-        link = ForwardedConnection(local, channel, self._links.discard)
+        link = ForwardedConnection(local, self.channel(address, port, timeout), self._links.discard)
         with self._lock:
             self._links.add(link)
             link.start()

@@ -8,4 +8,6 @@ _HARMFUL = "[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028\u2029\u202a-\u2
 
 def harmless(text: str) -> str:
     """Return the text with all harmful characters as visible escapes. Line breaks and tabs stay."""
+    if text.isprintable():  # most are, and this is much faster
+        return text
     return re.sub(_HARMFUL, lambda match: ascii(match[0])[1:-1], text)
