@@ -114,11 +114,16 @@ def explained(
         kinds: the kinds of findings, which show what a check reads.
         check: returns all findings for some facts. It is called several times.
     """
+
+    @cache  # and only if it is needed: most warnings have no possible cause
+    def repeated() -> dict[Key, Finding]:
+        return {_key(finding): finding for finding in check(facts)}
+
     reported = set(map(_key, findings))
-    repeated = list(check(facts))
-    hosts = [finding for finding in repeated if finding.code == "host.unreachable" and _key(finding) not in reported]
+    has_unread_host = any(member.host.error for member in facts.state.members)
+    unreported = (finding for key, finding in repeated().items() if key not in reported) if has_unread_host else ()
+    hosts = [finding for finding in unreported if finding.code == "host.unreachable"]
     problems = {_key(finding): finding for finding in (*findings, *hosts) if finding.severity in RANKS}
-    repeatable = set(map(_key, repeated))
 
     @cache
     def problems_without(*members: str) -> set[Key]:
@@ -128,7 +133,7 @@ def explained(
 
     def vanishes(key: Key, *members: str) -> bool:
         """Whether a finding is gone if these members do not exist. If it cannot be checked again, it must name them."""
-        if key in repeatable:
+        if key in repeated():
             return key not in problems_without(*members)
         return all(name in problems[key].message for name in members)
 

@@ -166,6 +166,15 @@ def test_another_member_that_fails_beside_a_waived_host_counts(fault: str, size:
     assert "master-1" in headline(cluster)[1] or "no quorum" in headline(cluster)[1]
 
 
+def test_a_warning_that_nothing_can_explain_does_not_run_the_checks_again() -> None:
+    warning = Finding(code="member.slow", subject="master-1", severity=Severity.WARNING, message="slow")
+    asked: list[object] = []
+    assert causes.explained([warning], evidence(deployed()), KINDS, lambda facts: asked.append(facts) or []) == [
+        warning
+    ]
+    assert asked == []
+
+
 def test_a_check_with_a_bug_is_explained_by_nothing() -> None:
     seen = evidence(faulty((FAULTS["a host is down"], 3)))
     broken = samples.finding("acme.own", Severity.UNKNOWN, "master-3", "the check failed: ValueError: no")
