@@ -71,7 +71,7 @@ def observe(  # noqa: PLR0913 - one keyword for each part
             examined = None
             if deep and measure and ssh and (first := _first_scrapes(nr, cluster, endpoints, scrapes, kept)):
                 scrapes |= first  # the second ones wait for the hosts, so that some time passes
-            elif deep and all(map(is_healthy, direct.values())):
+            elif deep and all(map(_is_plainly_well, direct.values())):
                 examined = _query_deeper(nr, cluster, direct, scrapes if measure else None, kept)
         hosts = reading.result()
         if ssh:
@@ -85,6 +85,11 @@ def observe(  # noqa: PLR0913 - one keyword for each part
         elif deep:
             endpoints = _query_deeper(nr, cluster, endpoints, scrapes if measure else None, kept)
     return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints)
+
+
+def _is_plainly_well(endpoint: EndpointObservation) -> bool:
+    """Whether a member's answers will hardly depend on its host. Otherwise, its database might be hashed twice."""
+    return is_healthy(endpoint) and endpoint.peer_port is True
 
 
 def read_too_early(cluster: Cluster, hosts: Hosts, endpoints: Endpoints) -> set[str]:
