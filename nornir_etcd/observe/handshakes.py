@@ -4,13 +4,14 @@ An open port proves little: etcd rejects a peer whose certificate does not conta
 for example with a second address, a VIP or NAT between the members (https://etcd.io/docs/v3.5/op-guide/security/).
 """
 
+from __future__ import annotations
+
 import time
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from dataclasses import replace
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
-import paramiko
 from nornir.core.task import Task
 from OpenSSL import SSL
 
@@ -23,8 +24,11 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.scripts.preflight import PROBE_SECONDS
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.session import connect
-from nornir_etcd.ssh.tunnel import Tunnel
+from nornir_etcd.ssh.tunnel import GONE, Tunnel
 from nornir_etcd.unknown import Unknown
+
+if TYPE_CHECKING:
+    import paramiko
 
 _REQUEST = b"GET /version HTTP/1.1\r\nHost: etcd\r\nConnection: close\r\n\r\n"
 """The peer port also answers this path (NewPeerHandler in server/etcdserver/api/etcdhttp/peer.go)."""
@@ -96,10 +100,10 @@ def _rejection(tunnel: Tunnel, context: SSL.Context, peer: Member, dial_seconds:
         is_answered = False
     except SSL.Error as error:  # with OpenSSL's errors, each as library, function and reason
         return f"{rejection}: {error.args[0][0][-1] if error.args and error.args[0] else 'TLS has failed'}"
-    except (OSError, EOFError, paramiko.SSHException):
+    except GONE:
         return ""  # no answer in time, or no session: the other observations show that
     finally:
-        with suppress(OSError, EOFError, paramiko.SSHException):
+        with suppress(*GONE):
             channel.close()
     return "" if is_answered or not channel.get_transport().is_active() else f"{rejection} from this host's address"
 

@@ -214,7 +214,7 @@ def _unreachable(port: str, reason: str) -> RemoteError:
 
 
 _CHUNK = 32 * 1024
-_GONE = (OSError, EOFError, paramiko.SSHException)
+GONE = (OSError, EOFError, paramiko.SSHException)
 """One end is closed. paramiko raises any of these, also if a channel is closed."""
 
 
@@ -248,13 +248,13 @@ class ForwardedConnection(threading.Thread):
 
     def close(self) -> None:
         """End both directions. This wakes up threads that wait for either end."""
-        with contextlib.suppress(*_GONE):  # the session has died
+        with contextlib.suppress(*GONE):  # the session has died
             self._far.close()
         with contextlib.suppress(OSError):  # the other end is already closed
             self._near.shutdown(socket.SHUT_RDWR)
 
     def _carry(self, receive: Callable[[int], bytes], send: Callable[[bytes], object]) -> None:
-        with contextlib.suppress(*_GONE):
+        with contextlib.suppress(*GONE):
             while data := receive(_CHUNK):
                 send(data)
         self.close()

@@ -116,8 +116,13 @@ def test_a_member_of_another_cluster_is_named(cluster: EtcdCluster, tmp_path: Pa
 
 @contextmanager
 def server(address: str, serve: Callable[[socket.socket], Any]) -> Iterator[int]:
-    """Answer every connection in its own way; gives the port."""
+    """Answer every connection in its own way, several at a time; gives the port."""
     with closing(socket.create_server((address, 0))) as listener:
+
+        def answer(connection: socket.socket) -> None:
+            connection.settimeout(5)
+            with connection, suppress(OSError):
+                serve(connection)
 
         def run() -> None:
             while True:
@@ -125,9 +130,7 @@ def server(address: str, serve: Callable[[socket.socket], Any]) -> Iterator[int]
                     connection, _ = listener.accept()
                 except OSError:  # the test has ended
                     return
-                connection.settimeout(5)
-                with connection, suppress(OSError):
-                    serve(connection)
+                threading.Thread(target=answer, args=(connection,), daemon=True).start()
 
         thread = threading.Thread(target=run, daemon=True)
         thread.start()

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 import pytest
 from nornir.core import Nornir
 from nornir.core.inventory import ConnectionOptions, Group, Hosts, Inventory, ParentGroups
+from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd.ansible.proxy_command import of_jump
 from nornir_etcd.exceptions import (
@@ -83,7 +84,7 @@ def test_threads_that_wait_for_a_login_share_its_error_and_a_later_call_tries_ag
 def test_a_login_that_has_begun_is_the_only_one_of_a_run(sshd: Server, config: Config) -> None:
     host = sshd.host()
     begin_login(host, config)
-    with isolated(Nornir(Inventory(Hosts({host.name: host})), config), [host]) as limited:
+    with isolated(Nornir(Inventory(Hosts({host.name: host})), config, runner=SerialRunner()), [host]) as limited:
         session = connect(limited.inventory.hosts[host.name], config)
         assert session.is_alive()
     assert not session.is_alive()

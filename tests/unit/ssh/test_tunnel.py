@@ -14,12 +14,13 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
 from nornir_etcd.exceptions import RemoteError
+from nornir_etcd.ssh.transport import ChannelRefused
 from nornir_etcd.ssh.tunnel import ForwardedConnection, Tunnel, _channel_error, open_tunnel, opened_tunnel
 from tests.unit.program import run
 
 
 def refused(code: int, said: str) -> Exception:
-    return _channel_error("[2001:db8::1]:2379", paramiko.ChannelException(code, "Connect failed"), said)
+    return _channel_error("[2001:db8::1]:2379", ChannelRefused(code, said))
 
 
 @pytest.mark.parametrize("said", ["Connection refused", "connect failed: Connection refused"])

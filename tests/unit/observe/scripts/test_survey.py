@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import gzip
 import hashlib
 import os
 import shutil
@@ -519,11 +520,11 @@ def test_an_observation_that_broke_off_holds_no_fact() -> None:
 def test_a_host_with_gzip_gives_the_same_observation_in_fewer_bytes(shell: str, tree: Tree) -> None:
     tree.shell = shell
     tree.deploy()
-    plain = tree.output()
+    first = tree.survey()
     tree.tools = (*TOOLS, "gzip")
     packed = tree.output()
-    assert len(packed) < len(plain) / 2
-    first, second = (tree.asked.parse("node-1", output) for output in (plain, packed))
+    assert len(packed) < len(gzip.decompress(packed)) / 2
+    second = tree.asked.parse("node-1", packed)
     assert first.error is None
     assert (second.files, second.texts, second.data, second.images) == (
         first.files,
