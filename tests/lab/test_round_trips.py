@@ -20,7 +20,7 @@ pytestmark = pytest.mark.lab
 
 # The most round trips, one after another, for three hosts. Lower them when a change saves one.
 VERIFY = 11
-SECOND_DEPLOY = 11
+SECOND_DEPLOY = 10
 FIRST_DEPLOY = 42
 """37 and a margin: it polls until the members answer, and they do not start at the same moment."""
 ATTEMPTS = 3
