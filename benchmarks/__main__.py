@@ -37,12 +37,12 @@ def main() -> None:
     for hosts in _whole_clusters(options.hosts, least=1):
         figures = compare.measure(hosts, rounds, _setting(*rivals))
         save(f"compare-{hosts}", asdict(figures), RESULTS)
-        _write(f"compare-{hosts}", tables.comparison(figures))
+        _write_comparisons()
         _draw()
     if options.distance:
         figures = compare.measure_far(rounds, _setting(*rivals))
         save(f"distance-{figures.hosts}", asdict(figures), RESULTS)
-        _write("distance", tables.distance(figures))
+        _write_comparisons()
         _draw()
     if options.scale:
         for figures in scale.measure(_whole_clusters(options.scale, least=2), options.runs, _setting()):
@@ -119,6 +119,14 @@ def _write(name: str, text: str) -> None:
     print(f"\n{text}\n", flush=True)
 
 
+def _write_comparisons() -> None:
+    """Write the tables from the saved figures. These are rounded, which can change a last digit."""
+    for figures in load("compare", RESULTS):
+        _write(f"compare-{figures.hosts}", tables.comparison(figures))
+    for figures in load("distance", RESULTS):
+        _write("distance", tables.distance(figures))
+
+
 def _write_imports() -> None:
     saved = read("imports", RESULTS)
     seconds = saved["runs"]
@@ -141,10 +149,7 @@ def _draw() -> None:
 def _redraw() -> None:
     labs = load("compare", RESULTS)
     sizes = load("scale", RESULTS)
-    for figures in labs:
-        _write(f"compare-{figures.hosts}", tables.comparison(figures))
-    for figures in load("distance", RESULTS):
-        _write("distance", tables.distance(figures))
+    _write_comparisons()
     if sizes:
         _write("scale", tables.scale(sizes))
     if labs or sizes:
