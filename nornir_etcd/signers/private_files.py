@@ -107,8 +107,12 @@ def writing(*folders: Path) -> Iterator[None]:
         raise _cannot("written", folders[0], error) from error
     try:
         _lock(lock, folders[0])
-        ignore(folders[0])
-        yield
+        try:
+            ignore(folders[0])
+            yield
+        finally:
+            # Closing is not enough: a child that another thread is just starting has a copy of the descriptor.
+            fcntl.flock(lock, fcntl.LOCK_UN)
     finally:
         os.close(lock)
 

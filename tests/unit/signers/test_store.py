@@ -21,6 +21,7 @@ from nornir_etcd.pki.authority import Authority, make_authority
 from nornir_etcd.pki.certificate import load_certificate
 from nornir_etcd.pki.leaf import Leaf, apiserver_request, client_request, issue, member_request
 from nornir_etcd.pki.renewal import due
+from nornir_etcd.signers import private_files
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.signers.store import CertificateStore
 
@@ -339,6 +340,18 @@ def test_an_api_servers_pair_is_kept_beside_its_members(filled: CertificateStore
 def test_half_a_pair_is_read_as_half_a_pair(filled: CertificateStore, leaf: Leaf) -> None:
     (filled.directory / "members/node-1.pem").unlink()
     assert filled.read().leaves == {"node-1": Pair(None, leaf.key_pem)}
+
+
+def test_a_child_that_is_starting_does_not_keep_the_lock(filled: CertificateStore, leaf: Leaf) -> None:
+    """Until it starts its program, a child has all descriptors. This one keeps that of the lock for longer."""
+    with private_files.writing(filled.directory):
+        lock = filled.directory / ".lock"
+        copies = [int(link.name) for link in Path("/proc/self/fd").iterdir() if link.resolve() == lock.resolve()]
+        child = subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE, pass_fds=copies)
+    with child:
+        assert copies
+        filled.write_leaf("node-2", leaf)
+    assert filled.member("node-2").certificate == leaf.certificate_pem
 
 
 def test_a_second_run_that_writes_is_refused_and_not_waited_for(filled: CertificateStore, leaf: Leaf) -> None:
