@@ -4,11 +4,11 @@ from datetime import datetime
 
 from nornir_etcd.backups.catalogue import backups, history_of, save_start
 from nornir_etcd.backups.line import History, present_of
-from nornir_etcd.backups.store import backup_store
 from nornir_etcd.exceptions import BackupError
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.data.line import asking_first, start_of, starts_cluster, starts_empty
 from nornir_etcd.plan.step import Plan
+from nornir_etcd.run.backup_ages import IdleStores
 from nornir_etcd.run.situation import Situation
 from nornir_etcd.unknown import Maybe, Unknown
 
@@ -19,11 +19,13 @@ def own_backups(state: ClusterState) -> tuple[datetime, ...]:
     Raises:
         BackupError: the store does not work.
     """
-    times = tuple(backup.time for backup in backups(backup_store(state.members[0].settings), state.name))
+    stores = IdleStores()
+    with stores.lent(state.members[0].settings, state.name) as store:
+        times = tuple(backup.time for backup in backups(store, state.name))
     present = present_of(state)
     if not times or present is None:
         return times
-    history = _history(state)
+    history = _history(state, stores)
     # An account may be allowed to save and list backups, but not to read them.
     return times if isinstance(history, Unknown) or not history.manifests or history.is_backed_up(present) else ()
 
@@ -32,7 +34,8 @@ def guarded(planned: Plan, situation: Situation) -> Plan:
     """Return the plan. If it starts an empty cluster where backups may exist, it must be confirmed."""
     if not starts_empty(planned, situation.desired, situation.state):
         return planned
-    return asking_first(planned, situation.state, _history(situation.state), dry_run=situation.run.dry_run)
+    history = _history(situation.state, situation.run.stores or IdleStores())
+    return asking_first(planned, situation.state, history, dry_run=situation.run.dry_run)
 
 
 def record_start(planned: Plan, situation: Situation) -> tuple[str, ...]:
@@ -44,21 +47,21 @@ def record_start(planned: Plan, situation: Situation) -> tuple[str, ...]:
     if not starts_cluster(planned, situation.desired, state):
         return ()
     try:
-        store = backup_store(state.members[0].settings)
-        history = history_of(store, state.name, (member.peer_url for member in state.members))
-        if history.manifests:
-            save_start(store, state.name, start_of(situation.desired, state, history))
+        with (situation.run.stores or IdleStores()).lent(state.members[0].settings, state.name) as store:
+            history = history_of(store, state.name, (member.peer_url for member in state.members))
+            if history.manifests:
+                save_start(store, state.name, start_of(situation.desired, state, history))
     except BackupError as error:
         return (f"{state.name}: this start is not recorded, so the next backup may report a data reset: {error}",)
     return ()
 
 
-def _history(state: ClusterState) -> Maybe[History]:
+def _history(state: ClusterState, stores: IdleStores) -> Maybe[History]:
     try:
-        store = backup_store(state.members[0].settings)
-        history = history_of(store, state.name, (member.peer_url for member in state.members))
-        if not history.manifests and backups(store, state.name):
-            return Unknown(f"{store.place}: the manifests of its backups are damaged")
+        with stores.lent(state.members[0].settings, state.name) as store:
+            history = history_of(store, state.name, (member.peer_url for member in state.members))
+            if not history.manifests and backups(store, state.name):
+                return Unknown(f"{store.place}: the manifests of its backups are damaged")
     except BackupError as error:
         return Unknown(str(error))
     return history
