@@ -8,8 +8,8 @@ from datetime import datetime
 from itertools import groupby
 from typing import NamedTuple
 
+from rich.cells import cell_len
 from rich.console import Console, ConsoleOptions, Group, RenderableType, RenderResult
-from rich.measure import Measurement
 from rich.padding import Padding
 from rich.table import Table
 from rich.text import Text
@@ -23,7 +23,7 @@ from nornir_etcd.report.data.finding import Severity
 from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport
-from nornir_etcd.report.fleet import FLEET, detailed, worst_first
+from nornir_etcd.report.fleet import FLEET, detailed, without_ok, worst_first
 from nornir_etcd.report.objects import object_table
 from nornir_etcd.report.problems import Problem, headline, member_names, problems, work_besides_problem
 from nornir_etcd.report.step_diffs import step_diffs
@@ -67,6 +67,7 @@ SPARE_USAGE = ("former revisions", "largest namespace")
 """The same for what fills a database."""
 LOG_WIDTH = 2000
 """Width if the output is not a terminal. Lines are not wrapped, so that grep finds them complete."""
+_GAP = 2  # between columns
 
 
 def print_report(report: ReportData, *, verbose: bool = False) -> None:
@@ -106,7 +107,7 @@ def report_view(report: ReportData, *, verbose: bool = False) -> RenderableType:
         verbose: also show findings that are ok, all reasons, diffs, connections between members, and certificates. A
             dry run always shows reasons, and diffs in short.
     """
-    shown = report.clusters if verbose else detailed(report)
+    shown = report.clusters if verbose else list(map(without_ok, detailed(report)))
     part = report.model_validate(_harmless(report.model_copy(update={"clusters": shown}).model_dump()))
     warnings = [Text(f"warning: {warning}", style="yellow") for warning in part.warnings]
     clusters = [_cluster(part, cluster, verbose=verbose) for cluster in part.clusters]
@@ -245,21 +246,40 @@ class TableView(NamedTuple):
     spare: tuple[str, ...] = ()
     right: tuple[str, ...] = ()  # the columns that are aligned to the right
 
-    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
-        unlimited = options.update(max_width=LOG_WIDTH)
+    def __rich_console__(self, _console: Console, options: ConsoleOptions) -> RenderResult:
         columns = [
-            (heading, cells) for heading, *cells in zip(self.headings, *self.rows, strict=True) if heading or any(cells)
+            _Column(heading, [Text(cell, STYLES.get(cell, "")) if isinstance(cell, str) else cell for cell in cells])
+            for heading, *cells in zip(self.headings, *self.rows, strict=True)
+            if heading or any(cells)
         ]
         for omitted in range(len(self.spare) + 1):
-            table = Table(box=None, padding=(0, 2, 0, 0), pad_edge=False, header_style="bold")
-            shown = [(heading, cells) for heading, cells in columns if heading not in self.spare[:omitted]]
-            for heading, _ in shown:
-                table.add_column(Text(heading), overflow="fold", justify="right" if heading in self.right else "left")
-            for row in zip(*(cells for _, cells in shown), strict=True):
-                table.add_row(*(Text(cell, STYLES.get(cell, "")) if isinstance(cell, str) else cell for cell in row))
-            if Measurement.get(console, unlimited, table).maximum <= options.max_width:
+            shown = [column for column in columns if column.heading not in self.spare[:omitted]]
+            width = sum(column.width + _GAP for column in shown)
+            if width - _GAP <= options.max_width:
                 break
+        is_roomy = width <= options.max_width  # older releases of rich add a gap to a last column of fixed width
+        table = Table(box=None, padding=(0, _GAP, 0, 0), pad_edge=False, header_style="bold")
+        for column in shown:
+            table.add_column(
+                Text(column.heading),
+                overflow="fold",
+                justify="right" if column.heading in self.right else "left",
+                width=column.width if is_roomy else None,  # rich would measure each cell again
+            )
+        for row in zip(*(column.cells for column in shown), strict=True):
+            table.add_row(*row)
         yield table
+
+
+class _Column(NamedTuple):
+    heading: str
+    cells: Sequence[Text]
+
+    @property
+    def width(self) -> int:
+        """The width in which no line is folded."""
+        texts = (self.heading, *(cell.plain for cell in self.cells))
+        return max(cell_len(line) for text in texts for line in text.split("\n"))
 
 
 def table_view(table: Rows) -> RenderableType:

@@ -18,15 +18,20 @@ WORST = 5
 _Cluster = TypeVar("_Cluster", bound=ClusterData)
 
 
+def without_ok(cluster: _Cluster) -> _Cluster:
+    """Return a report that only counts the findings that are ok."""
+    findings = [finding for finding in cluster.findings if finding.severity is not Severity.OK]
+    return cluster.model_copy(update={"findings": findings, "omitted_ok": cluster.count(Severity.OK)})
+
+
 def brief(cluster: _Cluster) -> _Cluster:
     """Return a report with what is wrong and what was done. It takes a tenth of the memory."""
-    findings = [finding for finding in cluster.findings if finding.severity is not Severity.OK]
     members = [member.model_copy(update={"certificates": [], "disk_counters": None}) for member in cluster.members]
     plan = [
         step.model_copy(update={"output": shortened(step.output)}) if step.output else step for step in cluster.plan
     ]
-    kept = {"findings": findings, "members": members, "plan": plan, "omitted_ok": cluster.count(Severity.OK)}
-    return cluster.model_copy(update=kept | {name: [] for name in ("hidden", "certificates", "mesh")})
+    kept = {"members": members, "plan": plan}
+    return without_ok(cluster).model_copy(update=kept | {name: [] for name in ("hidden", "certificates", "mesh")})
 
 
 def worst_first(clusters: Iterable[ClusterData]) -> list[ClusterData]:
