@@ -10,10 +10,12 @@ from typing import Any
 
 from nornir_etcd.etcd.protobuf import message_class
 
+_DEFINITIONS = Path(__file__).with_name("rpc.proto")
+
 
 def __getattr__(name: str) -> Any:
     """Return a message class by its name. Its fields are known only at run time, hence Any."""
     try:
-        return message_class(Path(__file__).with_name("rpc.proto"), name)
+        return message_class(_DEFINITIONS, name)
     except KeyError:
         raise AttributeError(name) from None

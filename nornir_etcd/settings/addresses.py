@@ -1,6 +1,7 @@
 """Validates addresses: of members (IPv4, IPv6 and DNS names), in --initial-cluster, and of registries and images."""
 
 import re
+from functools import lru_cache
 from ipaddress import IPv4Address, IPv6Address, ip_address
 
 from nornir_etcd.settings.problems import Unwanted
@@ -25,6 +26,7 @@ def is_dns_name(text: str) -> bool:
     return are_valid and len(text) <= _MAX_DNS_NAME
 
 
+@lru_cache(maxsize=1024)  # the few addresses of a cluster are parsed some 50 times for each member
 def ip(text: str) -> IPv4Address | IPv6Address | None:
     """Return a string as an IP address, without brackets; None if it is not an IP address."""
     try:

@@ -85,6 +85,7 @@ _FOLDER = r"(/[^|]*)\|(yes|no)\|(/.*)"
 _FREE = r".*?\s(?P<all>\d+)\s+-?\d+\s+(?P<free>-?\d{1,18})\s+(?:\d+%|-)\s+(?P<mount>/.*)"
 _SPARE_FILE = r"(?m)^file\|(\d{1,18})\|(\d{1,9})\|(\d{1,12})\|(/[\w./+@=,-]+)$"
 _SECONDS = r"(\d{1,12})(?:\.(\d{1,9}))?"
+_PROBE = r"(?m)^(?P<peer>[^\s|]+)\|(?P<code>\d{1,3})\|(?P<error>.*(?:\n(?!\S*\|\d+\|).*)*)"
 _SILENT = "(?i)timed out|no route to host|is unreachable|network is down"
 _KILLED = (124, 137, 143)  # exit codes of `timeout`, or of a command that it killed
 
@@ -208,11 +209,11 @@ def _volumes(text: str, paths: Layout, mounts: Mapping[str, bool]) -> dict[str, 
 
 def _probe_result(text: str, peer: str) -> Maybe[Literal["open", "refused", "silent"]]:
     """Return the result of the probe of one peer."""
-    probe = re.search(rf"^{re.escape(peer)}\|(\d{{1,3}})\|(.*(?:\n(?!\S*\|\d+\|).*)*)", text, re.MULTILINE)
+    probe = next((probe for probe in re.finditer(_PROBE, text) if probe["peer"] == peer), None)
     if probe is None:
         return Unknown(text.strip()[:80] or "the probe printed nothing")
-    code = int(probe[1])
-    error = probe[2].strip()
+    code = int(probe["code"])
+    error = probe["error"].strip()
     if code == 0:
         return "open"
     if "refused" in error.lower():
