@@ -1,11 +1,13 @@
 """Finds etcd's programs of a minor release for this machine: in PATH, or copied from a host where that release runs."""
 
+import errno
 import hashlib
 import os
 import re
 import shutil
 import subprocess
 import tempfile
+import time
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -25,6 +27,7 @@ LIST = "SHA256SUMS"
 """The file with the names and SHA-256 of the others. The folder's name ends with the beginning of its own SHA-256."""
 _FIND_DEADLINE = 60.0
 _VERSION_SECONDS = 20.0
+_BUSY_PAUSE = 0.05
 _FILE = r"([0-9a-f]{64}) ([0-9]{1,12}) ([A-Za-z0-9._+-]+) (/proc/\S+)"
 _RELEASE = r"(?m)^(?:etcd|etcdutl|etcdctl) [Vv]ersion: (\S+)"
 
@@ -83,14 +86,30 @@ def _installed(version: Version) -> Programs | None:
 
 def _is_of_release(command: tuple[str, ...], argument: str, version: Version) -> bool:
     """Whether a program runs on this machine and has the same minor release."""
-    environment = {"PATH": os.environ.get("PATH", os.defpath), "ETCDCTL_API": "3"}
     with suppress(OSError, subprocess.TimeoutExpired, ValueError):
-        completed = subprocess.run(  # noqa: S603 - etcd's program
-            [*command, argument], capture_output=True, timeout=_VERSION_SECONDS, check=False, env=environment
-        )
-        release = re.search(_RELEASE, completed.stdout.decode(errors="replace"))
+        release = re.search(_RELEASE, _output_of([*command, argument]))
         return release is not None and parse_version(release[1]).line == version.line
     return False
+
+
+def _output_of(command: list[str]) -> str:
+    """Run a program that may just have been copied.
+
+    A child that another thread was starting meanwhile has it open for writing for a moment, and so long it cannot run.
+    """
+    environment = {"PATH": os.environ.get("PATH", os.defpath), "ETCDCTL_API": "3"}
+    deadline = time.monotonic() + _VERSION_SECONDS
+    while True:
+        try:
+            completed = subprocess.run(  # noqa: S603 - etcd's program
+                command, capture_output=True, timeout=_VERSION_SECONDS, check=False, env=environment
+            )
+        except OSError as error:  # noqa: PERF203 - a retry
+            if error.errno != errno.ETXTBSY or time.monotonic() > deadline:
+                raise
+            time.sleep(_BUSY_PAUSE)
+        else:
+            return completed.stdout.decode(errors="replace")
 
 
 def _cache() -> Path:
