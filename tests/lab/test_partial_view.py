@@ -112,6 +112,19 @@ def test_an_address_of_another_machine_is_refused_before_a_member_moves_there(wo
     assert workspace.containers() == before
 
 
+def test_members_are_asked_again_if_their_hosts_show_other_addresses(workspace: Workspace) -> None:
+    """With two addresses swapped in the inventory, each is answered by a healthy member, but by the wrong one."""
+    workspace.deployed()
+    ids = {member["name"]: member["member_id"] for member in workspace.verify().cluster["members"]}
+    first, second, _ = workspace.lab.nodes
+    workspace.inventory(
+        hosts={first.name: {"etcd_address": second.address}, second.name: {"etcd_address": first.address}}
+    )
+    run = workspace.deploy("--dry-run", code=3)
+    assert {member["name"]: member["member_id"] for member in run.cluster["members"]} == ids
+    assert len(set(ids.values())) == len(NODES)
+
+
 @pytest.mark.long
 def test_data_of_a_user_of_its_own_are_served_after_a_restart(workspace: Workspace) -> None:
     """Hardening guides give the data directory to the user etcd."""

@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
+from datetime import datetime, timezone
 from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd import clusters_in
+from nornir_etcd.pki.authority import make_authority
+from nornir_etcd.pki.leaf import issue
+from nornir_etcd.plan.certificates.issue import leaf_request
+from nornir_etcd.signers.store import CertificateStore
 from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:
@@ -89,3 +95,15 @@ def test_nat_that_comes_later_is_seen_on_a_live_cluster(workspace: Workspace, se
     found = workspace.verify(code=1).findings("peer.mesh", "critical")
     assert [one["subject"] for one in found] == ["node-1"]
     assert "does not accept its certificate" in found[0]["message"]
+
+
+def test_a_certificate_that_only_the_controller_has_says_nothing_about_the_members(workspace: Workspace) -> None:
+    """The peers reject it, and they accept the one on the host."""
+    workspace.deployed()
+    (cluster,) = clusters_in(workspace.nornir().inventory)[0]
+    now = datetime.now(timezone.utc)
+    stranger = make_authority("another CA", days=1, now=now)
+    leaf = issue(stranger, leaf_request(cluster.member("node-1")), now=now)
+    CertificateStore(workspace.directory / "certs" / cluster.name).write_leaf("node-1", leaf)
+    run = workspace.verify("--check", "peer.mesh")
+    assert [finding["subject"] for finding in run.findings("peer.mesh", "ok")] == ["node-1", "node-2", "node-3"]
