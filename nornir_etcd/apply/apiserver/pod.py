@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.deployment.await_member import CONTAINER_PAUSE, CRASHES, LOG_DEADLINE, await_container
+from nornir_etcd.apply.deployment.await_member import CRASHES, LOG_DEADLINE, await_container, next_look_after
 from nornir_etcd.apply.task_host import member_state, write_to_host
 from nornir_etcd.exceptions import NornirEtcdError, RemoteError, StepFailed
 from nornir_etcd.model import apiserver
@@ -163,8 +163,9 @@ def await_ready(pod: ApiServerPod, server: apiserver.ApiServer, earlier: Sequenc
             ready, answer = readiness_on_host(pod.task, tunnel, server)
             waited = time.monotonic() - start
             if ready or time.monotonic() >= next_look or waited >= seconds:
-                next_look = time.monotonic() + CONTAINER_PAUSE
+                looked = time.monotonic()
                 containers = _containers(member_state(pod.task, pod.cluster))
+                next_look = next_look_after(looked, time.monotonic())
                 container = next((container for container in containers if container.id not in ids), None)
                 running = container is not None and container.running
                 if running and (ready or (ready is None and waited >= SETTLED)):

@@ -51,7 +51,9 @@ _REQUIRE_KUBELET = f"{{ grep -qx kubelet /proc/[0-9]*/comm 2>/dev/null || echo '
 HEALTH_PAUSE = 0.1
 """Seconds between checks of the member; an election takes one to two."""
 CONTAINER_PAUSE = 5.0
-"""Seconds between checks of the container while its member does not answer."""
+"""The fewest seconds between checks of the container while its member does not answer."""
+RESTS_PER_LOOK = 4
+"""A check that took long is followed by a pause that many times as long: the checks delay a start on a busy host."""
 CRASHES = 3
 """Restarts after which a container counts as failed: from then on the kubelet only waits longer each time."""
 
@@ -225,16 +227,21 @@ def _await_answers(
                 found=str((tunnel.trouble() if tunnel else None) or error),
                 remedy="check its log and the state of the other members",
             ) from error
-        if time.monotonic() >= next_look:
+        if (looked := time.monotonic()) >= next_look:
             container: Container | None = observe_host(task, cluster).result.container
             if container is not None:
                 earlier_attempts = container.attempt if earlier_attempts is None else earlier_attempts
                 if not container.running and container.attempt - earlier_attempts >= CRASHES:
                     cause = f"{container.state} after {container.attempt} restarts"
                     raise _keeps_crashing("container" if member.form.is_watched else "service", member, cause)
-            next_look = time.monotonic() + CONTAINER_PAUSE
+            next_look = next_look_after(looked, time.monotonic())
         time.sleep(HEALTH_PAUSE)
     return earlier
+
+
+def next_look_after(began: float, ended: float) -> float:
+    """Return when to check a container again, after a check between these two times."""
+    return ended + max(CONTAINER_PAUSE, RESTS_PER_LOOK * (ended - began))
 
 
 def _no_answer(client: MultiEndpointEtcd3Client, timeout: float, *, learner: bool) -> NornirEtcdError | None:

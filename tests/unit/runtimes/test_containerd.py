@@ -16,6 +16,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.runtimes.container import Container
+from nornir_etcd.ssh.script import load_scripts
 from tests.effort import SHELLS
 
 RECORDED = Path(__file__).parents[2] / "data" / "crictl"
@@ -201,6 +202,25 @@ def test_waiting_ends_in_time_if_only_known_containers_run(shell: str, crictl: s
     assert code == 1
     assert seconds < 10
     assert ("the runtime is down" in said) is ("down" in crictl)
+
+
+@pytest.mark.costly
+@pytest.mark.parametrize("shell", SHELLS)
+def test_a_runtime_that_answers_slowly_is_asked_less_often(shell: str, tmp_path: Path) -> None:
+    """An answer after 0.5 s is followed by a pause of 2 s. With the shortest pause, it would be asked five times."""
+    code, _, _ = waits(tmp_path, shell, "sleep 0.5", CONTAINERD.await_container([], 3))
+    assert code == 1
+    assert len((tmp_path / "asked").read_text(encoding="utf-8").splitlines()) <= 3
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+@pytest.mark.parametrize(("uptime", "hundredths"), [("0.08", 8), ("12.09", 1209), ("94608000.90", 9460800090)])
+def test_the_clock_is_read_in_decimal(shell: str, uptime: str, hundredths: int, tmp_path: Path) -> None:
+    """Shells read a number with a leading zero as octal."""
+    (tmp_path / "uptime").write_text(f"{uptime} 5.00\n", encoding="utf-8")
+    functions = load_scripts("runtimes/await.sh").replace("/proc/uptime", str(tmp_path / "uptime"))
+    code, said, _ = waits(tmp_path, shell, ":", f'{functions}\nread_clock; echo "$now" >&2')
+    assert (code, said) == (0, f"{hundredths}\n")
 
 
 def test_a_known_id_is_known_whole_and_not_as_a_part_of_another(tmp_path: Path) -> None:
