@@ -9,6 +9,7 @@ import re
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
+from functools import lru_cache
 from itertools import pairwise
 
 from nornir_etcd.etcd.answers import SLOWEST, Buckets, Median, Metrics, Quantile, Scrape
@@ -236,7 +237,7 @@ def _median(buckets: Buckets) -> Maybe[Median]:
 
 
 def _read_samples(body: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]:
-    """Yield name, labels and value of the relevant samples. Most lines are irrelevant and are not parsed.
+    """Return name, labels and value of the relevant samples. Most lines are irrelevant and are not parsed.
 
     Raises:
         ValueError: the text is invalid; the message has one line.
@@ -246,17 +247,21 @@ def _read_samples(body: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]
         raise ValueError(f"{len(lines)} lines of etcd's own metrics")
     if any(len(line) > LINE for line in lines):
         raise ValueError(f"a line of more than {LINE} characters")
-    for line in lines:
-        if not (sample := re.fullmatch(_SAMPLE, line)):
-            raise ValueError("a line that cannot be read")
-        name = sample["name"]
-        value = float(sample["value"])
-        if not (-1 if name == QUOTA else 0) <= value <= _LIMIT:
-            raise ValueError(f"{name} is {value:g}")
-        labels = re.findall(_LABEL, sample["labels"] or "")
-        if len(dict(labels)) < len(labels):
-            raise ValueError(f"a label of {name} more than once")
-        yield name, dict(labels), value
+    return map(_read_sample, lines)
+
+
+@lru_cache(maxsize=4096)  # most counts are the same in the next scrape
+def _read_sample(line: str) -> tuple[str, Mapping[str, str], float]:
+    if not (sample := re.fullmatch(_SAMPLE, line)):
+        raise ValueError("a line that cannot be read")
+    name = sample["name"]
+    value = float(sample["value"])
+    if not (-1 if name == QUOTA else 0) <= value <= _LIMIT:
+        raise ValueError(f"{name} is {value:g}")
+    labels = re.findall(_LABEL, sample["labels"] or "")
+    if len(dict(labels)) < len(labels):
+        raise ValueError(f"a label of {name} more than once")
+    return name, dict(labels), value
 
 
 def _read_count(scrape: Scrape, name: str) -> Maybe[int]:
