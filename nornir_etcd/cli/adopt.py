@@ -168,7 +168,7 @@ def _view(adopted: Adopted) -> RenderableType:
     from rich.padding import Padding
     from rich.text import Text
 
-    from nornir_etcd.report.console import TableView
+    from nornir_etcd.report.layout import TableView
 
     heading = Text.assemble((adopted.name, "bold"), f": {plural(len(adopted.members), 'member')}, built by ")
     heading.append(adopted.origin.builder, "bold").append(f" (recognised by {adopted.origin.evidence})")

@@ -29,10 +29,10 @@ from rich.progress import (
 from rich.text import Text
 
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.report.console import STYLES
 from nornir_etcd.report.events import Event
 from nornir_etcd.report.figures import plural, size
 from nornir_etcd.report.fleet import Standing
+from nornir_etcd.report.layout import STYLES
 from nornir_etcd.texts.harmless import harmless
 
 LABELS = {action.value: action.value for action in Action} | {

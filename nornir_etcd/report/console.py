@@ -8,10 +8,7 @@ from datetime import datetime
 from itertools import groupby
 from typing import NamedTuple
 
-from rich.cells import cell_len
 from rich.console import Console, ConsoleOptions, Group, RenderableType, RenderResult
-from rich.padding import Padding
-from rich.table import Table
 from rich.text import Text
 
 from nornir_etcd.report import figures
@@ -24,6 +21,7 @@ from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport
 from nornir_etcd.report.fleet import FLEET, detailed, without_ok, worst_first
+from nornir_etcd.report.layout import STYLES, Indented, TableView
 from nornir_etcd.report.objects import object_table
 from nornir_etcd.report.problems import Problem, headline, member_names, problems, work_besides_problem
 from nornir_etcd.report.step_diffs import step_diffs
@@ -40,15 +38,6 @@ from nornir_etcd.report.usage.text import (
 )
 from nornir_etcd.texts.harmless import harmless
 
-STYLES = {
-    **dict.fromkeys(("ok", "unchanged", "done", "open", "healthy"), "green"),
-    **dict.fromkeys(("warning", "changed"), "yellow"),
-    **dict.fromkeys(("critical", "refused", "failed", "silent", "unhealthy", "no SSH"), "bold red"),
-    **dict.fromkeys(("planned", "advice"), "cyan"),
-    "unknown": "magenta",
-    **dict.fromkeys(("skipped", "waived", "not asked", "not deployed", "-"), "dim"),
-}
-"""Styles for words that fill a whole cell: severities, and the results of clusters, steps and connections."""
 DIFF_STYLE = {"+": "green", "-": "red", "@": "cyan"}
 SPARE = (
     "linearizable read",
@@ -67,7 +56,6 @@ SPARE_USAGE = ("former revisions", "largest namespace")
 """The same for what fills a database."""
 LOG_WIDTH = 2000
 """Width if the output is not a terminal. Lines are not wrapped, so that grep finds them complete."""
-_GAP = 2  # between columns
 
 
 def print_report(report: ReportData, *, verbose: bool = False) -> None:
@@ -183,7 +171,7 @@ def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Rend
         blocks.append([Text(authority_line(cluster.authority))])
     heading = Text.assemble((cluster.name, "bold"), " ", (word.upper(), STYLES[word]), f": {cause}")
     parts = [part for block in blocks if block for part in (*block, Text())]
-    return Group(heading, _indented(Group(*parts if in_heading else (Text(), *parts))))
+    return Group(heading, Indented(Group(*parts if in_heading else (Text(), *parts))))
 
 
 def _objects(cluster: ClusterData, *, full: bool) -> list[RenderableType]:
@@ -203,14 +191,10 @@ def _usage(usage: UsageReport, shown: Sequence[str], *, tables: bool, full: bool
         yield [Text(f"· {line}", style="dim") for line in usage_facts(usage)]
 
 
-def _indented(part: RenderableType) -> Padding:
-    return Padding(part, (0, 0, 0, 2), expand=False)
-
-
 def _problem(problem: Problem, now: datetime, *, verbose: bool) -> list[RenderableType]:
     word = "waived" if problem.waiver else problem.severity.value
     text = Text.assemble((word.upper(), STYLES[word]), f" {problem.text}", style="dim" if problem.waiver else "")
-    return [text, *map(_indented, _details(problem, now, verbose=verbose))]
+    return [text, *map(Indented, _details(problem, now, verbose=verbose))]
 
 
 def _one_line(problem: Problem) -> RenderableType:
@@ -236,50 +220,6 @@ def _details(problem: Problem, now: datetime, *, verbose: bool) -> list[Renderab
         lines += [f"  {finding.subject} {finding.code}: {finding.message}" for finding in problem.follows]
     begun = [Text(figures.since(problem.since, now))] if problem.since else []
     return [*begun, *remedies, *(Text(line, style="dim") for line in lines)]
-
-
-class TableView(NamedTuple):
-    """A table that omits spare columns until it fits."""
-
-    headings: Sequence[str]
-    rows: Sequence[Sequence[str | Text]]
-    spare: tuple[str, ...] = ()
-    right: tuple[str, ...] = ()  # the columns that are aligned to the right
-
-    def __rich_console__(self, _console: Console, options: ConsoleOptions) -> RenderResult:
-        columns = [
-            _Column(heading, [Text(cell, STYLES.get(cell, "")) if isinstance(cell, str) else cell for cell in cells])
-            for heading, *cells in zip(self.headings, *self.rows, strict=True)
-            if heading or any(cells)
-        ]
-        for omitted in range(len(self.spare) + 1):
-            shown = [column for column in columns if column.heading not in self.spare[:omitted]]
-            width = sum(column.width + _GAP for column in shown)
-            if width - _GAP <= options.max_width:
-                break
-        is_roomy = width <= options.max_width  # older releases of rich add a gap to a last column of fixed width
-        table = Table(box=None, padding=(0, _GAP, 0, 0), pad_edge=False, header_style="bold")
-        for column in shown:
-            table.add_column(
-                Text(column.heading),
-                overflow="fold",
-                justify="right" if column.heading in self.right else "left",
-                width=column.width if is_roomy else None,  # rich would measure each cell again
-            )
-        for row in zip(*(column.cells for column in shown), strict=True):
-            table.add_row(*row)
-        yield table
-
-
-class _Column(NamedTuple):
-    heading: str
-    cells: Sequence[Text]
-
-    @property
-    def width(self) -> int:
-        """The width in which no line is folded."""
-        texts = (self.heading, *(cell.plain for cell in self.cells))
-        return max(cell_len(line) for text in texts for line in text.split("\n"))
 
 
 def table_view(table: Rows) -> RenderableType:
@@ -323,7 +263,7 @@ def _outputs(cluster: ClusterData, *, verbose: bool) -> Iterator[list[Renderable
         text = output.text if verbose else shortened(output.text)
         hint = "" if text == output.text else " (-v shows all)"
         heading = Text.assemble((f"{output.hosts}: {output.title}", "bold"), (hint, "dim"))
-        yield [heading, _indented(_Quoted(text))]
+        yield [heading, Indented(_Quoted(text))]
 
 
 class _Quoted(NamedTuple):
@@ -344,7 +284,7 @@ def _failures(plan: Sequence[StepReport], cause: str) -> Iterator[list[Renderabl
             yield [Text(f"✗ {step.error}", style="bold red")]
         if step.log:
             heading = Text(f"{step.host}: last lines of the container's log", style="bold")
-            yield [heading, _indented(Text("\n".join(step.log), overflow="fold"))]
+            yield [heading, Indented(Text("\n".join(step.log), overflow="fold"))]
 
 
 def _diffs(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
@@ -355,7 +295,7 @@ def _diffs(cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableTy
             yield [Text.assemble(heading, f" creates {diff.new_file}", ("; -v shows it", "dim"))]
             continue
         lines = [Text(line, style=DIFF_STYLE.get(line[:1], ""), overflow="fold") for line in diff.text.splitlines()]
-        yield [Text(diff.heading, style="bold"), _indented(Group(*lines))]
+        yield [Text(diff.heading, style="bold"), Indented(Group(*lines))]
 
 
 def mesh_table(cluster: ClusterData) -> tuple[list[str], list[list[str]]]:
