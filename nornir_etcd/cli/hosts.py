@@ -65,7 +65,7 @@ def _trust(config: Path, names: Sequence[str], *, confirmed: bool) -> int:
     from nornir_etcd.run.inventory import clusters_in
     from nornir_etcd.run.nornir_config import init_nornir, workspace_of
     from nornir_etcd.ssh.host_keys import fetch_keys
-    from nornir_etcd.ssh.known_hosts import add_host_keys, compare_host_keys, parse_known_hosts, read_known_hosts
+    from nornir_etcd.ssh.known_hosts import add_host_keys, compare_host_keys, entries_of, read_known_hosts
     from nornir_etcd.ssh.options import merged_options
 
     nr = init_nornir(config, warn)
@@ -74,11 +74,12 @@ def _trust(config: Path, names: Sequence[str], *, confirmed: bool) -> int:
     hosts = _selected(nr, names)
     named = {name: (merged_options(host).extras or {}).get("alt_key_file") for name, host in hosts.items()}
     files = {name: Path(str(path or workspace_of(config) / KNOWN_HOSTS)).expanduser() for name, path in named.items()}
-    entries = {path: parse_known_hosts(read_known_hosts(path)) for path in set(files.values())}
+    texts = {path: read_known_hosts(path) for path in set(files.values())}
 
     def judge(host: Host) -> dict[HostKey, KeyStatus]:
         path = files[host.name]
-        return compare_host_keys(host.name, fetch_keys(host, nr.config), entries[path], path)
+        offered = fetch_keys(host, nr.config)
+        return compare_host_keys(host.name, offered, entries_of(texts[path], offered[0].name), path)
 
     new: dict[Path, list[HostKey]] = {}
     code = 0

@@ -8,7 +8,8 @@ import codecs
 import hashlib
 import os
 import threading
-from collections.abc import Iterable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import lru_cache
@@ -28,6 +29,8 @@ MAX_BYTES = 128 * textfile.MIB
 """A host with keys of three types takes about 1 kB, and the file may be that of a whole company."""
 REVOKED = "@revoked"
 AUTHORITY = "@cert-authority"
+_ANY_NAME = "*"
+"""Stands for the entries with patterns or hashed names."""
 _ADD_LOCK = threading.Lock()
 
 
@@ -98,10 +101,27 @@ def _hashes_to(hashed: str, name: str) -> bool:
         return False
 
 
-@lru_cache(maxsize=4)  # all sessions of a run read the same file
 def parse_known_hosts(text: str) -> tuple[KnownHost, ...]:
     """Return the entries of a known_hosts file. Like ssh, ignore damaged lines."""
     return tuple(entry for _, entry in _parse_lines(text) if entry)
+
+
+def entries_of(text: str, name: str) -> list[KnownHost]:
+    """Return a host's entries in a known_hosts file, in their order."""
+    by_name = _by_name(text)
+    candidates = {*by_name.get(name.lower(), ()), *by_name.get(_ANY_NAME, ())}
+    return sorted((entry for entry in candidates if entry.is_of(name)), key=lambda entry: entry.number)
+
+
+@lru_cache(maxsize=4)  # all sessions of a run read the same file
+def _by_name(text: str) -> Mapping[str, Sequence[KnownHost]]:
+    """Return the entries by each of their names, so that a host's session does not search the lines of all others."""
+    by_name = defaultdict(list)
+    for entry in parse_known_hosts(text):
+        is_plain = set("*?|").isdisjoint(entry.name)
+        for name in entry.name.lower().split(",") if is_plain else [_ANY_NAME]:
+            by_name[name].append(entry)
+    return dict(by_name)
 
 
 def damaged_lines(text: str) -> list[int]:
@@ -196,8 +216,8 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
 
     def kinds(self, name: str) -> set[str]:
         """Return the types of the keys that are known for a host. Like ssh, a session asks for them first."""
-        entries = parse_known_hosts(read_known_hosts(self.path)) if self.path else ()
-        return {entry.kind for entry in entries if not entry.marker and entry.is_of(name)}
+        entries = entries_of(read_known_hosts(self.path), name) if self.path else ()
+        return {entry.kind for entry in entries if not entry.marker}
 
     def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:  # noqa: ARG002 - paramiko's interface
         """Check the key that a host offers.
@@ -210,18 +230,18 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
             return
         text = read_known_hosts(self.path)
         offered = HostKey(hostname, key.get_name(), key.get_base64())
-        entries = parse_known_hosts(text)
+        entries = entries_of(text, hostname)
         if compare_host_keys("", [offered], entries, self.path)[offered] == "known":
             return
         host, *_ = hostname.removeprefix("[").split("]:")  # like ssh, also accept the host's key on port 22
-        if any(entry.blob == offered.blob and entry.is_of(host) and not entry.marker for entry in entries):
+        if any(entry.blob == offered.blob and not entry.marker for entry in entries_of(text, host)):
             return
         if not self.is_strict:
             if self.adds_keys:
                 add_host_keys(self.path, [offered])
             return
         description = offered.label
-        if authority := next((entry for entry in entries if entry.marker == AUTHORITY and entry.is_of(hostname)), None):
+        if authority := next((entry for entry in entries if entry.marker == AUTHORITY), None):
             description += f"; line {authority.number} trusts a certificate authority for it, which only ssh can check"
         elif damaged := damaged_lines(text):
             description += f"; line {damaged[0]} of the file is damaged and not used"

@@ -13,9 +13,11 @@ import pytest
 from nornir_etcd.exceptions import HostKeyChanged, InventoryError
 from nornir_etcd.ssh.known_hosts import (
     HostKey,
+    KnownHost,
     add_host_keys,
     compare_host_keys,
     damaged_lines,
+    entries_of,
     parse_known_hosts,
     read_known_hosts,
 )
@@ -140,11 +142,24 @@ def test_a_line_is_for_the_hosts_for_which_ssh_uses_it(names: str, marker: str, 
     if shutil.which("ssh-keygen") is None:
         pytest.skip("needs ssh-keygen (Debian: openssh-client)")
     (tmp_path / "known_hosts").write_text(f"{marker}{names} {ED} {REAL}\n")
-    (entry,) = parse_known_hosts(read_known_hosts(tmp_path / "known_hosts"))
+    text = read_known_hosts(tmp_path / "known_hosts")
+    (entry,) = parse_known_hosts(text)
     for name in ("db.example.com", "[db.example.com]:2222", "web", "example.com"):
         argv = ["ssh-keygen", "-F", name, "-f", str(tmp_path / "known_hosts")]
         done = subprocess.run(argv, check=False, capture_output=True, timeout=20)  # noqa: S603 - ssh-keygen
-        assert entry.is_of(name) == (done.returncode == 0), name
+        assert entries_of(text, name) == ([entry] if done.returncode == 0 else []), name
+
+
+def test_a_host_is_not_compared_with_the_plain_names_of_others(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Otherwise the time of a run would grow with the square of its hosts."""
+    hashed = paramiko.HostKeys.hash_host("node-7")
+    names = ["node-*", *(f"node-{number}" for number in range(1000)), hashed, "Node-7,node-7"]
+    text = "".join(f"{name} {ED} {REAL}\n" for name in names)
+    compared = []
+    is_of = KnownHost.is_of
+    monkeypatch.setattr(KnownHost, "is_of", lambda entry, name: compared.append(entry) or is_of(entry, name))
+    assert [entry.name for entry in entries_of(text, "node-7")] == ["node-*", "node-7", hashed, "Node-7,node-7"]
+    assert len(compared) == 4
 
 
 def test_keys_are_added_after_what_is_there(tmp_path: Path) -> None:
