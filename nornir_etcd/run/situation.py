@@ -1,6 +1,6 @@
 """A cluster at one moment of a run: what was observed, what is expected, and what was planned and done."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timezone
@@ -100,7 +100,7 @@ class Situation:
         observation = self.observation
         inventory = self.nr.inventory
         issued = {name: pair.certificate for name, pair in content.leaves.items() if pair.certificate is not None}
-        definitions, uneditable = _definitions(self.nr, cluster, self.run, content, observation, trusting_hosts=True)
+        definitions, uneditable = self._accepted_definitions(cluster)
         authority = authority_report(cluster, content, observation)
         member = next((member for member in cluster.members if member.tls("client") == "mutual"), cluster.members[0])
         client = None
@@ -126,6 +126,12 @@ class Situation:
             has_selection=bool(self.run.selection.check),
             encryption=self.encryption,
         )
+
+    def _accepted_definitions(self, cluster: Cluster) -> tuple[Mapping[str, str], Mapping[str, Fault]]:
+        """Return `definitions_of` for the checks. Usually, they are the desired ones."""
+        if cluster == self.cluster and self.content.trusted:
+            return self.desired.definitions, self.desired.uneditable
+        return _definitions(self.nr, cluster, self.run, self.content, self.observation, trusting_hosts=True)
 
 
 @dataclass(frozen=True)
