@@ -16,7 +16,7 @@ def backups_of_others(situation: Situation) -> Situation:
     """
     if situation.cluster.managed or not situation.cluster.declared:
         return situation
-    return situation.with_inputs(OwnBackups(own_backups(situation.state)))
+    return situation.with_inputs(OwnBackups(own_backups(situation.state, situation.run.stores)))
 
 
 def kubeadm_servers(situation: Situation) -> Situation:

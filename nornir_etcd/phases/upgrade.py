@@ -60,7 +60,7 @@ def recent_backups(situation: Situation) -> Situation:
     Raises:
         BackupError: the store does not work.
     """
-    return situation.with_inputs(OwnBackups(own_backups(situation.state)))
+    return situation.with_inputs(OwnBackups(own_backups(situation.state, situation.run.stores)))
 
 
 def kubeadm_version(situation: Situation) -> Situation:

@@ -13,13 +13,13 @@ from nornir_etcd.run.situation import Situation
 from nornir_etcd.unknown import Maybe, Unknown
 
 
-def own_backups(state: ClusterState) -> tuple[datetime, ...]:
+def own_backups(state: ClusterState, stores: IdleStores | None = None) -> tuple[datetime, ...]:
     """Return the times of a cluster's backups; none if they are those of a cluster that it has replaced.
 
     Raises:
         BackupError: the store does not work.
     """
-    stores = IdleStores()
+    stores = stores or IdleStores()
     with stores.lent(state.members[0].settings, state.name) as store:
         times = tuple(backup.time for backup in backups(store, state.name))
     present = present_of(state)
