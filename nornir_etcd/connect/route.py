@@ -12,6 +12,7 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 from nornir.core.plugins.connections import ConnectionPlugin
 
+from nornir_etcd.context.memo import remembered
 from nornir_etcd.etcd.transport import WITH_FILES
 from nornir_etcd.etcd_client import https, tls
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILE_EXTRAS, Etcd
@@ -224,5 +225,10 @@ def connection_extras(host: Host, member: Member) -> Mapping[str, Any]:
         return {name: value for name, value in extras.items() if name not in FILE_EXTRAS} | {"tls": client_tls}
     if "cacert" in extras:
         return extras
-    store = CertificateStore(Path(member.settings.generate_certs_dir))
-    return {**extras, **(store.client_files() if client_tls == "mutual" else {"cacert": str(store.cacert())})}
+    return {**extras, **_stored_files(member.settings.generate_certs_dir, is_mutual=client_tls == "mutual")}
+
+
+@remembered
+def _stored_files(directory: str, *, is_mutual: bool) -> Mapping[str, str]:
+    store = CertificateStore(Path(directory))
+    return store.client_files() if is_mutual else {"cacert": str(store.cacert())}

@@ -10,6 +10,7 @@ from typing import Any
 from nornir.core import Nornir
 
 from nornir_etcd.connect.route import KeptSession, reroute
+from nornir_etcd.context.memo import remembering
 from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.exceptions import argument
@@ -62,7 +63,7 @@ def observe(  # noqa: PLR0913 - one keyword for each part
         _observe_hosts, nr, cluster, ssh=ssh, host_details=host_details, handshakes=deep, sockets=sockets
     )
     scrapes = dict(earlier or {})
-    with ExitStack() as opened:
+    with remembering(), ExitStack() as opened:
         kept = {name: opened.enter_context(closing(KeptSession())) for name in nr.inventory.hosts if deep}
         with ThreadPool(max_workers=1) as pool:
             reading = pool.submit(read_hosts, nr.inventory.hosts)

@@ -25,6 +25,7 @@ from typing import Any, NamedTuple, get_args
 from netmiko.base_connection import BaseConnection
 from nornir.core.inventory import ConnectionOptions, Defaults, Host
 
+from nornir_etcd.context.memo import remembered
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.notation.quantities import seconds_in
 from nornir_etcd.ssh.known_hosts import OWN, HostKeyCheck
@@ -249,7 +250,7 @@ def look_up_destination(host: str, port: int | None, user: str | None, config: s
     command = ["ssh", "-G", "-T", *options, "-o", "IdentityFile=none"]  # otherwise ssh lists its default keys
     command += ["-p", str(port)] if port else []
     command += ["-l", user] if user else []
-    files = [Path(config or "").expanduser(), *([] if options else [SYSTEM_CONFIG])]
+    files = (Path(config or "").expanduser(), *([] if options else [SYSTEM_CONFIG]))
     version = uniform_version(files) if is_plain_host(host) else None
     try:
         if version is None:
@@ -281,6 +282,7 @@ def _ask_ssh_once(command: tuple[str, ...], _version: Version) -> subprocess.Com
     return _ask_ssh(command, "localhost")
 
 
+@remembered
 def _config_options(config: str) -> list[str] | None:
     """Return the options that make ssh read a file; None if there is nothing to read."""
     path = Path(config).expanduser()

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from nornir_etcd import textfile
+from nornir_etcd.context.memo import remembered
 
 Version = tuple[tuple[str, int, int, bytes], ...]
 """All that ssh considers of its files: path, mode, owner and content of each."""
@@ -27,7 +28,8 @@ def is_plain_host(host: str) -> bool:
     return re.fullmatch(_PLAIN_HOST, host) is not None
 
 
-def uniform_version(files: Iterable[Path]) -> Version | None:
+@remembered
+def uniform_version(files: tuple[Path, ...]) -> Version | None:
     """Return the present version of a config and of the files that it includes; None if it may depend on the host."""
     try:
         return _version(files, _MOST_DEPTH)
