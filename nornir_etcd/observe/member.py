@@ -91,7 +91,7 @@ def query_member(route: Route) -> EndpointObservation:
     is_quick = route.tunnel is None and member.settings.etcd_via == "auto"
     seconds = route.timeout * DIRECT_SHARE if is_quick else route.timeout
     client_port, connection = _dial(route, member.client_port, seconds)
-    with ThreadPool(max_workers=2) as pool:
+    with ThreadPool(max_workers=3) as pool:
         is_skipped = is_quick and isinstance(client_port, Unknown) and member.peer_port is not None
         checking_peer = None if is_skipped else pool.submit(_check_port, route, "peer", seconds)
         if isinstance(connection, Unknown):
@@ -99,7 +99,7 @@ def query_member(route: Route) -> EndpointObservation:
             endpoint = silent(connection)
         else:
             shaking_hands = pool.submit(_client_certificate, route, connection)
-            endpoint = _query(route)
+            endpoint = _query(route, pool)
             served_client = shaking_hands.result()
     skipped = Unknown(f"not checked, because port {member.client_port} does not answer")
     peer = checking_peer.result() if checking_peer else (skipped, skipped)
@@ -198,7 +198,7 @@ def served_certificates(host: Host, config: Config, member: Member) -> dict[int,
     return {port: _check_port(route, name, route.timeout)[1] for name, port in ports.items() if port is not None}
 
 
-def _query(route: Route) -> EndpointObservation:
+def _query(route: Route, pool: ThreadPool) -> EndpointObservation:
     """Return a member's gRPC answers: the latency of a read, status, member list and alarms."""
     from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU, and many runs do not need it
 
@@ -232,9 +232,8 @@ def _query(route: Route) -> EndpointObservation:
         return endpoint._replace(members=members)
     if is_denied and endpoint.refusal is None:
         endpoint = endpoint._replace(refusal=root_refusal(client, route.certificate, timeout=timeout))
-    with ThreadPool(max_workers=1) as pool:
-        listing = pool.submit(maybe, lambda: member_list(linearizable=True))
-        alarms = maybe(lambda: rpc.alarms(client, timeout=timeout))
+    listing = pool.submit(maybe, lambda: member_list(linearizable=True))
+    alarms = maybe(lambda: rpc.alarms(client, timeout=timeout))
     return endpoint._replace(read_seconds=seconds, members=listing.result(), alarms=alarms)
 
 
