@@ -49,6 +49,8 @@ _HISTOGRAMS = (WAL_FSYNC, BACKEND_COMMIT, ROUND_TRIP)
 _SINGLES = (LEADER_CHANGES, STARTED_AT, QUOTA, COMPACTED_AT, COMPACTIONS, f"{WAL_FSYNC}_sum", f"{BACKEND_COMMIT}_sum")
 _RELEVANT = (*(f"{name}_bucket" for name in _HISTOGRAMS), *_SINGLES)
 _RELEVANT_LINE = rf"\n((?:{'|'.join(_RELEVANT)})\b.*)".encode()
+_GAUGES = (WATCHERS, SLOW_WATCHERS, WATCH_STREAMS, MEMORY)
+_USED_LINE = rf"\n(?:{'|'.join((*_RELEVANT, *_GAUGES, ACTIVE_PEERS))}).*".encode()
 # https://prometheus.io/docs/instrumenting/exposition_formats/. The parser of prometheus_client takes 3 ms for the lines
 # of one member, and 20 ms to import.
 _LABEL = r'(\w+)="((?:[^"\\]|\\.)*)"'
@@ -65,8 +67,9 @@ def parse_metrics(body: bytes, at: float = 0.0) -> Maybe[Scrape]:
         body: text in Prometheus' format, or anything else.
         at: when it arrived, in seconds since the epoch.
     """
+    used = b"".join(re.findall(_USED_LINE, b"\n" + body))  # most lines are not, so search them only once
     try:
-        return _build_scrape(body)._replace(at=at, connected=connected_peers(body), gauges=_gauges(body))
+        return _build_scrape(used)._replace(at=at, connected=connected_peers(used), gauges=_gauges(used))
     except ValueError as error:
         return Unknown(f"/metrics is not in the format of etcd: {error}")
 
@@ -82,7 +85,7 @@ def connected_peers(body: bytes) -> Maybe[frozenset[int]]:
 
 def _gauges(body: bytes) -> dict[str, int]:
     """Return watchers and memory. No check depends on them, so an impossible value, such as -1, is only left out."""
-    pattern = rf"\n({WATCHERS}|{SLOW_WATCHERS}|{WATCH_STREAMS}|{MEMORY}) ({_NUMBER})(?!\S)".encode()
+    pattern = rf"\n({'|'.join(_GAUGES)}) ({_NUMBER})(?!\S)".encode()
     values = {name.decode(): float(value) for name, value in re.findall(pattern, b"\n" + body)}
     return {name: int(value) for name, value in values.items() if 0 <= value <= _LIMIT}
 

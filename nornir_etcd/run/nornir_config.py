@@ -3,6 +3,7 @@
 import os
 import warnings
 from collections.abc import Callable, Mapping
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +22,7 @@ from nornir_etcd.run.inventory import WholeInventory
 from nornir_etcd.run.inventory_files import FILES, KINDS, check_files
 from nornir_etcd.settings.load import WORKSPACE
 from nornir_etcd.settings.problems import shortened
+from nornir_etcd.texts import yaml_document
 from nornir_etcd.workspace import working_in
 
 EXTRAS = {"netmiko": ("key_file", "alt_key_file", "ssh_config_file", "session_log"), "etcd": ("cacert", "cert", "key")}
@@ -118,13 +120,18 @@ def workspace_of(config: Path) -> Path:
     missing, a run must not change the hosts of this one.
     """
     try:
-        options = textfile.read_yaml(config)["inventory"]["options"]
-        files = [Path(str(options[name])).expanduser() for name in (*FILES, "inventory") if name in options]
+        files = [Path(name).expanduser() for name in _inventory_files(textfile.read(config))]
     except (InventoryError, KeyError, TypeError):  # an inventory plugin without files
         return config.parent
     beside = any((config.parent / file).exists() for file in files)
     of_another = Path("config.yaml").exists() and not config.resolve().is_relative_to(Path.cwd())
     return config.parent if beside or of_another or not any(file.exists() for file in files) else Path()
+
+
+@lru_cache(maxsize=1)  # a command asks for its workspace several times
+def _inventory_files(config_text: str) -> tuple[str, ...]:
+    options = yaml_document.load(config_text, "the configuration")["inventory"]["options"]
+    return tuple(str(options[name]) for name in (*FILES, "inventory") if name in options)
 
 
 def _anchor_paths(nr: Nornir, folder: Path) -> None:
