@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 import pytest
@@ -142,7 +143,7 @@ def test_the_runbook_that_writes_a_file_shows_its_diff_and_changes_it_once(works
     assert "etcd" not in workspace.lab.run("node-1", "cat /etc/motd", check=False).stdout
     assert run().startswith("example CHANGED")
     assert workspace.lab.run("node-3", "cat /etc/motd").stdout == "This host runs etcd.\n"
-    assert run().count("unchanged  task") == 3
+    assert len(re.findall(r"unchanged(?: [\d.]+ s)? +task", run())) == 3  # a step that is slow shows its time
 
 
 @pytest.mark.long

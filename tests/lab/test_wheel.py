@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -78,7 +79,9 @@ def test_init_and_deploy_work_outside_the_source_tree(fresh_lab: Lab, environmen
     program = environment / "nornir-etcd"
     found = run(environment / "python", "-c", "import nornir_etcd; print(nornir_etcd.__file__)", cwd=tmp_path)
     assert Path(found).is_relative_to(environment.parent)
-    assert len(run(program, "init", workspace, cwd=tmp_path).splitlines()) == 3
+    advice = run(program, "init", workspace, cwd=tmp_path)
+    assert advice.startswith(f"Created the workspace {workspace}.")
+    assert re.findall(r"(?m)^(\d)\. ", advice) == list("123456")
     edit(workspace / "inventory", fresh_lab)
 
     planned = run(program, "deploy", "--dry-run", "--output", "report.json", cwd=workspace)
