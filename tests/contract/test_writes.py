@@ -11,7 +11,8 @@ import pytest
 
 from nornir_etcd.etcd_client.rpc import member_status
 from tests.contract.etcd_cluster import EtcdCluster, Files, Node, TestCa, loopback_addresses
-from tests.lab.verdict import Attempt, Found, Gap, Reading, all_gaps, judge
+from tests.lab.history import Found
+from tests.lab.verdict import Attempt, Gap, Reading, all_gaps, judge
 from tests.lab.writer import Writer
 
 if TYPE_CHECKING:
@@ -71,6 +72,7 @@ def test_a_quiet_run_loses_nothing_and_keeps_making_new_connections(cluster: Etc
     assert verdict.ok
     assert verdict.failed == []
     assert verdict.withheld == 0
+    assert min(verdict.reads, verdict.swaps) > 10
     assert verdict.judgement.unacknowledged == 0
     urls = [node.client_url for node in cluster.nodes]
     assert sorted(verdict.acknowledged) == sorted(urls)

@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING
 
 from pydantic import TypeAdapter
 
+from tests.lab.history import Found
+
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
@@ -67,15 +69,6 @@ class Gap:
     def seconds(self) -> float:
         """How long it was."""
         return self.end - self.start
-
-
-@dataclass(frozen=True)
-class Found:
-    """What a member has of a key; the version is 1 unless it was written more than once."""
-
-    value: str
-    revision: int
-    version: int
 
 
 @dataclass(frozen=True)
@@ -145,6 +138,9 @@ class Verdict:
         handshakes: connections made anew, by member and client certificate.
         judgement: what is there.
         unread: why a member could not be read at the end, by member.
+        reads: how many reads of shared keys were answered.
+        swaps: how many compare-and-swaps have written.
+        violations: why the history of all calls is not linearizable.
     """
 
     run: str
@@ -158,12 +154,15 @@ class Verdict:
     handshakes: list[Handshakes]
     judgement: Judgement
     unread: dict[str, str]
+    reads: int
+    swaps: int
+    violations: list[str]
 
     @property
     def ok(self) -> bool:
-        """Whether every acknowledged write is there, on every member alike; false where none was acknowledged."""
+        """Whether the history is linearizable, and every member has every acknowledged write; false without one."""
         judged = self.judgement
-        bad = judged.lost or judged.altered or judged.differing or self.unread
+        bad = judged.lost or judged.altered or judged.differing or self.unread or self.violations
         return not bad and sum(self.acknowledged.values()) > 0
 
     @property

@@ -27,9 +27,10 @@ class Writer:
         identities: CA, certificate and key of each client to write as, in turn.
         interval: seconds between two writes, over all members.
         seconds: after which it ends by itself.
+        serves: if not, it returns at once: the cluster accepts no writes yet.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 - its options
         self,
         directory: Path,
         endpoints: Sequence[str],
@@ -37,7 +38,9 @@ class Writer:
         *,
         interval: float = INTERVAL,
         seconds: float = MAX_SECONDS,
+        serves: bool = True,
     ) -> None:
+        self._serves = serves
         self._directory = directory
         self._endpoints = list(endpoints)
         self._words = [f"--interval={interval}", f"--seconds={seconds}", f"--progress={directory / 'progress.json'}"]
@@ -59,7 +62,7 @@ class Writer:
                 start_new_session=True,  # an interrupt of the tests is not one of the writer
             )
         try:
-            self.wait()
+            self.wait(more=1 if self._serves else 0)
         except BaseException:
             self.__exit__()
             raise

@@ -9,6 +9,9 @@ A connection that failed, and any after 20 writes, is reopened, with the certifi
 is served and what is trusted is tried all the time. With several identities each new connection takes the next one
 whose files are there.
 
+Beside that, clients read a few shared keys and change them by compare-and-swap, through all members (registers.py).
+All calls together must be linearizable (history.py).
+
 It ends when its standard input does, by SIGTERM or SIGINT, or after --seconds. Then it reads all its keys from every
 member and prints one line of JSON, a `Verdict`. Until then a line on its standard input, such as
 {"endpoints": [...]} or {"identities": [[CA, CERT, KEY], ...]}, changes where it writes and as whom; the members that
@@ -27,22 +30,17 @@ import sys
 import time
 from collections import Counter
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
-from urllib.parse import urlsplit
+from typing import TYPE_CHECKING, Any
 
-import grpc.aio
-from etcd3.etcdrpc import rpc_pb2
-
-from nornir_etcd.etcd.urls import url_host
-from nornir_etcd.etcd_client.connection import _channel_options, channel_credentials
-from nornir_etcd.etcd_client.errors import explain_rpc_error
 from nornir_etcd.exceptions import EtcdRefused
+from tests.lab.connection import READ_TIMEOUT, TIMEOUT, Connection, Identity
+from tests.lab.history import Found, Operation, violations
+from tests.lab.registers import Registers
 from tests.lab.verdict import (
     LONG,
     VERDICT,
     Attempt,
     Failure,
-    Found,
     Gap,
     Reading,
     Verdict,
@@ -55,91 +53,16 @@ if TYPE_CHECKING:
     from collections.abc import Coroutine, Sequence
 
 INTERVAL = 0.01  # seconds between two writes, over all members
-TIMEOUT = 5.0  # seconds for one call, as etcdctl's --command-timeout
-CONNECT_TIMEOUT = 2.0  # seconds for one connection attempt
 FRESH_AFTER = 20  # writes after which a connection is made anew
 RETRY_PAUSE = 0.05  # seconds before the one retry
 REST = 0.2  # seconds that a member is left alone after a connection to it has failed
 IN_FLIGHT = 256  # writes that may wait for one member
 PROGRESS = 0.2  # seconds between two looks at how far it is
-PAGE = 1000  # keys in one answer
 READ_TRIES = 6
-READ_TIMEOUT = 10.0
+SHARED_EVERY = 3  # writes to one call for a shared key
 MAX_SECONDS = 900.0
 # The writer's own end: writes in flight and their retry, each with a connection, then the reading.
 STOP_TIMEOUT = 4 * TIMEOUT + READ_TRIES * (TIMEOUT + READ_TIMEOUT + 1) + 30
-
-
-class Identity(NamedTuple):
-    """Paths of what a client trusts and of what it shows; they need not be there yet."""
-
-    cacert: str
-    cert: str
-    key: str
-
-    @property
-    def present(self) -> bool:
-        """Whether all three files are there."""
-        return all(Path(path).exists() for path in self)
-
-
-class Connection:
-    """A connection to one member, made from the files as they are now; `open` also proves that etcd answers on it."""
-
-    def __init__(self, endpoint: str, identity: Identity) -> None:
-        url = urlsplit(endpoint)
-        self.endpoint = f"{url_host(url.hostname or '')}:{url.port}"
-        self.identity = identity.cert
-        self.writes = 0
-        self._channel = grpc.aio.secure_channel(
-            self.endpoint,
-            channel_credentials(endpoint, identity._asdict()),
-            options=_channel_options(CONNECT_TIMEOUT, None),
-        )
-
-    async def prove(self) -> None:
-        """Ask for the member's status, which it gives without a quorum."""
-        await self._call("Maintenance/Status", rpc_pb2.StatusRequest(), rpc_pb2.StatusResponse, TIMEOUT)
-
-    async def put(self, key: str, value: str) -> int:
-        """Put a key and return the revision."""
-        self.writes += 1
-        request = rpc_pb2.PutRequest(key=key.encode(), value=value.encode())
-        answer = await self._call("KV/Put", request, rpc_pb2.PutResponse, TIMEOUT)
-        return int(answer.header.revision)
-
-    async def read(self, prefix: str) -> Reading:
-        """Read all keys of a prefix linearizably, all at the revision of the first answer."""
-        key = prefix.encode()
-        end = prefix[:-1].encode() + bytes([ord(prefix[-1]) + 1])
-        revision = 0
-        keys = {}
-        while True:
-            request = rpc_pb2.RangeRequest(key=key, range_end=end, limit=PAGE, revision=revision)
-            answer = await self._call("KV/Range", request, rpc_pb2.RangeResponse, READ_TIMEOUT)
-            revision = revision or answer.header.revision
-            for kv in answer.kvs:
-                keys[kv.key.decode()] = Found(kv.value.decode(errors="replace"), kv.mod_revision, kv.version)
-            if not answer.more:
-                return Reading(revision, keys)
-            key = answer.kvs[-1].key + b"\0"
-
-    async def _call(self, path: str, request: Any, response: Any, timeout: float) -> Any:
-        method = self._channel.unary_unary(
-            f"/etcdserverpb.{path}",
-            request_serializer=type(request).SerializeToString,
-            response_deserializer=response.FromString,
-        )
-        try:
-            return await method(request, timeout=timeout)
-        except grpc.aio.AioRpcError as error:
-            raise explain_rpc_error(
-                error.code().name, error.details() or "", endpoint=self.endpoint, timeout=timeout
-            ) from error
-
-    async def close(self) -> None:
-        """Close it; calls in flight are cancelled."""
-        await self._channel.close()
 
 
 class Link:
@@ -180,8 +103,16 @@ class Link:
         finally:
             self.in_flight -= 1
         identity = connection.identity if connection else self._identity
-        seconds = time.monotonic() - clock
-        return Attempt(key, value, self.endpoint, identity, began, seconds, stage, error, revision)
+        ended = time.monotonic()
+        if revision:
+            seen = Found(value, revision, 1)
+            self._writes.history.append(Operation("put", key, self.endpoint, clock, ended, value, 0, revision, seen))
+        return Attempt(key, value, self.endpoint, identity, began, ended - clock, stage, error, revision)
+
+    async def use_shared_key(self) -> None:
+        """Read or swap a shared key, if the writes have a connection."""
+        if self._connection is not None:
+            await self._writes.registers.use(self._connection)
 
     async def _ready(self) -> Connection:
         """Give the connection; all that wait for a new one share its making and its failure."""
@@ -223,6 +154,8 @@ class Writes:
         self.handshakes: list[tuple[str, str, bool]] = []
         self.counts: Counter[str] = Counter()
         self.failed: list[Failure] = []
+        self.history: list[Operation] = []
+        self.registers = Registers(f"registers/{self.run}/", self.history)
         self._acknowledged: list[Attempt] = []
         self._withheld = 0
         self._numbers = itertools.count(1)
@@ -286,6 +219,9 @@ class Writes:
                 _keep(self._writing, self._write(link))
             elif link.free:
                 self._withheld += 1
+            if turn % SHARED_EVERY == 0:  # through each member in turn, too
+                link = self._link(self.endpoints[turn // SHARED_EVERY % len(self.endpoints)])
+                _keep(self._writing, link.use_shared_key())
             due = max(due + interval, time.monotonic())
             await asyncio.sleep(due - time.monotonic())
         if self._writing:
@@ -332,6 +268,9 @@ class Writes:
             handshakes=count(self.handshakes),
             judgement=judge(self._acknowledged, readings),
             unread=unread,
+            reads=sum(call.kind == "read" and call.revision > 0 for call in self.history),
+            swaps=sum(call.kind == "swap" and call.wrote for call in self.history),
+            violations=violations(self.history),
         )
 
     async def _read(self, endpoint: str) -> Reading | str:
@@ -341,6 +280,7 @@ class Writes:
             await asyncio.sleep(min(1, pause))
             try:
                 connection = await self.connect(endpoint, self.next_identity())
+                await self.registers.read_all(connection)
                 return await connection.read(self._prefix)
             except Exception as failure:  # noqa: BLE001 - whatever it is, it is told in the verdict
                 error = f"{type(failure).__name__}: {failure}"
