@@ -9,6 +9,7 @@ from __future__ import annotations
 import atexit
 import multiprocessing
 import os
+import runpy
 import signal
 import subprocess
 import sys
@@ -19,7 +20,7 @@ from typing import TYPE_CHECKING
 import nornir_etcd
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
 _PACKAGE = Path(nornir_etcd.__file__).parent
 _NOT_LOADED = (
@@ -39,8 +40,10 @@ _CONTEXT = multiprocessing.get_context("forkserver")
 _CONTEXT.set_forkserver_preload(["__main__", *_modules()])
 
 
-def _be(argv: tuple[str, ...], cwd: str, env: dict[str, str], out: str, err: str) -> None:
-    """Be the program: with its own session, folder, environment and streams, as if it had been started."""
+def _be(  # noqa: PLR0913, PLR0917 - those of Forked
+    argv: tuple[str, ...], cwd: str, env: dict[str, str], out: str, err: str, prepare: Callable[[], None] | None
+) -> None:
+    """Be the program, or a script: with its own session, folder, environment and streams, as if it had been started."""
     os.setsid()
     for path, stream in ((out, 1), (err, 2)):
         os.dup2(os.open(path, os.O_WRONLY | os.O_APPEND), stream)
@@ -52,17 +55,30 @@ def _be(argv: tuple[str, ...], cwd: str, env: dict[str, str], out: str, err: str
     sys.argv = list(argv)
     from nornir_etcd.cli.main import main  # noqa: PLC0415 - the tests' process need not have it
 
+    if prepare:
+        prepare()
     try:
-        main()
+        if argv[0].endswith(".py"):
+            runpy.run_path(argv[0], run_name="__main__")
+        else:
+            main()
     finally:
         atexit._run_exitfuncs()  # a forked process would leave them out
 
 
 class Forked:
-    """A started program, with those methods of a Popen that tests use."""
+    """A started program, with those methods of a Popen that tests use. `prepare` is called in its process."""
 
-    def __init__(self, argv: tuple[str, ...], cwd: Path, env: Mapping[str, str], out: Path, err: Path) -> None:
-        arguments = (argv, str(cwd.absolute()), dict(env), str(out.absolute()), str(err.absolute()))
+    def __init__(  # noqa: PLR0913, PLR0917 - as Popen
+        self,
+        argv: tuple[str, ...],
+        cwd: Path,
+        env: Mapping[str, str],
+        out: Path,
+        err: Path,
+        prepare: Callable[[], None] | None = None,
+    ) -> None:
+        arguments = (argv, str(cwd.absolute()), dict(env), str(out.absolute()), str(err.absolute()), prepare)
         for path in (out, err):
             path.write_bytes(b"")
         self._process = _CONTEXT.Process(target=_be, args=arguments, daemon=True)

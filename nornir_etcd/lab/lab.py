@@ -23,7 +23,7 @@ from pathlib import Path
 from nornir_etcd.lab import archives, debian, network, processes, provision, records
 from nornir_etcd.lab.host.cri_client import DELAY_FILE
 from nornir_etcd.lab.kubernetes.programs import Programs
-from nornir_etcd.lab.machine import LabError
+from nornir_etcd.lab.machine import LabError, run_program
 from nornir_etcd.lab.node import REGISTRY, Node
 
 # Seconds to pull all images.
@@ -220,6 +220,8 @@ class Lab:
         if (self._state / "lab.json").exists():
             network.remove_bridge(records.read_record(self.name)["index"])
         processes.remove_cgroups(self.name)
+        for disk in filter(Path.is_mount, self._disks.glob("*")):  # a test can give a host a disk that gets full
+            run_program("umount", "--lazy", str(disk))
         # The record is removed last: as long as it exists, an interrupted clean-up can be repeated.
         for directory in (self._disks, self._state):
             if directory.is_dir():

@@ -23,7 +23,7 @@ from nornir_etcd.report.data.step import TASK, StepReport
 from nornir_etcd.report.fleet import FLEET, detailed, without_ok, worst_first
 from nornir_etcd.report.layout import STYLES, Indented, TableView
 from nornir_etcd.report.objects import object_table
-from nornir_etcd.report.problems import Problem, headline, member_names, problems, work_besides_problem
+from nornir_etcd.report.problems import Problem, headline, main_line, member_names, problems, work_besides_problem
 from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.summary import run_name, summary, wrong
 from nornir_etcd.report.task_output import outputs, plain_lines, shortened
@@ -132,7 +132,8 @@ def _harmless(value: object, field: str = "") -> object:
 
 def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> RenderableType:
     with_certificates = verbose or report.runbook == "certs status"
-    (word, cause) = headline(cluster)
+    word, line = headline(cluster)
+    cause = main_line(cluster)[1]
     now = report.finished_at
     remaining = problems(cluster, include_ok=verbose)
     blocks: list[list[RenderableType]] = []
@@ -169,7 +170,7 @@ def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Rend
         blocks.append([TableView(*certificate_table(cluster, now), SPARE_FACTS)])
     if cluster.authority and (with_certificates or cluster.authority.phase != "settled"):
         blocks.append([Text(authority_line(cluster.authority))])
-    heading = Text.assemble((cluster.name, "bold"), " ", (word.upper(), STYLES[word]), f": {cause}")
+    heading = Text.assemble((cluster.name, "bold"), " ", (word.upper(), STYLES[word]), f": {line}")
     parts = [part for block in blocks if block for part in (*block, Text())]
     return Group(heading, Indented(Group(*parts if in_heading else (Text(), *parts))))
 

@@ -14,7 +14,7 @@ from nornir_etcd.report.data.step import REBOOT, TASK, StepReport
 from nornir_etcd.report.exit_codes import EXIT_CODES
 from nornir_etcd.report.figures import duration, since
 from nornir_etcd.report.objects import object_table
-from nornir_etcd.report.problems import Problem, headline, problems, work_besides_problem
+from nornir_etcd.report.problems import Problem, headline, main_line, problems, work_besides_problem
 from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.summary import run_name, summary_line, wrong
 from nornir_etcd.report.task_output import outputs
@@ -56,8 +56,9 @@ def markdown_table(headings: Sequence[str], rows: Iterable[Iterable[str]]) -> st
 
 
 def _cluster(cluster: ClusterData, now: datetime) -> Iterator[str]:
-    word, cause = headline(cluster)
-    yield f"## {escape(cluster.name)} {word.upper()}: {escape(cause)}"
+    word, line = headline(cluster)
+    cause = main_line(cluster)[1]
+    yield f"## {escape(cluster.name)} {word.upper()}: {escape(line)}"
     lines = [f"- **{escape(reason)}**" for reason in wrong(cluster) if reason != cause]
     lines += [f"- {escape(note)}" for note in (work_besides_problem(cluster), *cluster.notes) if note]
     if lines:

@@ -128,6 +128,15 @@ def single_problem(finding: Finding) -> Problem:
 
 
 def headline(cluster: ClusterData) -> tuple[str, str]:
+    """Return `main_line` with the setbacks of the run. If it has failed, they come first: they are the likely cause."""
+    word, text = main_line(cluster)
+    if not cluster.setbacks:
+        return word, text
+    meanwhile = f"during the run, {' and '.join(cluster.setbacks)}"
+    return word, "; ".join(filter(None, (meanwhile, text) if cluster.stopped else (text, meanwhile)))
+
+
+def main_line(cluster: ClusterData) -> tuple[str, str]:
     """Return the state of a cluster as one word, and in one line its worst problem, or else what was done.
 
     The word is `ok`, the severity of the worst problem, or the result of a run that changed something or failed.

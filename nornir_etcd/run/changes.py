@@ -22,6 +22,7 @@ from nornir_etcd.plan.access import tls_refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.outcome import harm, is_repeated, no_progress_reason
 from nornir_etcd.plan.planner import Planner, plan
+from nornir_etcd.plan.setbacks import setbacks
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.rollback import by_hand
 from nornir_etcd.report.model import Finding, StepStatus
@@ -133,7 +134,9 @@ class Change:
             return prepared
         if self.command.locks is None:
             applied = yield from apply_in_turns(self._context(situation), prepared.plan, situation.observation)
-            return replace(prepared, applied=applied, notes=applied.notes)
+            after = situation if situation.run.interrupted() else read_again(self.command, situation, deep=False)
+            troubles = setbacks(situation.state, after.state)
+            return replace(prepared, situation=after, applied=applied, notes=applied.notes, setbacks=troubles)
         try:
             with locked(situation, self.command.locks) as self.locks:
                 situation.announce("locked")
@@ -171,7 +174,7 @@ class Change:
                 applied.notes += tuple(note for note in record_start(planned, situation) if note not in applied.notes)
                 applied.add((yield from apply_in_turns(self._context(situation), planned, situation.observation)))
                 # This observation also has what the final checks need, which saves another round trip to the hosts.
-                situation = read_again(self.command, situation, deep=deep, host_details=planned.again or deep)
+                situation = read_again(self.command, situation, deep=deep)
             if not planned.again or applied.has_ended:
                 break
         notes = list(applied.notes)
@@ -185,7 +188,8 @@ class Change:
         if applied.steps and not applied.failed:
             situation = settled(self.command, first_state, situation)
         worse = harm(first_state, situation.state) if applied.steps else ""
-        return Progress(situation, planned, findings, applied, tuple(notes), harm=worse)
+        troubles = setbacks(first_state, situation.state)
+        return Progress(situation, planned, findings, applied, tuple(notes), harm=worse, setbacks=troubles)
 
     def _next_plan(
         self, situation: Situation, history: list[tuple[Plan, StoreContent]]
@@ -239,7 +243,7 @@ def settled(command: Command, first_state: ClusterState, situation: Situation) -
     if not harm(first_state, situation.state):
         return situation
     time.sleep(SETTLES)
-    return read_again(command, situation, deep=situation.deep, host_details=situation.deep)
+    return read_again(command, situation, deep=situation.deep)
 
 
 def _with_rollback_note(progress: Progress) -> Progress:

@@ -60,6 +60,7 @@ def cluster_report(command: Command, progress: Progress) -> ClusterReport:
         backup=progress.applied.backup or backup_report(situation.backups),
         restored_backup=_restored_backup(situation),
         mesh=mesh(cluster, observation) if cluster.declared else [],  # the peer ports of endpoints are unknown
+        setbacks=list(progress.setbacks),
     )
     report = report.model_copy(update={"renewal_due_at": _renewal_due_at(report, situation, now)})
     return with_harm(report, progress.harm)

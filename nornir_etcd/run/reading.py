@@ -24,7 +24,6 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
     run: RunContext,
     *,
     deep: bool,
-    host_details: bool = True,
     before: Situation | None = None,
 ) -> Situation:
     """Observe a cluster, and determine its expected state.
@@ -35,14 +34,13 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
         cluster: the cluster as defined in the inventory.
         run: the data that all clusters of the run share.
         deep: read everything that the checks need.
-        host_details: also read what preflight needs.
         before: the run's last situation. Its inputs and notes are kept.
 
     Raises:
         NornirEtcdError: something on the controller cannot be read, such as the store of the backups.
     """
     content = store_of(cluster).read()
-    observation = _observed(command, nr, cluster, run, deep=deep, host_details=host_details)
+    observation = _observed(command, nr, cluster, run, deep=deep)
     surveyed = [run.surveyed[cluster.name]] if cluster.name in run.surveyed else []
     inputs = before.desired.inputs if before else (*command.inputs, *surveyed)
     desired = desired_state(nr, cluster, run, content, observation).with_inputs(*inputs)
@@ -53,11 +51,9 @@ def read_cluster(  # noqa: PLR0913 - the run, and how much to read
     return situation
 
 
-def read_again(command: Command, before: Situation, *, deep: bool, host_details: bool = True) -> Situation:
+def read_again(command: Command, before: Situation, *, deep: bool) -> Situation:
     """Observe the cluster again, with the same expectations."""
-    return read_cluster(
-        command, before.nr, before.cluster, before.run, deep=deep, host_details=host_details, before=before
-    )
+    return read_cluster(command, before.nr, before.cluster, before.run, deep=deep, before=before)
 
 
 def with_encryption(command: Command, situation: Situation) -> Situation:
@@ -72,9 +68,7 @@ def with_encryption(command: Command, situation: Situation) -> Situation:
     return replace(situation, encryption=observe_encryption(situation.nr, situation.state, counts))
 
 
-def _observed(  # noqa: PLR0913 - the run, and how much to read
-    command: Command, nr: Nornir, cluster: Cluster, run: RunContext, *, deep: bool, host_details: bool
-) -> ClusterObservation:
+def _observed(command: Command, nr: Nornir, cluster: Cluster, run: RunContext, *, deep: bool) -> ClusterObservation:
     ssh = run.options.ssh and cluster.declared
     only_reads = command.plans is None  # after a change, a member's start would be measured, not its disk
     has_former = command.hosts == "with former"
@@ -82,7 +76,7 @@ def _observed(  # noqa: PLR0913 - the run, and how much to read
     observation = observe(
         nr,
         cluster,
-        host_details=host_details,
+        host_details=True,
         deep=deep,
         ssh=ssh,
         measure=only_reads,

@@ -147,6 +147,7 @@ class Progress:
         is_locked_out: whether the plan was refused because the locks could not be taken.
         is_unsupported: whether the command does not work on such a cluster. Its refusal is then all that is reported.
         harm: in what the cluster is worse off than before the run's steps; empty if it is not.
+        setbacks: what has gone wrong on hosts, disks and links meanwhile.
     """
 
     situation: Situation
@@ -157,6 +158,7 @@ class Progress:
     is_locked_out: bool = False
     is_unsupported: bool = False
     harm: str = ""
+    setbacks: Sequence[str] = ()
 
 
 def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Cluster:

@@ -73,8 +73,15 @@ class Faults:
 
     def signal_sessions(self, node: str, signal: str) -> None:
         """Send a signal to the SSH sessions of a host: KILL cuts them, STOP lets them hang."""
+        self._signal(node, signal, self._sessions(node))
+
+    def cut_sessions(self, node: str) -> None:
+        """Cut the SSH sessions of a host, if it has any."""
+        self.lab.run(node, f"kill -KILL {' '.join(map(str, self._sessions(node)))}", check=False)
+
+    def _sessions(self, node: str) -> list[int]:
         servers = self._servers(node)
-        self._signal(node, signal, [pid for pid, parent in servers.items() if parent in servers])
+        return [pid for pid, parent in servers.items() if parent in servers]
 
     def stop_server(self, node: str) -> None:
         """Let the SSH server of a host take no notice of anybody; the kernel still takes connections for it."""

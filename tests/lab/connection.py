@@ -12,6 +12,7 @@ from etcd3.etcdrpc import rpc_pb2
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client.connection import _channel_options, channel_credentials
 from nornir_etcd.etcd_client.errors import explain_rpc_error
+from nornir_etcd.signers.store import CertificateStore
 from tests.lab.history import ABSENT, Found
 from tests.lab.verdict import Reading
 
@@ -22,7 +23,10 @@ PAGE = 1000  # keys in one answer
 
 
 class Identity(NamedTuple):
-    """Paths of what a client trusts and of what it shows; they need not be there yet."""
+    """Paths of what a client trusts and of what it shows; they need not be there yet.
+
+    `cacert` may be the controller's folder of certificates: the client then trusts what the controller trusts.
+    """
 
     cacert: str
     cert: str
@@ -32,6 +36,10 @@ class Identity(NamedTuple):
     def present(self) -> bool:
         """Whether all three files are there."""
         return all(Path(path).exists() for path in self)
+
+    def files(self) -> dict[str, str]:
+        folder = Path(self.cacert)
+        return self._asdict() | ({"cacert": str(CertificateStore(folder).cacert())} if folder.is_dir() else {})
 
 
 class Connection:
@@ -44,7 +52,7 @@ class Connection:
         self.writes = 0
         self._channel = grpc.aio.secure_channel(
             self.endpoint,
-            channel_credentials(endpoint, identity._asdict()),
+            channel_credentials(endpoint, identity.files()),
             options=_channel_options(CONNECT_TIMEOUT, None),
         )
 

@@ -1,7 +1,7 @@
 """`make faults`: all tests with TRIES=all, in numbered parts, with results that are kept.
 
-`plan`, `seconds`, `results` and `table` decide and format, from data alone. `tree` and `store` read and write files.
-`processes` starts pytest, which loads `plugin` and `scripts`. `__main__` is the command.
+`plan`, `seconds`, `results`, `table` and `page` decide and format, from data alone. `tree`, `store` and `record` read
+and write files. `processes` starts pytest, which loads `plugin` and `scripts`. `__main__` is the command.
 """
 
 

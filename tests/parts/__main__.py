@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from xml.etree.ElementTree import ParseError
 
-from tests.parts import PartsError, processes, seconds, table
+from tests.parts import PartsError, page, processes, record, seconds, table
 from tests.parts.folders import file_of
 from tests.parts.plan import Part, chosen, plan, ranges_of
 from tests.parts.results import Result, due
@@ -37,6 +37,15 @@ class Suite:
         self.parts = plan(self.expected.seconds)
         self.store = Store(code, self.tree.commit(), self.tree.pages(set(map(file_of, self.tests))))
         self.history = self.store.history
+        self.package = self.tree.package()
+        self.sources = self.tree.sources(self.store.pages)
+        self.missing = set(record.missing(record.read(), self.tests, self.package, self.sources))
+
+    def due(self, tests: Sequence[str], again: str = "") -> list[str]:
+        """Return those of the tests that are to run."""
+        if again == "missing":
+            return [test for test in due(tests, self.history) if test in self.missing]
+        return due(tests, self.history, again)
 
     def show_table(self) -> None:
         show(*table.table(self.parts, self.expected, self.history), "")
@@ -52,7 +61,7 @@ class Suite:
         show(f"tests: {table.totals(tests, self.history)}")
 
     def run(self, part: Part, again: str) -> None:
-        shares = [due(share, self.history, again) for share in part.shares]
+        shares = [self.due(share, again) for share in part.shares]
         tests = [test for share in shares for test in share]
         if not tests:
             return
@@ -75,12 +84,20 @@ class Suite:
 
         logs = self.store.folder / "logs" / str(part.number)
         self._require_same_code()
-        processes.run(shares, logs, keep)
+        try:
+            processes.run(shares, logs, keep)
+        finally:
+            self.write_record()
         self.write_summaries()
         if left:
             show(f"pytest did not run {table.tests_in_words(len(left))}, such as {min(left)}: see {logs}")
         else:
             show(*table.summary(part, self.store.code, self.history))
+
+    def write_record(self) -> None:
+        """Write what is committed."""
+        record.write(record.updated(record.read(), self.tests, self.history, self.package, self.sources))
+        write_page()
 
     def write_summaries(self) -> None:
         finished = [part for part in self.parts if not due(part.tests, self.history)]
@@ -96,6 +113,12 @@ def show(*lines: str) -> None:
     print(*lines, sep="\n", flush=True)  # noqa: T201 - this is the command
 
 
+def write_page() -> int:
+    page.PAGE.parent.mkdir(exist_ok=True)
+    page.PAGE.write_text(page.page(record.read()), encoding="utf-8")
+    return 0
+
+
 def list_parts() -> int:
     suite = Suite()
     suite.show_table()
@@ -106,20 +129,21 @@ def list_parts() -> int:
 
 def run_parts(choice: str, again: str) -> int:
     ranges = ranges_of(choice) if choice else []
-    if again not in ("", "failed", "skipped"):
-        raise PartsError(f"AGAIN={again!r} is not known: use AGAIN=failed or AGAIN=skipped")
+    if again not in ("", "failed", "skipped", "missing"):
+        raise PartsError(f"AGAIN={again!r} is not known: use AGAIN=failed, AGAIN=skipped or AGAIN=missing")
     with only_run():
         suite = Suite()
         parts = chosen(suite.parts, ranges)
         tests = [test for part in parts for test in part.tests]
         suite.show_table()
         if ranges or again:
-            show(f"in this run: {table.time_left(parts, due(tests, suite.history, again), suite.expected)}")
+            show(f"in this run: {table.time_left(parts, suite.due(tests, again), suite.expected)}")
         suite.write_summaries()
         for part in parts:
             suite.run(part, again)
     suite.show_results(tests)
-    return 1 if due(tests, suite.history) or due(tests, suite.history, "failed") else 0
+    left = suite.due(tests, "missing" if again == "missing" else "")
+    return 1 if left or suite.due(tests, "failed") else 0
 
 
 def measure(junit_files: Sequence[Path]) -> int:
@@ -151,7 +175,12 @@ def _measurements() -> dict[str, seconds.Measurement]:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.parts", description=__doc__)
     parser.add_argument("--part", default="", help="such as 3 or 3,5-7 (default: all); `list` only shows the table")
-    parser.add_argument("--again", default="", help="`failed` or `skipped`: run only those tests, again")
+    parser.add_argument(
+        "--again",
+        default="",
+        help="`failed` or `skipped`: run only those tests, again; `missing`: those without a committed pass",
+    )
+    parser.add_argument("--page", action="store_true", help=f"only write {page.PAGE} from the committed results")
     parser.add_argument(
         "--measure", nargs="*", type=Path, metavar="JUNIT", help="update seconds.json from kept results and these files"
     )
@@ -160,6 +189,8 @@ def main() -> int:
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, signal.default_int_handler)
     try:
+        if options.page:
+            return write_page()
         if options.measure is not None:
             return measure(options.measure)
         return list_parts() if options.part == "list" else run_parts(options.part, options.again)

@@ -29,6 +29,7 @@ FOLDERS = {
     "tests/lab": ON_HOSTS,
     "tests/faults": ON_HOSTS,
     "tests/matrix": ON_HOSTS,
+    "tests/steps": ON_HOSTS,
     "tests/kubernetes": ALONE,
     ".ci": ALONE,
 }

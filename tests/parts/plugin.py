@@ -78,7 +78,9 @@ class Sender:
         return handled
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        result = replace(self._result, seconds=self._result.seconds + report.duration)
+        result = replace(
+            self._result, seconds=self._result.seconds + report.duration, figures=dict(report.user_properties)
+        )
         if not report.passed and result.outcome != "failed":
             result = replace(result, outcome=report.outcome, reason=_reason(report))
         if report.failed:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
-from typing import Literal
+from dataclasses import dataclass, field
+from typing import Any, Literal
 
 Outcome = Literal["passed", "skipped", "failed"]
 
@@ -24,6 +24,8 @@ class Result:
     date: str = ""
     pages: str = ""
     """The digest of the pages of the documentation that the test's file reads."""
+    figures: dict[str, Any] = field(default_factory=dict)
+    """What the test has counted: its `user_properties`."""
 
 
 History = Mapping[str, Sequence[Result]]

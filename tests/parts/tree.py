@@ -8,23 +8,24 @@ from __future__ import annotations
 import hashlib
 import os
 import subprocess
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.parts import PartsError, seconds
+from tests.parts import PartsError, record, seconds
 
 TEXTS = (".md", ".txt", ".log", ".out")
 """Pages, summaries, and the output of a run, such as nohup.out."""
 READ_BY_CODE = ("nornir_etcd/", "templates/", "tests/data/")
 """A text in these folders is code too."""
+NOT_OF_PACKAGE = ("tests/", "benchmarks/", ".ci/", "Makefile", "mkdocs.yml", ".gitignore")
 
 
 def is_code(path: str) -> bool:
     """Everything counts as code unless it is known not to, so a new folder is never missed."""
     if path.startswith(READ_BY_CODE):
         return True
-    return not (path.startswith("docs/") or path.endswith(TEXTS) or path == seconds.FILE)
+    return not (path.startswith(("docs/", f"{record.FOLDER}/")) or path.endswith(TEXTS) or path == seconds.FILE)
 
 
 @dataclass(frozen=True)
@@ -34,6 +35,14 @@ class Tree:
     def code(self) -> str:
         """Return the digest of all code, committed or not."""
         return self._digest(filter(is_code, self._files()))
+
+    def package(self) -> str:
+        """Return the digest of the code that users get, and of the versions of its dependencies."""
+        return self._digest(path for path in self._files() if is_code(path) and not path.startswith(NOT_OF_PACKAGE))
+
+    def sources(self, pages: Mapping[str, str]) -> dict[str, str]:
+        """Return for each file of tests the digest of itself and of its pages."""
+        return {file: self._digest([file])[:6] + digest[:6] for file, digest in pages.items()}
 
     def pages(self, test_files: Iterable[str]) -> dict[str, str]:
         """Return for each file the digest of the pages that it names in a string: some tests run a page's commands."""

@@ -107,6 +107,9 @@ class ClusterData(Part):
     objects: Annotated[
         list[ObjectReport] | None, Field(description="What undelete has found, and done with it; otherwise null")
     ] = None
+    setbacks: Annotated[
+        list[str], Field(description="What went wrong on hosts, disks and links while the run worked, for people")
+    ] = []
 
     @property
     def stopped(self) -> bool:

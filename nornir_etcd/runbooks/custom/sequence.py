@@ -14,6 +14,7 @@ from nornir.core.inventory import Inventory
 from nornir_etcd.exceptions import NornirEtcdError, one_line
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.outcome import harm
+from nornir_etcd.plan.setbacks import setbacks
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.parts import in_sequence
@@ -92,7 +93,8 @@ def _report(session: Session) -> ClusterReport:
     parts = session.parts
     worse = ""
     is_changed = session.is_stale and not session.run.dry_run
-    if is_changed or not any(part.members for part in parts):
+    has_failed_at_work = session.has_failed and session.first_state is not None
+    if is_changed or has_failed_at_work or not any(part.members for part in parts):
         parts = [part.model_copy(update={"findings": [], "hidden": []}) if is_changed else part for part in parts]
         situation = read_members(session)
         if session.first_state is not None and not session.has_failed:
@@ -100,6 +102,8 @@ def _report(session: Session) -> ClusterReport:
             worse = harm(session.first_state, situation.state)
         now = datetime.now(tz=timezone.utc)
         members = member_reports(session.cluster, situation.observation, changed=(), now=now)
-        parts.append(ClusterReport(name=session.cluster.name, outcome=Outcome.CHECKED, members=members))
+        troubles = setbacks(session.first_state, situation.state) if session.first_state else []
+        name = session.cluster.name
+        parts.append(ClusterReport(name=name, outcome=Outcome.CHECKED, members=members, setbacks=troubles))
     notes = [STOPPED] if session.is_stopped and not session.has_failed else []
     return with_harm(in_sequence(parts, notes, reads_only=session.reads_only), worse)

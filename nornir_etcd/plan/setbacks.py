@@ -1,0 +1,51 @@
+"""What has gone wrong around a run: on hosts, disks and links. It is often why a step failed. Pure: no I/O."""
+
+from collections.abc import Iterator
+from itertools import combinations
+
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.unknown import Unknown
+
+FULL = 2**20
+"""Bytes. A disk with less room is full: our own choice."""
+
+
+def setbacks(before: ClusterState, after: ClusterState) -> list[str]:
+    """Return what is wrong now and was not before, each as a clause. A host is named once, with the likely cause."""
+    earlier = {member.name: member for member in before.members}
+    pairs = [(earlier[member.name], member) for member in after.members if member.name in earlier]
+    found = [text for former, now in pairs if (text := _of_host(former, now, before, after))]
+    return [*found, *_of_links(pairs)]
+
+
+def _of_host(former: MemberState, now: MemberState, before: ClusterState, after: ClusterState) -> str:
+    name = now.name
+    is_lost = name in before.healthy and name not in after.healthy
+    if now.host.error is not None and former.host.error is None:
+        return f"{name} stopped answering over SSH{' and as a member' if is_lost and now.status is None else ''}"
+    if _is_full(now) and _is_full(former) is False:
+        return f"the disk of {name} became full"
+    if is_lost and now.is_surely_down:
+        return f"etcd stopped on {name}"
+    return ""
+
+
+def _is_full(member: MemberState) -> bool | None:
+    """Whether a disk with etcd's data or files is full; None if that was not read."""
+    volumes = member.host_details.volumes
+    if isinstance(volumes, Unknown):
+        return None
+    return any(volume.free < FULL or volume.inodes == 0 for volume in volumes.values())
+
+
+def _of_links(pairs: list[tuple[MemberState, MemberState]]) -> Iterator[str]:
+    """Only between hosts that answer: a host that is down is silent for all."""
+    answering = [(former, now) for former, now in pairs if now.host.error is None]
+    for (one_before, one), (other_before, other) in combinations(answering, 2):
+        if _is_silent(one, other) and not _is_silent(one_before, other_before):
+            yield f"the link between {one.name} and {other.name} failed"
+
+
+def _is_silent(one: MemberState, other: MemberState) -> bool:
+    return "silent" in (one.host_details.peers.get(other.address), other.host_details.peers.get(one.address))

@@ -1,0 +1,62 @@
+"""The hosts of the matrix: one lab at a time, of the kind that a scenario needs."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+from typing import TYPE_CHECKING
+
+import pytest
+
+from tests.kubernetes.conftest import share_processor
+from tests.kubernetes.plane import Plane
+from tests.lab.conftest import fresh, lab_of, need_root
+from tests.lab.workspace import Workspace
+from tests.needs import kubernetes_programs
+from tests.steps.disks import move_to_memory
+from tests.steps.stage import Stage
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+    from nornir_etcd.lab import Lab
+
+
+class Labs:
+    """Keeps a lab until a case breaks off: nobody knows what is on its hosts then."""
+
+    def __init__(self, stack: ExitStack) -> None:
+        self._stack = stack
+        self._kind = ""
+        self._lab: Lab
+        self._plane: Plane
+
+    def stage(self, kind: str, directory: Path, folders: pytest.TempPathFactory) -> Stage:
+        if kind != self._kind:
+            self._create(kind, folders)
+        if kind == "kubernetes":  # it takes minutes to build, so its cases follow each other in one cluster
+            return Stage(self._plane.workspace, "etcd")
+        return Stage(Workspace(fresh(self._lab), directory / "workspace"))
+
+    def discard(self) -> None:
+        self._kind = ""
+
+    def _create(self, kind: str, folders: pytest.TempPathFactory) -> None:
+        need_root()
+        self.discard()
+        self._stack.close()
+        hosts = {"kubernetes": kubernetes_programs()} if kind == "kubernetes" else {"systemd": kind == "services"}
+        self._lab = self._stack.enter_context(lab_of("-steps", hosts=4 if kind == "pods" else 3, **hosts))
+        self._lab.each(move_to_memory)
+        share_processor()
+        if kind == "kubernetes":
+            self._plane = Plane(self._lab, folders.mktemp("plane"))
+            self._plane.build()
+            self._plane.adopt()
+        self._kind = kind
+
+
+@pytest.fixture(scope="session")
+def labs() -> Iterator[Labs]:
+    with ExitStack() as stack:
+        yield Labs(stack)
