@@ -15,18 +15,20 @@ def setbacks(before: ClusterState, after: ClusterState) -> list[str]:
     """Return what is wrong now and was not before, each as a clause. A host is named once, with the likely cause."""
     earlier = {member.name: member for member in before.members}
     pairs = [(earlier[member.name], member) for member in after.members if member.name in earlier]
-    found = [text for former, now in pairs if (text := _of_host(former, now, before, after))]
+    found = [text for former, now in pairs if (text := _of_host(former, now))]
     return [*found, *_of_links(pairs)]
 
 
-def _of_host(former: MemberState, now: MemberState, before: ClusterState, after: ClusterState) -> str:
+def _of_host(former: MemberState, now: MemberState) -> str:
     name = now.name
-    is_lost = name in before.healthy and name not in after.healthy
-    if now.host.error is not None and former.host.error is None:
-        return f"{name} stopped answering over SSH{' and as a member' if is_lost and now.status is None else ''}"
+    if former.host.error is not None:
+        return ""
+    if now.host.error is not None:
+        is_silent = former.status is not None and now.status is None
+        return f"{name} stopped answering over SSH{' and as a member' if is_silent else ''}"
     if _is_full(now) and _is_full(former) is False:
         return f"the disk of {name} became full"
-    if is_lost and now.is_surely_down:
+    if now.is_surely_down and not former.is_surely_down and now.definition is not None:  # else the run has stopped it
         return f"etcd stopped on {name}"
     return ""
 

@@ -43,7 +43,7 @@ BROKEN = {"exits": EXITS, "neverready": NEVER_READY}
 
 
 def kept_serving(verdict: Verdict) -> None:
-    assert verdict.ok, verdict.judgement
+    assert verdict.ok, (verdict.judgement, verdict.violations)
     assert verdict.longest_gap.seconds < OUTAGE, verdict.longest_gap
 
 

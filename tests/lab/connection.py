@@ -50,6 +50,7 @@ class Connection:
         self.endpoint = f"{url_host(url.hostname or '')}:{url.port}"
         self.identity = identity.cert
         self.writes = 0
+        self.term = 0
         self._channel = grpc.aio.secure_channel(
             self.endpoint,
             channel_credentials(endpoint, identity.files()),
@@ -65,6 +66,7 @@ class Connection:
         self.writes += 1
         request = rpc_pb2.PutRequest(key=key.encode(), value=value.encode())
         answer = await self._call("KV/Put", request, rpc_pb2.PutResponse, TIMEOUT)
+        self.term = answer.header.raft_term
         return int(answer.header.revision)
 
     async def get(self, key: str) -> tuple[int, Found]:

@@ -120,5 +120,5 @@ def gap(run: Run, verdict: Verdict, actions: Sequence[str]) -> float:
 
 def lossless(verdict: Verdict) -> None:
     """Hold that no acknowledged write is lost or altered, and that none had to wait for a quorum."""
-    assert verdict.ok, verdict.judgement
+    assert verdict.ok, (verdict.judgement, verdict.violations)
     assert verdict.longest_gap.seconds < OUTAGE, verdict.longest_gap

@@ -36,7 +36,7 @@ def test_an_encrypted_backup_has_what_a_new_machine_needs_and_changes_nothing(fr
         writing.wait(5)
         verdict = writing.stop()
     assert (run.code, run.cluster["outcome"]) == (0, "changed"), run.out + run.err
-    assert verdict.ok, verdict.judgement
+    assert verdict.ok, (verdict.judgement, verdict.violations)
     assert workspace.containers() == before
     leaks.hold_nothing(workspace, run, arguments, leaks.keys(workspace.directory / "certs"))
 

@@ -82,7 +82,7 @@ def serials(workspace: Workspace) -> dict[str, set[str]]:
 
 def nothing_was_lost(verdict: Verdict, *runs: Run) -> None:
     """etcd drops a write that meets a change of the leader. It times out, and its retry may meet the next restart."""
-    assert verdict.ok, verdict.judgement
+    assert verdict.ok, (verdict.judgement, verdict.violations)
     failures = verdict.failed_twice
     for step in (step for run in runs for step in run.steps("move-leader")):
         began = datetime.fromisoformat(step["started_at"]).timestamp()

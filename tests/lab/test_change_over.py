@@ -132,7 +132,7 @@ def test_the_roles_cluster_is_recognised_brought_over_under_writes_and_taken_bac
         brought_over(workspace, leader(planned))
         writer.wait(5)
         verdict = writer.stop()
-    assert verdict.ok, verdict.judgement
+    assert verdict.ok, (verdict.judgement, verdict.violations)
 
     the_roles_commands_work(workspace)
     assert on_each(workspace, the_ca) == ca

@@ -71,7 +71,7 @@ class Life:
         for name, (began, ended) in self.steps.items():
             longest = max((gap.seconds for gap in verdict.gaps_between(began, ended)), default=0.0)
             print(f"{name}: {ended - began:.0f} s, longest gap {longest:.1f} s")  # noqa: T201 - what the test measures
-        assert verdict.ok, verdict.judgement
+        assert verdict.ok, (verdict.judgement, verdict.violations)
         assert verdict.longest_gap.seconds < LONGEST_GAP
 
 

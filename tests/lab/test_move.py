@@ -49,7 +49,7 @@ def moved(workspace: Workspace) -> Run:
         run = workspace.deploy()
         writes.wait(5)
         verdict = writes.stop()
-    assert verdict.ok, verdict.judgement
+    assert verdict.ok, (verdict.judgement, verdict.violations)
     assert [step["status"] for step in run.steps("move-member")] == ["done"] * 3
     assert run.amiss == []
     assert workspace.deploy().cluster["outcome"] == "unchanged"
@@ -76,7 +76,7 @@ def test_a_member_that_does_not_come_up_in_its_new_form_is_moved_back(kubespray:
         run = kubespray.deploy(code=3)
         writes.wait(5)
         verdict = writes.stop()
-    assert verdict.ok, verdict.judgement
+    assert verdict.ok, (verdict.judgement, verdict.violations)
     assert [step["status"] for step in run.steps("move-member")] == ["failed", "skipped", "skipped"]
     assert [step["status"] for step in run.steps("move-back")] == ["done"]
     assert files(kubespray) == before

@@ -38,7 +38,7 @@ def test_every_change_of_a_running_cluster_keeps_every_write(fresh_lab: Lab, tmp
             writes.wait()
             assert workspace.containers() == members, f"{change.__name__} restarts no member"
         verdict = writes.stop()
-    assert verdict.ok, verdict.judgement
+    assert verdict.ok, (verdict.judgement, verdict.violations)
     assert workspace.verify().amiss == []
 
 

@@ -102,7 +102,7 @@ def test_hosts_are_patched_and_rebooted_under_a_writer_and_a_failed_update_is_co
         continued = patch(workspace)
         writes.wait()
         verdict = writes.stop()
-    assert verdict.ok, verdict.judgement
+    assert verdict.ok, (verdict.judgement, verdict.violations)
     assert rebooted(continued) == ["node-3", "node-1"], "the leader is last"
     assert [step["host"] for step in continued.steps("move-leader")] == ["node-1"]
     assert [step["output"] for step in continued.steps("task") if step["reason"] == INSTALL] == ["installed\n"] * 2
@@ -134,7 +134,7 @@ def test_services_are_patched_and_a_dry_run_and_a_second_run_change_nothing(syst
         assert sorted(rebooted(patch(workspace, "--processes", "1"))) == list(NODES)
         writes.wait()
         verdict = writes.stop()
-    assert verdict.ok, verdict.judgement
+    assert verdict.ok, (verdict.judgement, verdict.violations)
     again = patch(workspace)
     assert (again.cluster["outcome"], rebooted(again)) == ("unchanged", [])
 

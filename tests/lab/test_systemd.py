@@ -98,7 +98,7 @@ def test_services_are_deployed_without_kubernetes_and_upgraded_under_load(
         run = upgrade(workspace, later)
         writing.wait(5)
         verdict = writing.stop()
-    assert verdict.ok, verdict.judgement
+    assert verdict.ok, (verdict.judgement, verdict.violations)
     assert versions(run) == {str(parse_version(later))} != {str(parse_version(former))}
     assert run.amiss == []
 

@@ -63,7 +63,7 @@ def measurements(request: pytest.FixtureRequest, capsys: pytest.CaptureFixture[s
 
 def judge(verdict: Verdict, runs: list[Run], measurements: list[str]) -> None:
     """Hold that no acknowledged write is lost, and that steps kept writes waiting for a short time only."""
-    assert verdict.ok, verdict.judgement
+    assert verdict.ok, (verdict.judgement, verdict.violations)
     found = [gaps(run, verdict) for run in runs]
     for run, each in zip(runs, found, strict=True):
         times = ", ".join(f"{step} {seconds:.2f}" for step, seconds in each.items())

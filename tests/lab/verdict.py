@@ -64,6 +64,8 @@ class Gap:
 
     start: float
     end: float
+    meanwhile: str = ""
+    """For the longest gap: what else went on, so that a failed test shows a cause."""
 
     @property
     def seconds(self) -> float:

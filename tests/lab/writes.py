@@ -33,6 +33,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.exceptions import EtcdRefused
+from tests.lab.conditions import conditions, described
 from tests.lab.connection import READ_TIMEOUT, TIMEOUT, Connection, Identity
 from tests.lab.history import Found, Operation, violations
 from tests.lab.registers import Registers
@@ -96,6 +97,7 @@ class Link:
             connection = await self._ready()
             stage = "write"
             revision = await connection.put(key, value)
+            self._writes.term = max(self._writes.term, connection.term)
         except Exception as failure:  # noqa: BLE001 - whatever happens to a write is what is asked for here
             error = f"{type(failure).__name__}: {failure}"
             if connection is self._connection and not isinstance(failure, EtcdRefused):
@@ -154,6 +156,8 @@ class Writes:
         self.handshakes: list[tuple[str, str, bool]] = []
         self.counts: Counter[str] = Counter()
         self.failed: list[Failure] = []
+        self.term = 0
+        self.conditions = [conditions(0)]
         self.history: list[Operation] = []
         self.registers = Registers(f"registers/{self.run}/", self.history)
         self._acknowledged: list[Attempt] = []
@@ -256,6 +260,7 @@ class Writes:
         for connection in list(self._open):
             await connection.close()
         gaps = all_gaps(self._acknowledged, stopped)
+        longest = max(gaps, key=lambda gap: gap.seconds, default=Gap(started, stopped))
         return Verdict(
             run=self.run,
             started=started,
@@ -263,7 +268,7 @@ class Writes:
             acknowledged=dict(self.counts),
             failed=self.failed,
             withheld=self._withheld,
-            longest_gap=max(gaps, key=lambda gap: gap.seconds, default=Gap(started, stopped)),
+            longest_gap=Gap(longest.start, longest.end, described(self.conditions, longest.start, longest.end)),
             gaps=[gap for gap in gaps if gap.seconds > LONG] if gaps else [Gap(started, stopped)],
             handshakes=count(self.handshakes),
             judgement=judge(self._acknowledged, readings),
@@ -313,6 +318,7 @@ async def _tell(writes: Writes, place: Path) -> None:
             json.dumps({"acknowledged": writes.counts, "errors": sorted({one.first.error for one in writes.failed})})
         )
         staged.replace(place)
+        writes.conditions.append(conditions(writes.term))
         await asyncio.sleep(PROGRESS)
 
 

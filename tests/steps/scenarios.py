@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 SETTINGS = WAIVED | {"etcd_start_timeout": 30, "etcd_health_timeout": 25}
 """A run waits this long for a member that a fault keeps down. One that is in order takes a few seconds."""
 OWN_RUNBOOK = "own runbook"
+NARROW = "members apply --yes --accept-no-margin"
 SERIAL = "openssl s_client -connect 127.0.0.1:2379 </dev/null 2>/dev/null | openssl x509 -noout"
 UPGRADE = max(upgrade_paths(TAGS), key=len)[-2:]
 """The newest two releases of the lab, of which one can follow the other."""
@@ -200,7 +201,7 @@ def dead_host(stage: Stage) -> Job:
     stage.lab.kill(dead)
     members = ("node-1", "node-2", "node-4")
     want(stage, (*THREE, "node-4"), absent=dead)
-    return Job(program("members apply --yes"), lambda: len(stage.statuses()) == 3, members, members[:2])
+    return Job(program(NARROW), lambda: len(stage.statuses()) == 3, members, members[:2])
 
 
 def lose_data(stage: Stage, host: str) -> None:
@@ -213,7 +214,7 @@ def lost_data(stage: Stage) -> Job:
     stage.lab.run("node-1", f"{ETCDCTL} put earlier value")
     host = follower(stage)
     lose_data(stage, host)
-    return Job(program("members apply --yes"), lambda: stage.has(host, "earlier"), staying=THREE[:2])
+    return Job(program(NARROW), lambda: stage.has(host, "earlier"), staying=THREE[:2])
 
 
 def backup(stage: Stage) -> Job:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 FILTER = "nft add table inet fault; nft add chain inet fault in '{ type filter hook input priority 0; }'"
 IS_FILTERED = "nft list table inet fault"
 """A reboot ends the filter."""
-DOWN = "down|stopped|not run|no container|did not start"
+DOWN = "down|stopped|not run|no container|did not start|connection refused"
 UNFILTER = "nft delete table inet fault"
 WRITE_ON_CONTROLLER = {action.value for action in Action if action.touches == "controller"}
 

@@ -148,7 +148,7 @@ class Trial:
             pause = verdict.longest_gap.seconds
             self.figures |= {"pause": round(pause, 2), "may_cost_quorum": self._may_cost_quorum()}
             if pause >= OUTAGE and not self._may_cost_quorum():
-                yield f"no write for {pause:.1f} s, from {verdict.longest_gap.start - verdict.started:.1f} s on"
+                yield f"no write for {pause:.1f} s: {verdict.longest_gap}"
 
     def _may_cost_quorum(self) -> bool:
         """Whether the fault hits a cluster without a margin: a member is down, or the gate has just let one stop."""
