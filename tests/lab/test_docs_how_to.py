@@ -63,7 +63,9 @@ PUSH = ("how-to/airgap.md", "Push them to a registry")
 FULL = ("incidents/full-database.md", "The alarm NOSPACE")
 
 ELSEWHERE = {
+    ("start.md", "Install"): "test_install.py",
     ("start.md", "Adopt a cluster"): "test_adopt.py",
+    ("how-to/airgap.md", "Bring the program"): "test_install.py",
     ("how-to/apiservers.md", ""): "test_apiserver.py",
     ("how-to/from-the-role.md", "Take over the cluster"): "test_change_over.py",
     ("how-to/from-the-role.md", "Go back"): "test_change_over.py",
@@ -78,7 +80,6 @@ ELSEWHERE = {
 }
 """Sections whose commands another file runs."""
 NOT_TYPED = {
-    ("start.md", "Install"): "test_wheel.py installs the package",
     ("start.md", "Try it in the lab"): "it creates a lab of its own",
     ("how-to/airgap.md", "Bring the images"): "needs the internet",
     ("how-to/ansible.md", "Create a workspace from it"): "needs your inventory; see the contract tests of Ansible",
