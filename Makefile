@@ -17,6 +17,7 @@ help:
 	@echo 'make test        run the tests that guard each change, also on test hosts (as root, 30 minutes)'
 	@echo 'make faults      try every fault at every moment, every release and every kind of cluster (as root, for hours)'
 	@echo '                 in parts of half an hour at most: PART=list shows them, PART=3,5-7 runs these, AGAIN=failed repeats'
+	@echo '                 it writes tests/results/ and docs/reliability.md; AGAIN=missing runs only what has no pass there'
 	@echo 'make bench       measure speed and scale, and write docs/project/performance.md (as root; its parts: BENCH=--help)'
 	@echo 'make docs        build the manual into site/; open site/index.html, which needs no network'
 	@echo 'make check       check format, lint and types, and build the manual'

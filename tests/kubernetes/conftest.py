@@ -38,4 +38,6 @@ def plane(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Plane]:
     hosts = getattr(request, "param", len(HOSTS))
     with lab_of("-kubernetes", hosts=hosts, kubernetes=kubernetes_programs()) as lab:
         share_processor()
+        releases = [tag.partition("-")[0] for tag in lab.versions]
+        request.node.user_properties += [("kubernetes", [lab.kubernetes_version.removeprefix("v")]), ("etcd", releases)]
         yield Plane(lab, tmp_path)

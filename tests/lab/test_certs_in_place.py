@@ -84,12 +84,11 @@ def test_kubesprays_certificates_are_renewed_and_its_playbooks_find_nothing_to_s
     assert unchanged == {f"{KUBESPRAY}/ca.pem", f"{KUBESPRAY}/ca-key.pem"}
 
 
-@pytest.mark.long
-def test_a_cluster_whose_certificates_have_expired_is_adopted_and_comes_back(fresh_lab: Lab, tmp_path: Path) -> None:
-    build(fresh_lab, "kubeadm")
+def expire_certificates(lab: Lab) -> None:
+    """Replace all leaves of kubeadm's etcd by ones that ended yesterday."""
     now = datetime.now(tz=timezone.utc)
-    for node in fresh_lab.nodes:
-        pki = fresh_lab.root(node.name) / KUBEADM[1:]
+    for node in lab.nodes:
+        pki = lab.root(node.name) / KUBEADM[1:]
         ca = load_authority((pki / "etcd/ca.crt").read_bytes(), (pki / "etcd/ca.key").read_bytes(), now=now)
         sans = (node.name, "localhost", node.address, "127.0.0.1")
         begins = now - timedelta(366)
@@ -98,6 +97,13 @@ def test_a_cluster_whose_certificates_have_expired_is_adopted_and_comes_back(fre
             leaf = certificate(ca, node.name, begins=begins, ends=ends, sans=sans)
             (pki / f"{name}.key").write_bytes(leaf.key_pem)
             (pki / f"{name}.crt").write_bytes(leaf.certificate_pem)
+
+
+@pytest.mark.long
+def test_a_cluster_whose_certificates_have_expired_is_adopted_and_comes_back(fresh_lab: Lab, tmp_path: Path) -> None:
+    build(fresh_lab, "kubeadm")
+    expire_certificates(fresh_lab)
+    for node in fresh_lab.nodes:
         fresh_lab.run(node.name, RESTART, timeout=60)
     done = adopt(fresh_lab, tmp_path)
     assert done.code == 0, done.err
