@@ -141,7 +141,7 @@ def append_hosts(additions: Additions) -> None:
 def _adds_only(present: bytes, content: bytes, new_hosts: Mapping[str, ClusterMember]) -> bool:
     """Whether an inventory keeps all its hosts as they are, and gets the new ones."""
     try:
-        present_hosts, hosts = (YAML(typ="safe").load(text) for text in (present, content))
+        present_hosts, hosts = (YAML(typ="safe", pure=True).load(text) for text in (present, content))
     except YAMLError:
         return False
     return bool({**hosts, **present_hosts} == hosts and hosts.keys() - present_hosts.keys() == new_hosts.keys())

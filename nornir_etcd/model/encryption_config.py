@@ -11,6 +11,7 @@ import yaml
 
 from nornir_etcd.etcd.encryption import ENCRYPTED, IDENTITY, KMS, Encryption, encryption_of
 from nornir_etcd.etcd.keys import key_text
+from nornir_etcd.texts.yaml_text import BROKEN
 
 _WITH_KEYS = ("aescbc", "aesgcm", "secretbox")
 
@@ -82,7 +83,7 @@ def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
             for resource in _list(entry["resources"]):
                 name = resource.rstrip(".")
                 config[name] = config.get(name, ()) + keys
-    except (yaml.YAMLError, AttributeError, LookupError, RecursionError, TypeError, ValueError):
+    except BROKEN:
         raise ValueError("it is not an EncryptionConfiguration") from None
     return config
 

@@ -4,16 +4,18 @@ import re
 from typing import Any
 
 from ruamel.yaml import YAML
+from ruamel.yaml.constructor import ConstructorError
 from ruamel.yaml.error import MarkedYAMLError
 from ruamel.yaml.nodes import Node
 from ruamel.yaml.reader import ReaderError
 
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.texts.yaml_limits import check_limits
+from nornir_etcd.texts.yaml_limits import UNMARKED, check_limits
 
 _QUOTED = r"(alias|anchor|from|handle|tag|value) ['\"].*"
 """The part of YAML's messages that quotes the file: an unquoted password may begin with `*`, `&` or `!`."""
 _TAB = r"character '\t' that cannot start"
+_ODD_KEY = "the document that begins here has a key that is repeated, or is not text"
 _SECRET = r"(?i)pass|pwd|secret|token|credential|key"  # noqa: S105 - no secret
 """Part of a name whose value no message shows."""
 
@@ -29,7 +31,7 @@ def load(text: str, source: object, kind: str = "safe") -> Any:
     Raises:
         InventoryError: it cannot be read; with the line and the cause, but without values, because they may be secrets.
     """
-    yaml = YAML(typ=kind)
+    yaml = YAML(typ=kind, pure=True)  # its parser in C, if that is installed, only knows YAML 1.1
     yaml.Constructor = type("Constructor", (_Constructor, yaml.Constructor), {})
     try:
         check_limits(text, source)
@@ -44,6 +46,8 @@ def load(text: str, source: object, kind: str = "safe") -> Any:
         problem = f"the control character U+{error.character:04X} is not allowed; remove it"
     except MemoryError:
         raise InventoryError(f"{source}: not enough memory to read it") from None
+    except UNMARKED:
+        raise InventoryError(f"{source}: not valid YAML: a %YAML line or an escape cannot be read") from None
     line = text.count("\n", 0, at) + 1
     raise InventoryError(f"{source}: line {line}: {problem}")
 
@@ -62,8 +66,15 @@ class _Constructor:
     def construct_object(self, node: Node, deep: bool = False) -> Any:
         try:
             return super().construct_object(node, deep)  # type: ignore[misc]  # a mixin
-        except (AttributeError, LookupError, TypeError, ValueError):
+        except UNMARKED:
             raise _RefusedValue(node) from None
+
+    def construct_document(self, node: Node) -> Any:
+        """Lists and mappings are filled after `construct_object` has returned them."""
+        try:
+            return super().construct_document(node)  # type: ignore[misc]  # a mixin
+        except UNMARKED:
+            raise ConstructorError(problem=_ODD_KEY, problem_mark=node.start_mark) from None
 
 
 def _syntax(cause: str, at: int, text: str) -> tuple[int, str]:

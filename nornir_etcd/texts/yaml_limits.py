@@ -15,6 +15,8 @@ MAX_DEPTH = 100
 MAX_VALUES = 2_000_000
 MAX_CHARACTERS = 200_000_000
 """These two count an alias as all that it stands for: ten lines of aliases can stand for a billion values."""
+UNMARKED = (ArithmeticError, AssertionError, AttributeError, LookupError, TypeError, ValueError)
+"""What ruamel.yaml raises for some invalid documents, instead of an error of its own with a position."""
 
 
 def check_limits(text: str, source: object) -> None:
@@ -29,7 +31,7 @@ def check_limits(text: str, source: object) -> None:
         from ruamel.yaml import YAML  # noqa: PLC0415 - completion does not need it
         from ruamel.yaml.error import YAMLError  # noqa: PLC0415
 
-        with suppress(YAMLError):
+        with suppress(YAMLError, *UNMARKED):
             _measure(YAML(typ="safe", pure=True).parse(text), source)
 
 
