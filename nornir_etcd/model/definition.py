@@ -37,7 +37,7 @@ UNIT_TEMPLATE = Service.template
 METRICS_URL = f"http://127.0.0.1:{METRICS_PORT}"
 """The URL for probes: plain HTTP on loopback, as in kubeadm, because a kubelet has no client certificate."""
 
-_SECRETS = r"(?i)(\b\w*(?:passphrase|password|secret)\w*=)\S+"
+_SECRETS = r"(?i)\b(?=\w+=\S)(\w*(?:passphrase|password|secret)\w*=)\S+"
 _MOST_LINES = 2000
 """A manifest has about a hundred lines. A diff of very many similar lines takes minutes."""
 

@@ -8,7 +8,7 @@ from typing import Any
 import yaml
 
 from nornir_etcd.texts import yaml_text
-from nornir_etcd.texts.config_file import composed, config_flags, key_name
+from nornir_etcd.texts.config_file import Loader, composed, config_flags, key_name
 from nornir_etcd.texts.config_keys import as_read, has_key, is_read_by_all, place, stored
 from nornir_etcd.texts.yaml_text import Edit
 
@@ -18,13 +18,13 @@ _MOST_REPEATS = 10
 """Of one key in a file. The last one counts, so all must be removed."""
 
 
-class _Positions(yaml.SafeLoader):
+class _Positions(Loader):
     """Gives an alias its own position, and not that of the value for which it stands."""
 
     def compose_node(self, parent: yaml.Node | None, index: Any) -> yaml.Node | None:
         if not self.check_event(yaml.AliasEvent):
             return super().compose_node(parent, index)
-        alias = self.get_event()  # type: ignore[no-untyped-call]
+        alias = self.get_event()
         return yaml.ScalarNode(_ALIAS, "", alias.start_mark, alias.end_mark)
 
 

@@ -1,6 +1,7 @@
 """Reads etcd's --config-file, in YAML or JSON. With it, etcd ignores all flags and variables. Pure: no I/O."""
 
 from collections.abc import Iterator
+from typing import Any
 
 import yaml
 
@@ -10,7 +11,22 @@ from nornir_etcd.texts.config_keys import PLACES, flag_value, has_key
 
 FLAG = "config-file"
 
+MOST_VALUES = 5000
+"""etcd has some 150 settings. PyYAML takes seconds for a file that is full of values, and each plan reads it often."""
 _MOST_MERGES = 100
+
+
+class Loader(yaml.SafeLoader):
+    """Ends at `MOST_VALUES`."""
+
+    _events = 0
+
+    def get_event(self) -> Any:
+        """Return the next value, or the beginning or end of a list or mapping."""
+        self._events += 1
+        if self._events > MOST_VALUES:
+            raise ValueError(f"more than the limit of {MOST_VALUES:,} values")
+        return super().get_event()  # type: ignore[no-untyped-call]
 
 
 def config_flags(content: str) -> dict[str, str]:
@@ -30,7 +46,7 @@ def config_flags(content: str) -> dict[str, str]:
     return {flag: value for flag, value in flags.items() if value}
 
 
-def composed(content: str, loader: type[yaml.SafeLoader] = yaml.SafeLoader) -> yaml.MappingNode:
+def composed(content: str, loader: type[Loader] = Loader) -> yaml.MappingNode:
     """Return the nodes of the first document, which is the only one that etcd reads.
 
     Raises:

@@ -8,11 +8,14 @@ change.
 import re
 from collections.abc import Iterator, Mapping
 from fnmatch import fnmatchcase
+from functools import lru_cache
 from itertools import chain
 from typing import NamedTuple
 
 from nornir_etcd.texts.arguments import Hidden
 
+MOST_EXPANDED = 256 * 1024
+"""Characters that the variables in a command stand for."""
 _HEAD = r"(?m)^### (/\S+)\n"
 _DROP_IN = r"\.service\.d/[^/]+\.conf$"
 
@@ -31,6 +34,8 @@ _VARIABLE = rf"(?m)^[ \t]*([A-Za-z_]\w*)[ \t]*=((?:[ \t]*(?:{_IN_QUOTES}))*)((?:
 _FIXED_SPECIFIERS = {"t": "/run", "S": "/var/lib", "C": "/var/cache", "L": "/var/log", "E": "/etc"}
 _FIXED_SPECIFIERS |= {"u": "root", "U": "0", "g": "root", "G": "0", "h": "/root", "%": "%"}
 """Specifiers with the same value on all hosts (systemd.unit(5), SPECIFIERS)."""
+_LONGEST_NOTE = 257
+"""A letter, `=` and the name of a host."""
 NOTED_SPECIFIERS = r"(?m)^# specifiers (.*)$"
 """The values of those that depend on the host, which an observation notes with the program if the unit uses one."""
 
@@ -97,14 +102,14 @@ def own_files(text: str) -> list[str]:
 
 def setting(text: str, name: str) -> str:
     """Return the value of a setting that has only one, such as WorkingDirectory; empty if it is not set."""
-    lines = _setting(parts(text), name)
+    lines = _setting(text, name)
     return " ".join(word.value for word in lines[-1]) if lines else ""
 
 
 def environment_files(text: str) -> list[str]:
     """Return the paths of the parts that EnvironmentFile names, in their order."""
     contents = parts(text)
-    patterns = [words[0].value.removeprefix("-") for words in _setting(contents, "EnvironmentFile")]
+    patterns = [words[0].value.removeprefix("-") for words in _setting(text, "EnvironmentFile")]
     return [path for pattern in patterns for path in contents if fnmatchcase(path, pattern)]
 
 
@@ -113,10 +118,10 @@ def environment_variables(text: str) -> list[Word]:
     contents = parts(text)
     in_files = {path: re.finditer(_VARIABLE, contents[path]) for path in reversed(environment_files(text))}
     variables = [
-        *chain.from_iterable(_setting(contents, "Environment")),
+        *chain.from_iterable(_setting(text, "Environment")),
         *(_variable(path, match) for path in reversed(in_files) for match in in_files[path]),
     ]
-    unset = {word.value for words in _setting(contents, "UnsetEnvironment") for word in words}
+    unset = {word.value for words in _setting(text, "UnsetEnvironment") for word in words}
     return [variable for variable in variables if unset.isdisjoint((variable.value, variable.value.partition("=")[0]))]
 
 
@@ -126,7 +131,7 @@ def written_command(text: str) -> list[Word]:
     Raises:
         ValueError: the unit has no command that can be read; the message has one line.
     """
-    return _commands(text)[-1]
+    return list(_commands(text)[-1])
 
 
 def command_words(text: str) -> list[Word]:
@@ -143,6 +148,7 @@ def command_words(text: str) -> list[Word]:
     if ":" in prefix:
         return [*words, *operands]
     values = dict(variable.value.partition("=")[::2] for variable in environment_variables(text))
+    _require_room(operands, values)
     for operand in operands:
         if name := re.fullmatch(r"\$(\w+)", operand.value):
             words += [Word("", 0, 0, value) for value in _split(values.get(name[1], ""))]
@@ -150,6 +156,13 @@ def command_words(text: str) -> list[Word]:
             expanded = re.sub(_EXPANDED, lambda match: values.get(match[1], "") if match[1] else "$", operand.value)
             words.append(operand._replace(value=expanded))
     return words
+
+
+def _require_room(operands: list[Word], values: Mapping[str, str]) -> None:
+    """Refuse a command that names long variables so often that it would fill the memory."""
+    names = (name for operand in operands for name in re.findall(r"\$\{?(\w+)", operand.value))
+    if sum(len(values.get(name, "")) for name in names) > MOST_EXPANDED:
+        raise ValueError(f"the variables in its command have more than the limit of {MOST_EXPANDED:,} characters")
 
 
 def _split(value: str) -> list[str]:
@@ -162,7 +175,7 @@ def _split(value: str) -> list[str]:
 
 
 def _commands(text: str) -> list[list[Word]]:
-    commands = _setting(parts(text), "ExecStart")
+    commands = _setting(text, "ExecStart")
     if not commands:
         raise ValueError("the unit has no ExecStart")
     return commands
@@ -173,8 +186,13 @@ def _units(contents: Mapping[str, str]) -> list[str]:
     return [path for position, path in enumerate(contents) if not position or re.search(_DROP_IN, path)]
 
 
-def _setting(contents: Mapping[str, str], name: str) -> list[list[Word]]:
-    """Return the words of each line with a setting that counts. An empty one resets those before it."""
+@lru_cache(maxsize=256)  # a plan asks for each setting of a unit some fifty times
+def _setting(text: str, name: str) -> list[list[Word]]:
+    """Return the words of each line with a setting that counts. An empty one resets those before it.
+
+    Callers share the result: copy it before you change it.
+    """
+    contents = parts(text)
     lines: list[list[Word]] = []
     specifiers = _specifiers(contents)
     for path in _units(contents):
@@ -192,7 +210,7 @@ def _specifiers(contents: Mapping[str, str]) -> dict[str, str]:
     stem = name.rpartition(".")[0]
     prefix, _, instance = stem.partition("@")
     notes = re.search(NOTED_SPECIFIERS, "".join(contents.values()))
-    values = dict(note.partition("=")[::2] for note in notes[1].split()) if notes else {}
+    values = dict(note[:_LONGEST_NOTE].partition("=")[::2] for note in notes[1].split()) if notes else {}
     names = {"n": name, "N": stem, "p": prefix, "i": instance, "j": prefix.rpartition("-")[2]}
     return {**_FIXED_SPECIFIERS, **values, **names}
 
@@ -237,6 +255,9 @@ def _variable(path: str, assignment: re.Match[str]) -> Word:
         text[1:-1] if text[0] == "'" else re.sub(r'\\(?:([\\"`$])|\n)', r"\1", text[1:-1])
         for text in re.findall(_IN_QUOTES, in_quotes)
     )
-    plain = re.sub(r"((?:\\[\s\S]|[^\\])*?)[ \t]*\Z", r"\1", plain.lstrip(" \t"), count=1)
+    plain = plain.lstrip(" \t")
+    end = len(plain.rstrip(" \t"))
+    backslashes = end - len(plain[:end].rstrip("\\"))
+    plain = plain[: end + backslashes % 2]  # a space behind a backslash stays
     plain = re.sub(r"\\([\s\S])", lambda escaped: escaped[1].strip("\r\n"), plain)
     return Word(path, assignment.start(), assignment.end(), f"{name}={quoted}{plain}", is_line=True)
