@@ -19,6 +19,9 @@ _MAGIC: Final = 0xED0CDAED
 IS_BRANCH: Final = 1
 _PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)  # bbolt takes the one of the machine that created the file
 _DEPTH: Final = 16
+MOST_PAGE_BYTES: Final = 256 * 2**20
+"""Of a page with its further ones, which is read into memory. It has a few values, by default of at most 1.5 MiB."""
+_DAMAGED: Final = "a damaged database of etcd"
 
 
 class Layout(NamedTuple):
@@ -88,13 +91,23 @@ def members_in_database(read: Read) -> tuple[MemberInfo, ...]:
     Raises:
         ValueError: the file is no database, or damaged.
     """
-    infos = []
-    for key, value in _read_bucket(read, b"members"):
-        member = json.loads(value)  # Member in server/etcdserver/api/membership/member.go
-        peers, clients = (tuple(member.get(name) or ()) for name in ("peerURLs", "clientURLs"))
-        is_learner = bool(member.get("isLearner"))
-        infos.append(MemberInfo(int(key, 16), member.get("name", ""), peers, clients, is_learner=is_learner))
-    return tuple(infos)
+    return tuple(_member(key, value) for key, value in _read_bucket(read, b"members"))
+
+
+def _member(key: bytes, value: bytes) -> MemberInfo:
+    """Return a Member of server/etcdserver/api/membership/member.go."""
+    unreadable = ValueError(f"{_DAMAGED}: a member cannot be read")
+    try:
+        member_id = int(key, 16)
+        member = json.loads(value)
+        name = member.get("name", "")
+        peers, clients = (member.get(field) or [] for field in ("peerURLs", "clientURLs"))
+        texts = [name] + peers + clients  # noqa: RUF005 - only lists can be added
+    except (ValueError, RecursionError, AttributeError, TypeError) as error:
+        raise unreadable from error
+    if not all(isinstance(text, str) for text in texts):
+        raise unreadable
+    return MemberInfo(member_id, name, tuple(peers), tuple(clients), is_learner=bool(member.get("isLearner")))
 
 
 def is_of_etcd(read: Read) -> bool:
@@ -122,7 +135,7 @@ def bucket_root(read: Read, name: bytes) -> tuple[Meta, bytes]:
         ValueError, struct.error: the file is no database, or damaged.
     """
     meta = read_meta(read)
-    buckets = dict(_walk_tree(read, meta, read_page(read, meta, meta.root), _DEPTH))
+    buckets = dict(_walk_tree(read, meta, read_page(read, meta, meta.root), _DEPTH, set()))
     if name not in buckets:
         return meta, b""
     root, _ = meta.layout.bucket.unpack_from(buckets[name])
@@ -133,7 +146,7 @@ def _read_bucket(read: Read, name: bytes) -> Iterator[tuple[bytes, bytes]]:
     """Yield the keys and values of a bucket."""
     try:
         meta, page = bucket_root(read, name)
-        yield from _walk_tree(read, meta, page, _DEPTH) if page else ()
+        yield from _walk_tree(read, meta, page, _DEPTH, set()) if page else ()
     except struct.error as error:
         raise ValueError(f"not a database of etcd, or a damaged one: {error}") from error
 
@@ -150,7 +163,8 @@ def read_meta(read: Read) -> Meta:
         layout = BIG_ENDIAN if content.startswith(_MAGIC.to_bytes(4, "big")) else LITTLE_ENDIAN
         if len(content) == layout.meta.size:
             magic, _, page_size, _, root, _, _, pages, transaction, checksum = layout.meta.unpack(content)
-            if magic == _MAGIC and page_size and offset in {0, page_size} and checksum == _fnv(content[:-8]):
+            has_page_size = 0 < page_size <= MOST_PAGE_BYTES and offset in {0, page_size}
+            if magic == _MAGIC and has_page_size and checksum == _fnv(content[:-8]):
                 metas[transaction] = Meta(layout, page_size, root, pages)
                 if offset:
                     break
@@ -169,25 +183,46 @@ def _fnv(content: bytes) -> int:
 
 def read_page(read: Read, meta: Meta, number: int) -> bytes:
     """Return a page with the further ones that belong to it."""
+    if number >= meta.pages:
+        raise ValueError(f"{_DAMAGED}: a page points outside of the file")
     page = read(number * meta.page_size, meta.page_size)
     *_, further_pages = meta.layout.head.unpack_from(page)
-    if further_pages >= meta.pages:  # it would be read into memory
-        raise ValueError(f"a damaged database of etcd: page {number} is larger than the file")
+    check_page_size(meta, number, further_pages)
     return page + read((number + 1) * meta.page_size, further_pages * meta.page_size) if further_pages else page
 
 
-def _walk_tree(read: Read, meta: Meta, page: bytes, depth: int) -> Iterator[tuple[bytes, bytes]]:
-    """Yield the keys and values in the tree below a page."""
+def check_page_size(meta: Meta, number: int, further_pages: int) -> None:
+    """Refuse a page that claims too many further ones, before they are read into memory."""
+    if further_pages >= meta.pages:
+        raise ValueError(f"{_DAMAGED}: page {number} is larger than the file")
+    if further_pages * meta.page_size > MOST_PAGE_BYTES:
+        raise ValueError(f"{_DAMAGED}: page {number} is larger than the limit of {MOST_PAGE_BYTES // 2**20} MiB")
+
+
+def _walk_tree(read: Read, meta: Meta, page: bytes, depth: int, visited: set[int]) -> Iterator[tuple[bytes, bytes]]:
+    """Yield the keys and values in the tree below a page.
+
+    No byte is used twice. Otherwise, a few pages that name each other many times would stand for billions of keys.
+    """
     if not depth:
-        raise ValueError("a damaged database of etcd: its pages form a loop")
+        raise ValueError(f"{_DAMAGED}: its tree has more than {_DEPTH} levels")
+    unused = len(page)
     layout = meta.layout
     _, flags, count, _ = layout.head.unpack_from(page)
     elements = layout.branch if flags & IS_BRANCH else layout.leaf
     for position in range(layout.head.size, layout.head.size + count * elements.size, elements.size):
         if flags & IS_BRANCH:
             *_, child = layout.branch.unpack_from(page, position)
-            yield from _walk_tree(read, meta, read_page(read, meta, child), depth - 1)
+            below = read_page(read, meta, child)
+            numbers = range(child, child + max(1, len(below) // meta.page_size))
+            if not visited.isdisjoint(numbers):
+                raise ValueError(f"{_DAMAGED}: page {child} is used twice")
+            visited.update(numbers)
+            yield from _walk_tree(read, meta, below, depth - 1, visited)
         else:
             _, offset, key_size, value_size = layout.leaf.unpack_from(page, position)
+            unused -= key_size + value_size
+            if unused < 0:
+                raise ValueError(f"{_DAMAGED}: the values of a page are larger than the page")
             value = position + offset + key_size
             yield page[position + offset : value], page[value : value + value_size]

@@ -14,11 +14,24 @@ from typing import Any, Literal, NamedTuple
 import google_crc32c
 from google.protobuf.message import DecodeError
 
-from nornir_etcd.etcd.wal import CRC, ENTRY, LENGTH_FIELD, SNAPSHOT, STATE, Frame, frame_at, identify, wal_message
+from nornir_etcd.etcd.wal import (
+    CRC,
+    ENTRY,
+    LENGTH_FIELD,
+    METADATA,
+    SNAPSHOT,
+    STATE,
+    Frame,
+    frame_at,
+    identify,
+    wal_message,
+)
 
 _DAMAGE = 0  # no type of etcd's
 _CONTENT = {ENTRY: "Entry", STATE: "HardState", SNAPSHOT: "Snapshot"}
 _SECTOR = 512
+_MOST_NESTED = 100
+"""Transactions inside each other. Clients use two or three, and each level copies all that is in it."""
 
 
 WriteKind = Literal["put", "delete", "txn", "other"]
@@ -183,6 +196,8 @@ def _parse_content(record: Any, previous_checksum: int) -> Any:
     """Return the content of a record, which must match its checksum."""
     if record.type != CRC and record.crc != google_crc32c.extend(previous_checksum, record.data):
         raise ValueError("a wrong checksum")
+    if not METADATA <= record.type <= SNAPSHOT:  # "unexpected block type" in ReadAll
+        raise ValueError(f"the unknown type {record.type}")
     return wal_message(_CONTENT[record.type]).FromString(record.data) if record.type in _CONTENT else None
 
 
@@ -218,12 +233,17 @@ def decode_write(data: bytes) -> Write | None:
 
 def _describe_write(kind: WriteKind, operation: Any) -> Write | None:
     """Return a write; None for a transaction that only reads."""
-    keys = tuple(dict.fromkeys(_changed_keys(operation)))
+    try:
+        keys = tuple(dict.fromkeys(_changed_keys(operation)))
+    except RecursionError:  # it may change keys, but they are not known
+        return Write("other", (), operation.ByteSize())
     return Write(kind, keys, operation.ByteSize(), operation.SerializeToString()) if keys else None
 
 
-def _changed_keys(operation: Any) -> Iterator[KeyRange]:
+def _changed_keys(operation: Any, depth: int = 0) -> Iterator[KeyRange]:
     """Yield the keys that an operation may change, on either branch of a transaction."""
+    if depth > _MOST_NESTED:
+        raise RecursionError
     if operation.request_put:
         yield KeyRange(wal_message("PutRequest").FromString(operation.request_put).key)
     if operation.request_delete_range:
@@ -232,7 +252,7 @@ def _changed_keys(operation: Any) -> Iterator[KeyRange]:
     if operation.request_txn:
         request = wal_message("TxnRequest").FromString(operation.request_txn)
         for nested_operation in (*request.success, *request.failure):
-            yield from _changed_keys(nested_operation)
+            yield from _changed_keys(nested_operation, depth + 1)
 
 
 def _printable(key: bytes) -> str:

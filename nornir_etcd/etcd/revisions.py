@@ -8,7 +8,7 @@ import struct
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from nornir_etcd.etcd.database import IS_BRANCH, Meta, Read, bucket_root, read_page
+from nornir_etcd.etcd.database import IS_BRANCH, Meta, Read, bucket_root, check_page_size, read_page
 from nornir_etcd.etcd.encryption import ENCRYPTED, HEAD_BYTES, header_of
 from nornir_etcd.etcd.prefixes import SAMPLE_BYTES
 
@@ -128,6 +128,8 @@ def leaves(read: Read, meta: Meta, root: bytes, length: int) -> Iterator[tuple[b
         own_number, flags, count, further_pages = head.unpack_from(pages, start)
         if own_number != number or flags != _IS_LEAF or number + further_pages >= len(is_leaf):
             raise ValueError(f"{_DAMAGED}: page {number} is no leaf")
+        if further_pages:
+            check_page_size(meta, number, further_pages)
         if (missing := start + (1 + further_pages) * page_size - len(pages)) > 0:
             pages += read(begin + len(pages), missing)
         yield pages, start + head.size, count
