@@ -174,7 +174,7 @@ def quoted_message(message: str) -> str:
 def _exit_message(line: str) -> str:
     """Return the message if the line is one with which a process exits; otherwise empty."""
     entry = zap_fields(line)
-    if entry.get("level") in {"panic", "fatal"}:
+    if _text_or_empty(entry.get("level")) in {"panic", "fatal"}:
         return ": ".join(filter(None, (_text_or_empty(entry.get("msg")), _text_or_empty(entry.get("error")))))
     fatal = re.match(_PANIC, line) or re.match(_CAPNSLOG, line)
     return fatal[1] if fatal else ""

@@ -109,6 +109,8 @@ def _build_scrape(body: bytes) -> Scrape:
         bound = float(labels.get("le", "nan"))
         if math.isnan(bound) or bound in buckets:
             raise ValueError(f"a bucket of {name} without a bound of its own")
+        if bound != math.inf and abs(bound) > _LIMIT:
+            raise ValueError(f"a bucket of {name} with the bound {bound:g}")
         buckets[bound] = value
     return Scrape(dict(histograms), singles)
 
