@@ -62,4 +62,5 @@ class Refusal:
         return replace(self, remedy="; ".join(filter(None, (self.remedy, remedy))))
 
     def __str__(self) -> str:
-        return problem_line(self.host, self.problem, self.expected, self.found, self.remedy)
+        line = problem_line(self.host, self.problem, self.expected, self.found, self.remedy)
+        return " ".join(line.splitlines())  # it may quote a host

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Protocol
 
 from nornir_etcd.ssh.script import load_scripts, shell_call
@@ -13,6 +14,21 @@ if TYPE_CHECKING:
 CONTAINER_NAME = "io.kubernetes.container.name"
 PULL_DEADLINE = 600.0
 """Seconds to pull an image of about 65 MB over a slow line."""
+_ID = r"(?a)[^\W_][\w.-]{0,127}"
+"""An ID becomes a word of later commands."""
+
+
+def text_in(entry: Mapping[str, object], key: str, allowed: Collection[str] = ()) -> str:
+    """Return a field that decides whether etcd runs. If any other value were accepted, it would mean that it does not.
+
+    Raises:
+        KeyError: it is missing.
+        ValueError: it is no text, or not one of those that are allowed.
+    """
+    value = entry[key]
+    if not isinstance(value, str) or (allowed and value not in allowed):
+        raise ValueError(f"expected the {key} of a container, found {str(value)[:60]!r}")
+    return value
 
 
 class Runtime(Protocol):
@@ -107,9 +123,13 @@ class Runtime(Protocol):
     def parse_containers(self, text: str, name: str = "etcd") -> tuple[Container, ...]:
         """Return the containers with this name, newest first. Raises ValueError if the text is not such a list."""
         try:
-            return tuple(sorted(self.containers(text, name), key=lambda container: container.created_ns, reverse=True))
+            containers = sorted(self.containers(text, name), key=lambda container: container.created_ns, reverse=True)
         except (KeyError, TypeError, OverflowError) as error:
             raise ValueError(f"a container without {error}") from error
+        for container in containers:
+            if not re.fullmatch(_ID, container.id):
+                raise ValueError(f"expected the ID of a container, found {container.id[:60]!r}")
+        return tuple(containers)
 
     def parse_name(self, text: str) -> str:
         """Return the name that the runtime reports. Raises ValueError if there is none."""

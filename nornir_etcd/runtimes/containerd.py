@@ -11,10 +11,12 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from nornir_etcd.runtimes.base import CONTAINER_NAME, Runtime
+from nornir_etcd.runtimes.base import CONTAINER_NAME, Runtime, text_in
 from nornir_etcd.runtimes.container import Container
 
 _NAME = r"(?m)^RuntimeName: *(\S+)"
+_STATES = ("CONTAINER_CREATED", "CONTAINER_RUNNING", "CONTAINER_EXITED", "CONTAINER_UNKNOWN")
+"""ContainerState in api.proto of k8s.io/cri-api."""
 
 
 class Containerd(Runtime):
@@ -60,7 +62,8 @@ class Containerd(Runtime):
 
     def containers(self, text: str, name: str) -> list[Container]:
         """Return the containers with this name in any order. `parse_containers` explains errors."""
-        return [_container(entry) for entry in _entries(text, "containers") if entry["labels"][CONTAINER_NAME] == name]
+        entries = _entries(text, "containers")
+        return [_container(entry) for entry in entries if text_in(entry["labels"], CONTAINER_NAME) == name]
 
     def images(self, text: str) -> Iterator[tuple[str, str, frozenset[str]]]:
         """Return each tag, its image ID, and a set with this ID and the digests in registries."""
@@ -99,8 +102,8 @@ def _entries(text: str, key: str) -> list[dict[str, Any]]:
 def _container(entry: dict[str, Any]) -> Container:
     image = entry.get("image")
     return Container(
-        id=str(entry["id"]),
-        state=str(entry["state"]),
+        id=text_in(entry, "id"),
+        state=text_in(entry, "state", _STATES),
         pod=str(entry["labels"]["io.kubernetes.pod.name"]),
         attempt=int(entry["metadata"]["attempt"]),
         image_id=str(entry.get("imageId") or entry["imageRef"]),

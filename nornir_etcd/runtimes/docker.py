@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Any
 
-from nornir_etcd.runtimes.base import Runtime
+from nornir_etcd.runtimes.base import Runtime, text_in
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.ssh.script import load_scripts
 
@@ -22,6 +22,8 @@ _TIME = r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?Z"
 _ATTEMPT = r"/?k8s_[^_]+_[^_]+_[^_]+_[^_]+_(\d{1,9})(?:_[0-9a-f]+)?"
 """cri-dockerd adds the last part if the name was already in use (randomizeName in its core/naming.go)."""
 _NONE = "<none>"
+_STATES = ("created", "running", "paused", "restarting", "removing", "exited", "dead")
+"""State.Status in the API of Docker Engine."""
 
 
 class Docker(Runtime):
@@ -65,7 +67,7 @@ class Docker(Runtime):
         entries = _objects(lines)
         if count != str(len(entries)):
             raise ValueError(f"expected a number of containers and as many lines, found {text[:60]!r}")
-        return [_container(entry) for entry in entries if entry.get("container") == name]
+        return [_container(entry) for entry in entries if text_in(entry, "container") == name]
 
     def images(self, text: str) -> list[tuple[str, str, frozenset[str]]]:
         """Return each tag, its image ID, and a set with this ID and the digests in registries.
@@ -119,8 +121,8 @@ def _container(entry: dict[str, Any]) -> Container:
         raise ValueError(f"expected a time in UTC, found {created[:60]!r}")
     seconds = datetime.fromisoformat(f"{time[1]}+00:00").timestamp()
     return Container(
-        id=str(entry["id"]),
-        state=f"CONTAINER_{entry['state']}".upper(),  # named as in the CRI
+        id=text_in(entry, "id"),
+        state=f"CONTAINER_{text_in(entry, 'state', _STATES)}".upper(),  # named as in the CRI
         pod=str(entry["pod"]),
         attempt=int(attempt[1]),
         image_id=str(entry["imageId"]),

@@ -100,7 +100,9 @@ class Systemd(Runtime):
         service, _, pods = text.partition(_PODS)
         if name != ETCD:
             return self.pods.containers(pods, name) if pods.strip() else ()
-        properties = dict(line.partition("=")[::2] for line in service.splitlines())
+        properties = dict(line.partition("=")[::2] for line in service.splitlines() if "=" in line)
+        if missing := [key for key in ("InvocationID", "ActiveState", "SubState") if key not in properties]:
+            raise ValueError(f"a service without {missing[0]}")
         return [self._present_run(properties)] if properties["InvocationID"] else []
 
     def images(self, text: str) -> Iterator[tuple[str, str, frozenset[str]]]:
@@ -109,7 +111,9 @@ class Systemd(Runtime):
         The digest of the image's tag is the same for all architectures.
         """
         for line in text.splitlines():
-            image, *digests = line.split()
+            image, *digests = line.split() or [""]
+            if not digests:
+                raise ValueError(f"expected an image and its digests, found {line[:60]!r}")
             yield image, digests[-1], frozenset(digests)
 
     def parse_name(self, text: str) -> str:

@@ -37,6 +37,7 @@ _YEAR_10000 = 253402300800
 # GNU: stat: cannot statx '/x': No such ...; busybox: stat: can't stat '/x': No such ...
 _ABSENT = r"(?m) '(/[^']*)': (?:No such file or directory|Not a directory)$"
 
+_FOLDER = r"(?m)^([^|\n]*)\|([0-7]{1,6})\|([^|\n]*)$"
 _SOURCE = r" src ([0-9a-fA-F.:]+)"
 _ADDRESS = r" inet6? ([0-9a-fA-F.:]+)"
 
@@ -219,7 +220,8 @@ def _files(output: HostOutput, paths: Layout) -> dict[str, FileState]:
 def _entering(output: HostOutput) -> dict[str, set[str]]:
     """Return by path who owns a folder above it that lets nobody else in, as user IDs."""
     rows = [line.split("|") for line in output["above"].stdout.splitlines()]
-    folders = {row[0]: row[2] for row in rows if len(row) == 3 and not int(row[1], 8) & 0o011}  # noqa: PLR2004 - of stat
+    modes = re.findall(_FOLDER, output["above"].stdout)
+    folders = {folder: owner for folder, mode, owner in modes if not int(mode, 8) & 0o011}
     return {
         row[1]: {owner for folder, owner in folders.items() if row[0].startswith(f"{folder}/")}
         for row in rows

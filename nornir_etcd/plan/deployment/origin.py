@@ -139,6 +139,13 @@ def _process_details(listener: Listener) -> str:
     return ", ".join(details)
 
 
+def _is_unread(member: MemberState) -> bool:
+    """Whether the host has a manifest or unit and could not print it. Preflight explains that for others than root."""
+    state = member.host.files.get(member.paths.definition)
+    has_content = state is not None and (state.kind == "file" or state.size > 0)  # a masked unit has none
+    return has_content and member.form.can_start and member.definition is None and member.host.uid == 0
+
+
 def _text(member: MemberState) -> Refusal | None:
     """Return that another tool manages the member, or that the inventory does not match it.
 
@@ -147,6 +154,8 @@ def _text(member: MemberState) -> Refusal | None:
     path = member.starting_file
     text = member.present
     certificate = member.flag("cert-file")
+    if _is_unread(member):
+        return Refusal("file.unreadable", member.name, f"{path} could not be read", remedy="check it on the host")
     if member.form.can_start and (not text or (not member.paths.foreign and (trusted_ca(text) or is_roles(member)))):
         return None
     if isinstance(member.written_flags, Unknown) and not member.hidden_by:
