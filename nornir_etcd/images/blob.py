@@ -1,6 +1,7 @@
 """Parts of an archive, identified by their SHA-256. They are read in chunks, so they need little memory."""
 
 import hashlib
+import io
 import posixpath
 import tarfile
 import zlib
@@ -15,6 +16,8 @@ PIECE = 1024 * 1024
 GZIP = b"\x1f\x8b"
 MEMBERS = 20_000
 """Maximum number of files in an archive. An image with 127 layers in the oldest format has about 400."""
+HEADERS = 32 * PIECE
+"""Maximum bytes of all headers in an archive. tarfile keeps them in memory."""
 _LINKS = 8
 _COMPRESSED = {GZIP: "gzip", b"\x28\xb5\x2f\xfd": "zstd", b"\xfd7zXZ\x00": "xz", b"BZh": "bzip2"}
 _BROKEN = (tarfile.TarError, ValueError, OverflowError, EOFError, LookupError, RecursionError)
@@ -164,15 +167,29 @@ def _refuse_other_types(path: Path) -> None:
     raise ImageError(str(path), expected="a tar of images", found=actual, remedy=remedy)
 
 
+class _Headers(io.FileIO):
+    """A tar of which only the headers are read. tarfile asks for a long name at once, whatever size it claims."""
+
+    _unread = HEADERS
+
+    def read(self, size: int | None = -1, /) -> bytes:
+        if size is None or not 0 <= size <= self._unread:
+            raise tarfile.ReadError(f"more than the limit of {HEADERS // PIECE} MiB in its headers")
+        self._unread -= size
+        return super().read(size)
+
+
 def _files_and_links(path: Path) -> tuple[dict[str, Blob], dict[str, str]]:
     """Return the files of a tar, and the targets of its links."""
     files: dict[str, Blob] = {}
     links: dict[str, str] = {}
     size = path.stat().st_size
-    with tarfile.open(path, "r:") as tar:
+    with _Headers(path) as file, tarfile.open(fileobj=file, mode="r:") as tar:
         for count, member in enumerate(tar):
             if count >= MEMBERS:
                 raise ImageError(str(path), found=f"it has more than {MEMBERS} files, so it is not an image")
+            if member.size < 0:  # tarfile would go back, and read the same files again
+                raise tarfile.ReadError("a negative size")
             name = posixpath.normpath(member.name)
             if member.issym():
                 links[name] = posixpath.normpath(posixpath.join(posixpath.dirname(name), member.linkname))
