@@ -12,10 +12,11 @@ from contextlib import suppress
 from datetime import datetime, timezone
 from typing import Literal, NamedTuple
 
-from pydantic import BaseModel, ConfigDict, Field
+from pydantic import BaseModel, ConfigDict, Field, field_validator
 
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.exceptions import BackupDamaged, InventoryError
+from nornir_etcd.notation.possible import impossible
 from nornir_etcd.textfile import decoded
 
 DATABASE = "etcd.db"
@@ -76,12 +77,19 @@ class Backup(NamedTuple):
 class _Part(BaseModel):
     model_config = ConfigDict(extra="ignore", frozen=True)
 
+    @field_validator("*")
+    @classmethod
+    def _is_possible(cls, value: object) -> object:
+        if problem := impossible(value):
+            raise ValueError(problem)
+        return value
+
 
 class File(_Part):
     """A file in the archive, or the archive itself."""
 
     name: str
-    size: int
+    size: int = Field(ge=0)
     sha256: str
     mode: int = 0o600
 

@@ -8,8 +8,9 @@ from functools import reduce
 from operator import getitem
 from typing import Any, TypeVar
 
-from pydantic import ValidationError
+from pydantic import BaseModel, ValidationError
 
+from nornir_etcd.notation.possible import impossible
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.json_text import DERIVED, to_json, to_json_lines
 from nornir_etcd.report.model import SCHEMA_VERSION, ClusterReport, Report
@@ -39,6 +40,7 @@ def from_json(text: str, warn: Callable[[str], None] = warnings.warn) -> Report:
     """
     notes: list[str] = []
     parts = [_report(document) for document in _documents(text.removeprefix("\ufeff"), notes)]
+    _check_values(parts, "")
     report = parts[-1]
     if len(parts) > 1:
         clusters = {cluster.name: cluster for part in parts for cluster in part.clusters}
@@ -120,6 +122,19 @@ def _check_depth(value: object) -> None:
         if not level:
             return
     raise ValueError(_TOO_DEEP)
+
+
+def _check_values(value: object, field: str) -> None:
+    """Refuse numbers and times that fit the schema, and with which a report cannot be shown or compared."""
+    if isinstance(value, list):
+        for item in value:
+            _check_values(item, field)
+    elif isinstance(value, BaseModel | dict):
+        for name, item in (value if isinstance(value, dict) else vars(value)).items():
+            if item and not isinstance(item, str):
+                _check_values(item, field if isinstance(value, dict) else name)
+    elif problem := impossible(value):
+        raise ValueError(f"{problem} in {field}")
 
 
 def _report(document: dict[str, Any]) -> Report:
