@@ -10,6 +10,7 @@ from nornir_etcd.ansible import ask, playbook
 from nornir_etcd.backups import containers, files, snapshot, stream
 from nornir_etcd.backups.containers import _MOST_PADDING, _MOST_ZIP_DIRECTORY
 from nornir_etcd.backups.snapshot import _SPARE_BYTES
+from nornir_etcd.etcd import database
 from nornir_etcd.images import archive, blob
 from nornir_etcd.notation import quantities
 from nornir_etcd.objects import finding, listing, reader, search
@@ -20,7 +21,7 @@ from nornir_etcd.settings.layers import _MAX_REFERENCES
 from nornir_etcd.settings.values import _MAX_PATH
 from nornir_etcd.signers.passphrase import _MAX_BYTES as MAX_PASSPHRASE
 from nornir_etcd.ssh import known_hosts
-from nornir_etcd.texts import pod, yaml_limits
+from nornir_etcd.texts import config_file, pod, unit, yaml_limits
 from nornir_etcd.texts.pod import _MAX_BRACKETS
 from nornir_etcd.texts.yaml_text import _MOST_NODES
 
@@ -56,6 +57,8 @@ def _sizes() -> dict[str, str]:
         f"{yaml_limits.MAX_CHARACTERS:,} characters",
         "the manifest of a static Pod, rendered or on a host": f"{_size(pod.SIZE_LIMIT)}, {_MOST_NODES:,} values, "
         f"{_MAX_BRACKETS:,} brackets, no aliases",
+        "etcd's `--config-file` on a host": f"{config_file.MOST_VALUES:,} values",
+        "the variables in the command of a unit": f"{unit.MOST_EXPANDED:,} characters",
         "YAML in a variable or in `--set`": f"{inline.MAX_LENGTH:,} characters, no aliases",
         "a number, size or duration": f"{quantities.MAX_LENGTH} characters",
         "a path in a variable": f"{_MAX_PATH:,} characters",
@@ -79,6 +82,7 @@ def _archives() -> dict[str, str]:
     return {
         "a database that is not packed": "none",
         "a packed database": f"{_size(snapshot.MOST_BYTES)}, and {_size(_SPARE_BYTES)} after its last page",
+        "a page of a database, with its large values": _size(database.MOST_PAGE_BYTES),
         "what is unpacked into `TMPDIR`": f"{stream.USABLE_PERCENT} % of its free space",
         "other files in a tar; a zip inside another file": _size(snapshot.MOST_OTHER_BYTES),
         "files in a folder, or in its archives": f"{containers.MOST_FILES:,}",
@@ -86,8 +90,8 @@ def _archives() -> dict[str, str]:
         "data after the end of a tar": _size(_MOST_PADDING),
         "the directory of a zip": _size(_MOST_ZIP_DIRECTORY),
         "layers of compression, encryption and archives": f"{snapshot.MOST_LAYERS}",
-        "an archive of images": f"{blob.MEMBERS:,} files, {_size(archive.LIMIT)} for each manifest, "
-        f"{archive.DEPTH} levels of indexes",
+        "an archive of images": f"{blob.MEMBERS:,} files, {_size(blob.HEADERS)} of headers, "
+        f"{_size(archive.LIMIT)} for each manifest, {archive.DEPTH} levels of indexes",
     }
 
 
