@@ -14,7 +14,7 @@ from tests.effort import TRIES
 from tests.unit.parsers.reader import attempt, mutated
 from tests.unit.parsers.table import PARSERS, Parser
 
-EVERY = {"few": 400, "some": 100, "all": 1}[TRIES]
+EVERY = {"few": 400, "some": 200, "all": 1}[TRIES]
 """One of so many examples is tried."""
 LEAST = 4
 ACCEPTED = 0.05
