@@ -38,6 +38,8 @@ RUN_TIMEOUT = 420
 RESTART_TIMEOUT = 180
 """Seconds. A kubelet waits longer after each crash of a member."""
 LOCK = "nornir-etcd/lock"
+LEASE = 75
+"""Seconds. The lock of a run that was killed ends by itself after 60, unless a run with work takes it over."""
 UNDISTURBING = {action.value for action in Action if action.effect == "none"}
 
 
@@ -125,7 +127,7 @@ class Trial:
 
     def _against_report(self, run: Run, struck: Struck) -> Iterator[str]:
         line = first_line(run)
-        self.figures["first_line"] = line  # DEV
+        self.figures["first_line"] = line[:200]
         if not all(re.search(name, line) for name in (*struck.hosts, struck.words)):
             yield f"the first line does not name the fault on {struck.hosts}: {line}"
 
@@ -177,7 +179,7 @@ class Trial:
             yield f"the member lists differ: {lists}"
         if voters != sorted(map(stage.url, job.members)):
             yield f"the voters are {voters}"
-        if stage.has(job.members[0], LOCK):
+        if not comes_true(lambda: not stage.has(job.members[0], LOCK), LEASE):
             yield "the cluster is still locked"
         self.figures["etcd"] = sorted({status["version"] for status in stage.statuses().values()})
         if self.scenario.hosts == "kubernetes":

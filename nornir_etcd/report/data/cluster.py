@@ -1,6 +1,5 @@
 """A cluster, and the result of a run for it."""
 
-from datetime import datetime
 from enum import Enum
 from typing import Annotated, Literal
 
@@ -12,7 +11,7 @@ from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import CertificateReport, MemberReport
 from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
-from nornir_etcd.report.part import Part
+from nornir_etcd.report.part import Part, Time
 from nornir_etcd.report.refusal import RefusalReport
 from nornir_etcd.report.usage.model import UsageReport
 
@@ -57,11 +56,11 @@ class Link(Part):
 class BackupReport(Part):
     """The newest backup of a cluster: the one that the run has saved, or the one that verify found in the store."""
 
-    newest_at: Annotated[datetime, Field(description="When the backup began")]
+    newest_at: Annotated[Time, Field(description="When the backup began")]
     id: Annotated[str, Field(description="Its ID, as restore takes it")] = ""
     path: Annotated[str, Field(description="Path or URL of its archive; empty if its manifest is unreadable")] = ""
     size: Annotated[int | None, Field(description="Bytes of its archive")] = None
-    proven_at: Annotated[datetime | None, Field(description="When a backup was last restored by a rehearsal")] = None
+    proven_at: Annotated[Time | None, Field(description="When a backup was last restored by a rehearsal")] = None
     restore_seconds: Annotated[float | None, Field(description="How long that rehearsal took")] = None
     encryption: Annotated[
         list[EncryptionCount] | None,
@@ -102,7 +101,7 @@ class ClusterData(Part):
     omitted_ok: Annotated[int, Field(description="Findings that are ok, and only in the cluster's own report")] = 0
     restored_backup: Annotated[str, Field(description="ID of the backup that restore uses; otherwise empty")] = ""
     renewal_due_at: Annotated[
-        datetime | None, Field(description="When the next certificate is due; only set by certs and certs renew")
+        Time | None, Field(description="When the next certificate is due; only set by certs and certs renew")
     ] = None
     objects: Annotated[
         list[ObjectReport] | None, Field(description="What undelete has found, and done with it; otherwise null")

@@ -1,12 +1,12 @@
 """A finding of a check."""
 
-from datetime import date, datetime
+from datetime import date
 from enum import Enum
 from typing import Annotated
 
 from pydantic import Field
 
-from nornir_etcd.report.part import Part
+from nornir_etcd.report.part import Part, Time
 from nornir_etcd.texts.harmless import harmless
 
 
@@ -53,7 +53,7 @@ class Finding(Part):
     remedy: Annotated[str, Field(description="What the operator can do; empty if nothing is needed")] = ""
     waiver: Annotated[Waiver | None, Field(description="Set if the finding is waived and no longer counts")] = None
     cause: Annotated[Cause | None, Field(description="Set if the finding follows from another one")] = None
-    since: Annotated[datetime | None, Field(description="When it began, if the members' logs show it")] = None
+    since: Annotated[Time | None, Field(description="When it began, if the members' logs show it")] = None
     measure: Annotated[
         str,
         Field(

@@ -1,11 +1,10 @@
 """A member, with its certificates and the counters of its disk."""
 
-from datetime import datetime
 from typing import Annotated, Literal
 
 from pydantic import Field
 
-from nornir_etcd.report.part import Part
+from nornir_etcd.report.part import Part, Time
 from nornir_etcd.report.usage.model import MemberUsage
 
 
@@ -16,8 +15,8 @@ class CertificateReport(Part):
     subject: Annotated[str, Field(description="Common name of its subject")]
     issuer: Annotated[str, Field(description="Common name of its issuer")]
     serial: Annotated[str, Field(description="Serial number")]
-    not_before: Annotated[datetime, Field(description="Start of its validity")]
-    not_after: Annotated[datetime, Field(description="End of its validity")]
+    not_before: Annotated[Time, Field(description="Start of its validity")]
+    not_after: Annotated[Time, Field(description="End of its validity")]
     is_ca: Annotated[bool, Field(description="Whether it is a CA")] = False
     sans: Annotated[list[str], Field(description="DNS names, then IP addresses")] = []
     usages: Annotated[list[str], Field(description="Extended key usages: serverAuth, clientAuth, or the OID")] = []

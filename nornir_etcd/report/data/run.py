@@ -1,7 +1,6 @@
 """A run of one runbook on all its clusters."""
 
 from collections.abc import Sequence
-from datetime import datetime
 from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field
@@ -10,7 +9,7 @@ from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import MemberReport
 from nornir_etcd.report.data.step import StepReport
-from nornir_etcd.report.part import Part
+from nornir_etcd.report.part import Part, Time
 
 SCHEMA_VERSION: Literal["1"] = "1"
 
@@ -26,8 +25,8 @@ class ReportData(Part):
     tool: Annotated[str, Field(description="Name and version of the program")]
     runbook: Annotated[str, Field(description="Name of the command or runbook")]
     dry_run: Annotated[bool, Field(description="Whether it was a dry run")]
-    started_at: Annotated[datetime, Field(description="When the run began")]
-    finished_at: Annotated[datetime, Field(description="When the run ended")]
+    started_at: Annotated[Time, Field(description="When the run began")]
+    finished_at: Annotated[Time, Field(description="When the run ended")]
     warnings: Annotated[list[str], Field(description="Warnings about the inventory")] = []
     clusters: Sequence[ClusterData]
 

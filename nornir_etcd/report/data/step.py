@@ -1,12 +1,11 @@
 """A step of a run."""
 
-from datetime import datetime
 from enum import Enum
 from typing import Annotated
 
 from pydantic import Field
 
-from nornir_etcd.report.part import Part
+from nornir_etcd.report.part import Part, Time
 from nornir_etcd.report.refusal import RefusalReport
 
 TASK = "task"
@@ -43,7 +42,7 @@ class StepReport(Part):
     undo: Annotated[str, Field(description="How to undo it")]
     diff: Annotated[str, Field(description="What it changes")] = ""
     status: Annotated[StepStatus, Field(description="Its result")] = StepStatus.PLANNED
-    started_at: Annotated[datetime | None, Field(description="When it began; null if it was not started")] = None
+    started_at: Annotated[Time | None, Field(description="When it began; null if it was not started")] = None
     seconds: Annotated[float, Field(ge=0.0, description="How long it took")] = 0.0
     error: Annotated[str, Field(description="Why it failed")] = ""
     refusal: Annotated[RefusalReport | None, Field(description="Why it was not started; null unless refused")] = None

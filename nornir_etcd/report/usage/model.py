@@ -1,12 +1,11 @@
 """The part of a report that shows what fills a database. It has names of keys, and never their values."""
 
-from datetime import datetime
 from typing import Annotated
 
 from pydantic import Field
 
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
-from nornir_etcd.report.part import Part
+from nornir_etcd.report.part import Part, Time
 
 OTHER = "(other)"
 """The name of all that are too small to be listed."""
@@ -63,7 +62,7 @@ class UsageReport(Part):
 
     source: Annotated[str, Field(description="The member, backup or file that was read")]
     live: Annotated[bool, Field(description="A member shows no deleted keys, and no sizes of former revisions")]
-    taken_at: Annotated[datetime, Field(description="When the member was read, the backup begun, or the file written")]
+    taken_at: Annotated[Time, Field(description="When the member was read, the backup begun, or the file written")]
     revision: Annotated[int, Field(description="The revision that was counted")]
     last_revision: Annotated[int, Field(description="Higher if etcd was compacted while it was read live")]
     compact_revision: Annotated[int, Field(description="0 if etcd was never compacted")]
@@ -75,7 +74,7 @@ class UsageReport(Part):
     namespaces: Annotated[list[Share], Field(description="Of all resources together, the largest first")]
     largest: Annotated[list[KeyUsage], Field(description="The keys with the largest newest revision")]
     most_revised: Annotated[list[KeyUsage], Field(description="The keys with the most revisions")]
-    since: Annotated[datetime | None, Field(description="taken_at of the earlier report; null without one")] = None
+    since: Annotated[Time | None, Field(description="taken_at of the earlier report; null without one")] = None
     lease_count: Annotated[int | None, Field(ge=0, description="Leases of etcd itself; null if unknown")] = None
     is_lease_count_estimated: Annotated[bool, Field(description="Live, if their list exceeds one answer")] = False
     members: Annotated[list[MemberUsage], Field(description="Only live")] = []

@@ -24,7 +24,7 @@ SEEDS = st.binary(min_size=16, max_size=16)
 
 
 @pytest.mark.parametrize("parser", PARSERS, ids=[parser.readers for parser in PARSERS])
-def test_any_input_is_read_or_refused(parser: Parser) -> None:
+def test_any_input_is_read_or_refused(parser: Parser, request: pytest.FixtureRequest) -> None:
     module, function = parser.readers.split(".")
     readers = getattr(import_module(f"tests.unit.parsers.{module}"), function)()
     samples = [(reader, sample) for reader in readers for sample in reader.samples]
@@ -46,6 +46,7 @@ def test_any_input_is_read_or_refused(parser: Parser) -> None:
         accepted[attempt(reader, content, chance)] += 1
 
     tried()
+    request.node.user_properties += [("input", parser.kind), ("examples", accepted.total())]
     assert accepted.total() >= wanted
     assert TRIES != "all" or accepted[True] >= ACCEPTED * wanted
 
