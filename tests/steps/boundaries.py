@@ -42,6 +42,14 @@ def recorded() -> dict[str, list[str]]:
     return json.loads(RECORDED.read_text(encoding="utf-8"))
 
 
+def assert_recorded(scenario: str, actions: list[str]) -> None:
+    """Hold that a scenario has its recorded steps. With RECORD_STEPS=1, record them first."""
+    if os.environ.get("RECORD_STEPS"):
+        lines = (f" {json.dumps(name)}: {json.dumps(it)}" for name, it in (recorded() | {scenario: actions}).items())
+        RECORDED.write_text("{\n" + ",\n".join(lines) + "\n}\n", encoding="utf-8")
+    assert actions == recorded().get(scenario), f"its steps are {actions}; if that is meant, run with RECORD_STEPS=1"
+
+
 def boundaries_of(actions: Iterable[str]) -> list[Boundary]:
     counts: Counter[str] = Counter()
     found = []

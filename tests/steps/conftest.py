@@ -13,13 +13,16 @@ from tests.lab.conftest import fresh, lab_of, need_root
 from tests.lab.workspace import Workspace
 from tests.needs import kubernetes_programs
 from tests.steps.disks import move_to_memory
+from tests.steps.scenarios import SCENARIOS
 from tests.steps.stage import Stage
+from tests.steps.trial import Trial
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
     from pathlib import Path
 
     from nornir_etcd.lab import Lab
+    from tests.steps.cases import Case
 
 
 class Labs:
@@ -56,7 +59,33 @@ class Labs:
         self._kind = kind
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def labs() -> Iterator[Labs]:
     with ExitStack() as stack:
         yield Labs(stack)
+
+
+@pytest.fixture
+def tried(
+    labs: Labs, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest
+) -> Callable[..., Trial]:
+    """Run a scenario, and fail with all that is wrong."""
+
+    def run(name: str, case: Case | None = None) -> Trial:
+        scenario = SCENARIOS[name]
+        trial = Trial(scenario, labs.stage(scenario.hosts, tmp_path, tmp_path_factory), tmp_path, case)
+        if case:
+            trial.figures |= {"command": scenario.words, "scenario": name, "fault": case.fault}
+        try:
+            trial.run()
+            assert not trial.wrong, "\n".join(trial.wrong)
+        except BaseException:
+            if not trial.is_whole:
+                labs.discard()
+            print(*trial.transcript, sep="\n\n")  # noqa: T201 - pytest adds it to the failure
+            raise
+        finally:
+            request.node.user_properties += trial.figures.items()
+        return trial
+
+    return run

@@ -179,8 +179,16 @@ def test_an_archive_of_images_with_an_impossible_size_is_refused(content: bytes,
         images_in(tmp_path / "a.tar")
 
 
-@pytest.mark.parametrize("time", ["2026-01-02T03:04:05", "0001-01-01T00:00:00+23:59"])
-def test_an_impossible_time_is_refused_in_a_report_and_in_a_backup(time: str) -> None:
+def test_a_time_without_a_zone_counts_as_utc_in_a_report_and_is_in_no_backup() -> None:
+    time = "2026-01-02T03:04:05"
+    report = from_json(json.dumps(json.loads(to_json(deep_verify())) | {"started_at": time}))
+    assert report.started_at.isoformat() == f"{time}+00:00"
+    with pytest.raises(BackupDamaged, match="cannot be read"):
+        BackupManifest.from_bytes(manifest_with(created_at=time), "file")
+
+
+def test_an_impossible_time_is_refused_in_a_report_and_in_a_backup() -> None:
+    time = "0001-01-01T00:00:00+23:59"
     with pytest.raises(ValueError, match=r"a time .* in started_at"):
         from_json(json.dumps(json.loads(to_json(deep_verify())) | {"started_at": time}))
     with pytest.raises(BackupDamaged, match="cannot be read"):

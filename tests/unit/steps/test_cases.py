@@ -13,9 +13,9 @@ from nornir_etcd.runbooks.catalogue import commands
 from tests.parts.page import TEXT
 from tests.steps.boundaries import SIDES, Boundary, action_of, boundaries_of, recorded
 from tests.steps.cases import all_cases, drawn
+from tests.steps.drawn import CASES
 from tests.steps.scenarios import OWN_RUNBOOK, SCENARIOS
 from tests.steps.strikes import FAULTS
-from tests.steps.test_steps import CASES
 
 STRUCK = {action for actions in recorded().values() for action in actions}
 
@@ -26,7 +26,7 @@ def test_each_command_that_can_be_a_dry_run_has_a_scenario() -> None:
 
 
 def test_each_scenario_has_recorded_steps() -> None:
-    assert [name for name, actions in recorded().items() if actions] == list(SCENARIOS)
+    assert {name for name, actions in recorded().items() if actions} == SCENARIOS.keys()
 
 
 def test_each_action_is_in_a_scenario_or_the_page_says_that_it_is_not() -> None:
