@@ -303,7 +303,8 @@ def mesh_table(cluster: ClusterData) -> tuple[list[str], list[list[str]]]:
     """Return the headings and rows of a matrix with the connections between members. Each row is a source."""
     matrix = cluster.ways.items()
     rows = [[source, *(link.state if link else "-" for link in links.values())] for source, links in matrix]
-    return ["peer port of", *(member.name for member in cluster.members)], rows
+    names = dict.fromkeys(member.name for member in cluster.members)  # an edited report may have one twice
+    return ["peer port of", *names], rows
 
 
 def certificate_table(cluster: ClusterData, now: datetime) -> tuple[list[str], list[list[str]]]:

@@ -16,6 +16,7 @@ from nornir_etcd.exceptions import BackupDamaged, ImageError, InventoryError
 from nornir_etcd.images.archive import images_in
 from nornir_etcd.model.encryption_config import parse_config
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.report.console import mesh_table
 from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.texts import yaml_document
@@ -193,6 +194,12 @@ def test_an_impossible_time_is_refused_in_a_report_and_in_a_backup() -> None:
         from_json(json.dumps(json.loads(to_json(deep_verify())) | {"started_at": time}))
     with pytest.raises(BackupDamaged, match="cannot be read"):
         BackupManifest.from_bytes(manifest_with(created_at=time), "file")
+
+
+def test_a_report_with_a_member_twice_has_a_column_for_each_connection() -> None:
+    (cluster,) = deep_verify().clusters
+    headings, rows = mesh_table(cluster.model_copy(update={"members": cluster.members * 2}))
+    assert {len(row) for row in rows} == {len(headings)}
 
 
 def test_an_impossible_number_is_refused_in_a_report_and_in_a_backup() -> None:
