@@ -65,7 +65,7 @@ def test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing(workspace
         verdict = writer.stop()
     lines = [line.removeprefix(LISTED) for line in run.cluster["notes"] if line.startswith(LISTED)]
     listed = {line.split(" put ")[1].split()[0] for line in lines if " put " in line}
-    only_counted = sum(int(line.removesuffix(" more")) for line in lines if " put " not in line)  # on a slow disk
+    only_counted = sum(int(line.removesuffix(" more")) for line in lines if line.endswith(" more"))  # on a slow disk
     assert verdict.judgement.lost == []
     altered = {one.write.key for one in verdict.judgement.altered}  # written again, at another revision
     assert len(altered - listed) <= only_counted
