@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
@@ -64,7 +64,7 @@ class Gap:
 
     start: float
     end: float
-    meanwhile: str = ""
+    meanwhile: str = field(default="", compare=False)
     """For the longest gap: what else went on, so that a failed test shows a cause."""
 
     @property
