@@ -50,4 +50,6 @@ def _of_links(pairs: list[tuple[MemberState, MemberState]]) -> Iterator[str]:
 
 
 def _is_silent(one: MemberState, other: MemberState) -> bool:
-    return "silent" in (one.host_details.peers.get(other.address), other.host_details.peers.get(one.address))
+    """An answer in either direction shows that packets pass: a busy host may have been too slow for its probe."""
+    probes = (one.host_details.peers.get(other.address), other.host_details.peers.get(one.address))
+    return "silent" in probes and "open" not in probes and "refused" not in probes

@@ -13,7 +13,7 @@ from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks, hold_re
 from nornir_etcd.apply.steps import Context
 from nornir_etcd.apply.turns import Turn, finished, list_in_turns
 from nornir_etcd.apply.waves import JOINS, RESTARTS, apply_in_turns, undo
-from nornir_etcd.exceptions import LocksRefused
+from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
@@ -134,9 +134,7 @@ class Change:
             return prepared
         if self.command.locks is None:
             applied = yield from apply_in_turns(self._context(situation), prepared.plan, situation.observation)
-            after = situation if situation.run.interrupted() else read_again(self.command, situation, deep=False)
-            troubles = setbacks(situation.state, after.state)
-            return replace(prepared, situation=after, applied=applied, notes=applied.notes, setbacks=troubles)
+            return self._with_setbacks(replace(prepared, applied=applied, notes=applied.notes))
         try:
             with locked(situation, self.command.locks) as self.locks:
                 situation.announce("locked")
@@ -147,6 +145,17 @@ class Change:
         if self._checks_deeply and not progress.situation.deep:  # another run has made the changes in the meantime
             progress = replace(progress, situation=read_again(self.command, progress.situation, deep=True))
         return _with_rollback_note(progress)
+
+    def _with_setbacks(self, done: Progress) -> Progress:
+        """Read the cluster after a run without locks. Its work, such as a backup, stays done if that fails."""
+        before = done.situation
+        if before.run.interrupted():
+            return done
+        try:
+            after = read_again(self.command, before, deep=False)
+        except NornirEtcdError as error:
+            return replace(done, notes=(*done.notes, f"the cluster could not be read after the last step: {error}"))
+        return replace(done, situation=after, setbacks=setbacks(before.state, after.state))
 
     @property
     def _checks_deeply(self) -> bool:

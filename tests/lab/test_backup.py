@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import pyrage
 import pytest
 
+from nornir_etcd import runbooks
 from nornir_etcd.backups.archive import fetch
 from nornir_etcd.backups.catalogue import backup_manifest_of, backups
 from nornir_etcd.backups.folder import FolderStore
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from nornir_etcd.lab import Lab
+    from nornir_etcd.report.events import Event
 
 pytestmark = pytest.mark.lab
 
@@ -56,3 +58,22 @@ def test_an_encrypted_backup_has_what_a_new_machine_needs_and_changes_nothing(fr
     assert again.code == 0, again.out + again.err
     assert [step["host"] for step in again.steps("save-backup")] == ["node-2"]
     assert len(backups(store, "example")) == 2
+
+
+def test_a_saved_backup_counts_though_nothing_can_be_read_afterwards(
+    fresh_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    workspace = Workspace(fresh_lab, tmp_path / "workspace")
+    workspace.inventory()
+    workspace.deployed()
+    monkeypatch.chdir(workspace.directory)
+
+    def open_certificates_to_all(event: Event) -> None:
+        if event.event == "wave-finished":
+            (workspace.directory / "certs/example").chmod(0o777)
+
+    report = runbooks.backup(workspace.nornir(), events=open_certificates_to_all)
+    assert report.exit_code == 0
+    (saved,) = backups(FolderStore(workspace.directory / "backups"), "example")
+    assert report.clusters[0].backup.id == saved.id
+    assert [note for note in report.clusters[0].notes if note.startswith("the cluster could not be read after")]

@@ -75,6 +75,14 @@ def test_a_link_is_named_once_and_not_if_its_other_end_is_down() -> None:
     assert setbacks(before, seen(world, one=second)) == ["master-2 stopped answering over SSH"]
 
 
+@pytest.mark.parametrize("answer", ["open", "refused"])
+def test_one_lost_probe_names_no_link_that_answers_the_other_way(answer: Any) -> None:
+    world = deployed()
+    first, second, _ = (member.address for member in world.cluster.members)
+    after = seen(world, one=HostDetails(peers={second: "silent"}), two=HostDetails(peers={first: answer}))
+    assert setbacks(seen(world), after) == []
+
+
 def test_they_come_before_an_error_and_after_work_that_was_done() -> None:
     failed = ClusterReport(name="a", outcome=Outcome.FAILED, members=[], error="no quorum", setbacks=["one", "other"])
     assert headline(failed) == ("failed", "during the run, one and other; no quorum")
