@@ -25,6 +25,7 @@ from tests.lab.membership import (
     members,
     state,
     steps,
+    switch_off,
     urls,
     voters,
     want,
@@ -123,7 +124,7 @@ def test_a_grow_and_a_replacement_that_are_killed_at_every_kind_of_boundary_are_
 
         # Who has other hosts waits for the lease of a run that was killed, 60 s, unless its operator frees the lock.
         workspace.lab.run("node-1", f"{ETCDCTL} del nornir-etcd/lock")
-        workspace.lab.kill("node-3")
+        switch_off(workspace.lab, "node-3")
         want(workspace, 1, 2, 4, absent=[3])
         # A member is waited for by the run that promoted it: this time that one is not killed before.
         struck -= boundaries("add-learner", "start-learner")

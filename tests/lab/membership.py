@@ -11,6 +11,7 @@ from tests.lab.writer import Writer
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
+    from nornir_etcd.lab import Lab
     from tests.lab.verdict import Verdict
     from tests.lab.workspace import Run, Workspace
 
@@ -62,6 +63,16 @@ def apply(workspace: Workspace, *words: str, code: int = 0) -> Run:
     run = workspace.run("members", "apply", *words)
     assert run.code == code, f"{run.out}\n{run.err}"
     return run
+
+
+def switch_off(lab: Lab, host: str) -> None:
+    """Switch a host off after its member's connections have closed.
+
+    A killed etcd closes them only when its last write to the disk has ended, which may be after the host has gone. A
+    removal of that member may then pause all writes: see tests/faults/test_silent_member.py.
+    """
+    lab.run(host, "pkill -STOP -x kubelet; pkill -KILL -x etcd; while pgrep -x etcd; do sleep 0.05; done")
+    lab.kill(host)
 
 
 def entries(workspace: Workspace, node: str = "node-1") -> dict[str, list[str]]:

@@ -21,6 +21,7 @@ from tests.lab.membership import (
     members,
     state,
     steps,
+    switch_off,
     urls,
     voters,
     writer,
@@ -116,7 +117,7 @@ def test_a_killed_member_is_replaced_and_neither_its_data_nor_those_of_another_c
     other_cluster(workspace, "node-5")
     hand_leadership(workspace, "node-1")
     with writer(workspace, 1, 2, 3) as writing:
-        lab.kill("node-3")
+        switch_off(lab, "node-3")
         writing.change(endpoints=urls(workspace, 1, 2))
         want(workspace, 1, 2, 4, absent=[3])
         refused = apply(workspace, code=3)

@@ -13,6 +13,7 @@ from tests.faults.faults import wait_for
 from tests.kubernetes.shop import Shop
 from tests.lab import apiserver, databases
 from tests.lab.databases import MIB, SAFE, SMALL
+from tests.lab.membership import switch_off
 from tests.lab.reboots import require_own_pid_namespaces
 from tests.lab.releases import upgrade_paths
 from tests.lab.test_certs_apiserver import start as start_apiserver
@@ -198,7 +199,7 @@ def other_host(stage: Stage) -> Job:
 def dead_host(stage: Stage) -> Job:
     deployed(stage)
     dead = follower(stage)
-    stage.lab.kill(dead)
+    switch_off(stage.lab, dead)
     members = ("node-1", "node-2", "node-4")
     want(stage, (*THREE, "node-4"), absent=dead)
     return Job(program(NARROW), lambda: len(stage.statuses()) == 3, members, members[:2])
