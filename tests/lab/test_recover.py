@@ -83,7 +83,7 @@ def test_a_cluster_that_was_full_accepts_writes_after_a_restore_and_after_a_reco
     put = f"{ETCDCTL} put /new value"
     workspace.inventory(data={**ONE_LEADER, **version_setting(release), "etcd_quota_backend_bytes": 8 * 2**20})
     workspace.deploy()
-    fill = f"head -c 1000000 /dev/zero | tr '\\0' x >/tmp/x; for n in $(seq 12); do {ETCDCTL} put /$n </tmp/x; done"
+    fill = f"head -c 1000000 /dev/zero | tr '\\0' x >/run/x; for n in $(seq 12); do {ETCDCTL} put /$n </run/x; done"
     assert "database space exceeded" in lab.run(NODES[0], f"{{ {fill}; }} 2>&1", check=False).stdout
     saved = workspace.run("backup", "create")
     assert "saved under the alarm NOSPACE" in saved.out
@@ -110,7 +110,7 @@ def test_a_power_cut_that_has_damaged_all_logs_leaves_the_databases(workspace: W
     log = "for log in /var/lib/etcd/member/wal/*.wal"
     damage = f'pkill -KILL -x etcd; {log}; do dd of="$log" bs=4k seek=6 conv=notrunc; done'
     for node in NODES:
-        lab.run(node, f"head -c 4096 /dev/urandom >/tmp/noise; {damage} </tmp/noise")
+        lab.run(node, f"head -c 4096 /dev/urandom >/run/noise; {damage} </run/noise")
     copy = workspace.directory / "copy.db"
     copy.write_bytes(base64.b64decode(lab.run(NODES[0], "gzip -c /var/lib/etcd/member/snap/db | base64").stdout))
     copy.write_bytes(gzip.decompress(copy.read_bytes()))
