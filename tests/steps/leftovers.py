@@ -13,8 +13,10 @@ if TYPE_CHECKING:
 
 SEARCHED = (
     "/etc/kubernetes /etc/etcd* /etc/systemd/*etcd* /etc/systemd/system/*etcd* /usr/local/bin/*etcd* "
-    "/usr/local/lib/etcd* /var/lib/etcd* /var/lib/nornir-etcd* /var/backups/etcd* /run/nornir-etcd* /tmp /var/tmp"
+    "/usr/local/lib/etcd* /var/lib/etcd* /var/lib/nornir-etcd* /var/backups/etcd* /run/nornir-etcd*"
 )
+TEMPORARY = ("/tmp", "/var/tmp")  # noqa: S108 - they are only listed
+"""These are read on the host's own disk: if this checkout is in one of them, a host also sees the machine's files."""
 LIST = f"""
 find {SEARCHED} -path '*/member/*' -type d -prune -o ! -type d -printf '%p\\n' 2>/dev/null
 find /var/lib/etcd/member/snap -type f ! -name db ! -name '*.snap' 2>/dev/null
@@ -45,7 +47,13 @@ ON_CONTROLLER = (
 
 def listed(node: Node) -> set[str]:
     """Return the files of a host where commands write, and a line for each other thing that may be left."""
-    return set(node.run(LIST, check=False).stdout.splitlines())
+    temporary = {
+        f"{top}/{path.relative_to(node.disk.inside(top))}"
+        for top in TEMPORARY
+        for path in node.disk.inside(top).rglob("*")
+        if not path.is_dir()
+    }
+    return temporary | set(node.run(LIST, check=False).stdout.splitlines())
 
 
 def leftovers(stage: Stage, before: dict[str, set[str]]) -> Iterator[str]:
