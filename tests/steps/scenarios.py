@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from tests.contract.releases import TAGS, programs
 from tests.faults.faults import wait_for
+from tests.faults.images import forget_image
 from tests.kubernetes.shop import Shop
 from tests.lab import apiserver, databases
 from tests.lab.databases import MIB, SAFE, SMALL
@@ -115,6 +116,12 @@ def follower(stage: Stage, name: str = "node-3") -> str:
     return name
 
 
+def must_pull(stage: Stage, hosts: Sequence[str] = THREE, tag: str = DEFAULT_VERSION) -> None:
+    """Remove an image that an earlier case has left on these hosts, so that the steps are the same each time."""
+    for host in hosts:
+        forget_image(stage.lab, tag, host)
+
+
 def has_flag(stage: Stage, flag: str) -> Callable[[], bool]:
     return lambda: stage.holds_everywhere(f"tr '\\0' '\\n' </proc/$(pgrep -x etcd)/cmdline | grep -qx -- {flag}")
 
@@ -139,6 +146,7 @@ def has_backup(stage: Stage) -> bool:
 
 def first_deploy(stage: Stage) -> Job:
     want(stage)
+    must_pull(stage)
     return Job(program("deploy"), lambda: len(stage.statuses()) == 3)
 
 
@@ -158,6 +166,7 @@ def new_flag_of_services(stage: Stage) -> Job:
 def services_to_pods(stage: Stage) -> Job:
     deployed(stage, **as_services(stage))
     want(stage, etcd_deploy_mode="manifest", etcd_version=DEFAULT_VERSION)
+    must_pull(stage)
     moved = f"test -e {MANIFEST} && ! systemctl is-active etcd && ! systemctl is-enabled etcd"
     return Job(program("deploy"), lambda: stage.holds_everywhere(moved))
 
@@ -184,6 +193,7 @@ def new_release(stage: Stage) -> Job:
     former, later = UPGRADE
     deployed(stage, etcd_version=former)
     want(stage, etcd_version=later)
+    must_pull(stage, tag=later)
     return Job(program("upgrade"), lambda: {f"{it['version']}-0" for it in stage.statuses().values()} == {later})
 
 
@@ -191,6 +201,7 @@ def other_host(stage: Stage) -> Job:
     deployed(stage)
     leaving = follower(stage)
     want(stage, (*THREE, "node-4"), absent=leaving)
+    must_pull(stage, ["node-4"])
     is_gone = f"test ! -e {MANIFEST} && ! pgrep -x etcd"
     members = ("node-1", "node-2", "node-4")
     return Job(program("members apply --yes"), lambda: stage.holds(leaving, is_gone), members, members[:2])
@@ -202,6 +213,7 @@ def dead_host(stage: Stage) -> Job:
     switch_off(stage.lab, dead)
     members = ("node-1", "node-2", "node-4")
     want(stage, (*THREE, "node-4"), absent=dead)
+    must_pull(stage, ["node-4"])
     return Job(program(NARROW), lambda: len(stage.statuses()) == 3, members, members[:2])
 
 
