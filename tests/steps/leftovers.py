@@ -33,7 +33,7 @@ ON_HOSTS = (
     r"/etc/kubernetes/pki/apiserver-etcd-client(-key)?\.pem",
     rf"(/etc/kubernetes/pki/(etcd/)?|{GENERATION})(ca\.pem|etcd\.pem|etcd-key\.pem|\.\.data)",
     "/run/nornir-etcd/lock",
-    r"/etc/systemd/etcd\.service\.former",
+    rf"/etc/systemd/etcd\.service\.former(-{TIME})?",
     rf"/var/lib/etcd(/member)?\.removed-{TIME}/.*",
 )
 """Patterns of what a command leaves on purpose."""
