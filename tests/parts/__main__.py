@@ -39,12 +39,16 @@ class Suite:
         self.history = self.store.history
         self.package = self.tree.package()
         self.sources = self.tree.sources(self.store.pages)
-        self.missing = set(record.missing(record.read(), self.tests, self.package, self.sources))
+        recorded = record.read()
+        self.without_pass = {
+            again: set(record.missing(recorded, self.tests, package, self.sources))
+            for again, package in (("missing", self.package), ("unproven", None))
+        }
 
     def due(self, tests: Sequence[str], again: str = "") -> list[str]:
         """Return those of the tests that are to run."""
-        if again == "missing":
-            return [test for test in due(tests, self.history) if test in self.missing]
+        if again in self.without_pass:
+            return [test for test in due(tests, self.history) if test in self.without_pass[again]]
         return due(tests, self.history, again)
 
     def show_table(self) -> None:
@@ -129,8 +133,8 @@ def list_parts() -> int:
 
 def run_parts(choice: str, again: str) -> int:
     ranges = ranges_of(choice) if choice else []
-    if again not in ("", "failed", "skipped", "missing"):
-        raise PartsError(f"AGAIN={again!r} is not known: use AGAIN=failed, AGAIN=skipped or AGAIN=missing")
+    if again not in ("", "failed", "skipped", "missing", "unproven"):
+        raise PartsError(f"AGAIN={again!r} is not known: use failed, skipped, missing or unproven")
     with only_run():
         suite = Suite()
         parts = chosen(suite.parts, ranges)
@@ -142,7 +146,7 @@ def run_parts(choice: str, again: str) -> int:
         for part in parts:
             suite.run(part, again)
     suite.show_results(tests)
-    left = suite.due(tests, "missing" if again == "missing" else "")
+    left = suite.due(tests, again if again in suite.without_pass else "")
     return 1 if left or suite.due(tests, "failed") else 0
 
 
@@ -178,7 +182,8 @@ def main() -> int:
     parser.add_argument(
         "--again",
         default="",
-        help="`failed` or `skipped`: run only those tests, again; `missing`: those without a committed pass",
+        help="`failed` or `skipped`: run only those tests, again; `missing`: those without a committed pass on "
+        "this code of the package; `unproven`: on any",
     )
     parser.add_argument("--page", action="store_true", help=f"only write {page.PAGE} from the committed results")
     parser.add_argument(

@@ -76,14 +76,15 @@ def _entry(name: str, tests: Sequence[str], history: History, package: str, sour
     )
 
 
-def missing(record: Record, tests: Sequence[str], package: str, sources: Mapping[str, str]) -> list[str]:
-    """Return the tests that have failed, or have not run as they are now on this package."""
+def missing(record: Record, tests: Sequence[str], package: str | None, sources: Mapping[str, str]) -> list[str]:
+    """Return the tests that have failed, or have not run as they are now on this package; with None, on any."""
 
     def counts(test: str) -> bool:
         entry = record.get(name_of(test))
         return (
             entry is not None
-            and (entry.package, entry.source) == (package, sources[file_of(test)])
+            and package in (entry.package, None)
+            and entry.source == sources[file_of(test)]
             and not entry.failed
         )
 

@@ -57,5 +57,7 @@ def test_a_pass_counts_until_the_package_or_its_own_file_changes(suite: Suite) -
     assert suite.run("--part=1", "--again=missing")[0] == 0
     assert sorted(suite.notes()) == ["a", "b", "b"]
     suite.write("nornir_etcd/new.py", "")
+    assert suite.run("--part=1", "--again=unproven")[0] == 0
+    assert sorted(suite.notes()) == ["a", "b", "b"]
     assert suite.run("--part=1", "--again=missing")[0] == 0
     assert sorted(suite.notes()) == ["a", "a", "b", "b", "b"]
