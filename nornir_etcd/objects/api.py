@@ -16,6 +16,12 @@ THREADS = 8
 """Requests at a time. An API server gives administrators far more."""
 TIMEOUT = 70.0
 """Seconds for an answer. An API server gives up after 60 (--request-timeout)."""
+START_SECONDS = 30.0
+"""Seconds to wait for an API server that is starting."""
+READY_PATH = "/readyz"
+_LIVE_PATH = "/livez"
+"""Succeeds once a server has started, while it reaches etcd. /readyz also fails for one object that is unreadable."""
+_NOT_LIVE = (HTTPStatus.FORBIDDEN, HTTPStatus.INTERNAL_SERVER_ERROR)
 _ATTEMPTS = 4
 _BUSY = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE)
 _JSON = "application/json"
@@ -118,12 +124,9 @@ class Api:
         """Send a request, and again if that may help. No request here does harm if it arrives twice.
 
         Raises:
-            StepFailed: the server does not answer.
+            StepFailed: the server does not answer, or does not work.
             RemoteError: the host cannot connect to it.
         """
-        headers = {"Accept": _JSON, "User-Agent": "nornir-etcd", **headers}
-        if self._server.token:
-            headers["Authorization"] = f"Bearer {self._server.token}"
         payload = None if body is None else json.dumps(body).encode()
         reason = ""
         for attempt in range(_ATTEMPTS):
@@ -138,13 +141,28 @@ class Api:
                 continue
             if answer.status not in _BUSY or attempt == _ATTEMPTS - 1:
                 return answer
-        problem = f"the API server at {self._server.address}:{self._server.port} does not answer"
-        raise StepFailed(problem, host=self.host, found=reason, remedy="check it, and run the same command again")
+        raise self._failure("does not answer", reason)
+
+    def _failure(self, words: str, found: str) -> StepFailed:
+        problem = f"the API server at {self._server.address}:{self._server.port} {words}"
+        return StepFailed(problem, host=self.host, found=found, remedy="check it, and run the same command again")
 
     def _exchange(self, method: str, path: str, payload: bytes | None, headers: dict[str, str]) -> Answer:
         with self._lock:
             connection = self._idle.pop() if self._idle else None
-        connection = connection or self._connect()
+        connection = connection or (self._connect() if path == READY_PATH else self._connect_when_live())
+        answer = self._request(connection, method, path, payload, headers)
+        if connection.sock is not None:
+            self._idle.append(connection)
+        return answer
+
+    def _request(
+        self, connection: HTTPConnection, method: str, path: str, payload: bytes | None, headers: dict[str, str]
+    ) -> Answer:
+        """Send one request. If the server closes the connection with its answer, that has no socket afterwards."""
+        headers = {"Accept": _JSON, "User-Agent": "nornir-etcd", **headers}
+        if self._server.token:
+            headers["Authorization"] = f"Bearer {self._server.token}"
         try:
             connection.request(method, path, payload, headers)
             response = connection.getresponse()
@@ -152,13 +170,30 @@ class Api:
         except BaseException:
             connection.close()
             raise
-        if not response.will_close:
-            self._idle.append(connection)
         try:
             body = json.loads(content)
         except ValueError:
             body = {}
         return Answer(response.status, body if isinstance(body, dict) else {})
+
+    def _connect_when_live(self) -> HTTPConnection:
+        """Connect to a server that has started: until then, it forbids everything or lacks resources.
+
+        Each connection is checked, because one address may lead to several servers.
+
+        Raises:
+            StepFailed: there is none in time.
+        """
+        end = time.monotonic() + START_SECONDS
+        while True:
+            connection = self._connect()
+            status = self._request(connection, "GET", _LIVE_PATH, None, {}).status
+            if status not in _NOT_LIVE:
+                return connection if connection.sock is not None else self._connect()
+            connection.close()
+            if time.monotonic() > end:
+                raise self._failure("is still starting, or does not reach etcd", f"HTTP {status} for {_LIVE_PATH}")
+            time.sleep(0.5)
 
     def _connect(self) -> HTTPConnection:
         server = self._server

@@ -22,7 +22,7 @@ from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.objects import Body, ObjectId, metadata
-from nornir_etcd.objects.api import Api, Server
+from nornir_etcd.objects.api import READY_PATH, Api, Server
 from nornir_etcd.rehearsal import temporary_etcd
 from nornir_etcd.rehearsal.workplace import Workplace
 from nornir_etcd.ssh.result import last_lines
@@ -195,7 +195,7 @@ def _serving(host: Host, config: Config, files: dict[str, str], program: str, fl
 def _await_ready(api: Api) -> None:
     """Wait until it has created its own objects, which it would otherwise do over those that are read."""
     end = time.monotonic() + START_SECONDS
-    while not api.get("/readyz").is_ok:
+    while not api.get(READY_PATH).is_ok:
         if time.monotonic() > end:
             remedy = "check the host's load, and that a KMS plugin has the same socket on the host as in the container"
             raise StepFailed("the temporary API server did not become ready", host=api.host, remedy=remedy)

@@ -167,7 +167,11 @@ def _with_list(session: Session, situation: Situation) -> Situation:
 def _control_plane(session: Session, situation: Situation, kubeconfig: str) -> ControlPlane:
     via = situation.desired.get(Request).via
     state = situation.state
-    members = sorted(state.on({via} if via else situation.run.scope), key=lambda member: member.name == state.leader)
+    # kubeadm gives each API server only the member of its own host.
+    members = sorted(
+        state.on({via} if via else situation.run.scope),
+        key=lambda member: (member.name not in state.healthy, member.name == state.leader),
+    )
     hosts = [situation.nr.inventory.hosts[member.name] for member in members if member.host.error is None or via]
     return find_control_plane([session.via] if session.via else hosts, situation.nr.config, kubeconfig)
 

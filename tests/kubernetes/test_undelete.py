@@ -7,14 +7,19 @@ import json
 import stat
 import sys
 import time
+from contextlib import closing
 from typing import TYPE_CHECKING, Any
 
 import pytest
 import yaml
 
 from nornir_etcd.etcd_client.rpc import call_etcd, snapshot
+from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.lab.kubernetes import control_plane
+from nornir_etcd.objects.api import Api
+from nornir_etcd.objects.control_plane import find_control_plane
 from nornir_etcd.ssh.transfer import FOLDER
+from nornir_etcd.ssh.tunnel import Tunnel
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.test_usage import client_of
 from tests.kubernetes.conftest import share_processor
@@ -329,6 +334,33 @@ def test_the_api_server_may_be_on_a_host_that_is_no_member(small: Plane, shop: S
     assert password(shop) == PASSWORD
 
 
+@pytest.fixture
+def api(small: Plane, monkeypatch: pytest.MonkeyPatch) -> Iterator[Api]:
+    monkeypatch.chdir(small.workspace.directory)
+    with small.workspace.nornir() as nr:
+        found = find_control_plane([nr.inventory.hosts["node-1"]], nr.config, "/etc/kubernetes/admin.conf")
+        with closing(Tunnel(found.host, nr.config)) as tunnel, closing(Api(found.server(), tunnel)) as opened:
+            yield opened
+
+
+def test_an_api_server_that_is_starting_is_waited_for(small: Plane, api: Api) -> None:
+    """It listens before it has read who may do what, and forbids everything until then."""
+    small.lab.run("node-1", "pkill -KILL -x kube-apiserver; while pgrep -x kube-apiserver; do sleep 0.1; done")
+    small.lab.run("node-1", "until ss -Hltn sport = 6443 | grep .; do sleep 0.05; done", timeout=120)
+    assert api.find("/api/v1/namespaces/kube-system")["kind"] == "Namespace"
+
+
+def test_an_api_server_without_etcd_is_named(small: Plane, api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("nornir_etcd.objects.api.START_SECONDS", 0)
+    small.lab.run("node-1", "pkill -STOP -x etcd")
+    try:
+        with pytest.raises(StepFailed, match="node-1: the API server at api:6443 is still starting, or does not reach"):
+            api.find("/api/v1/namespaces/kube-system")
+    finally:
+        small.lab.run("node-1", "pkill -CONT -x etcd")
+    eventually(lambda: api.get("/readyz").is_ok, "an API server")
+
+
 def test_memory_does_not_grow_with_a_database_of_2_gib(small: Plane, shop: Shop, tmp_path: Path) -> None:
     secret(shop)
     keys = (f"/registry/namespaces/{shop.name}", f"/registry/secrets/{shop.name}/db")
@@ -378,3 +410,20 @@ def test_a_missing_key_is_named_beforehand(small: Plane, shop: Shop) -> None:
         assert alone.cluster["refused"][0]["code"] == "undelete.unreadable"
     finally:
         encrypt(small.lab, HOSTS[:1], "key1")
+
+
+def test_the_api_server_beside_a_member_that_hangs_is_not_used(plane: Plane) -> None:
+    plane.build()
+    plane.adopt()
+    plane.run("move-leader", "--to", "node-3")
+    shop = Shop(plane.lab, plane.directory)
+    shop.begin()
+    shop.create("ConfigMap", "plain")
+    plane.run("backup", "create")  # the history may be compacted at any moment
+    shop.must("DELETE", shop.path("ConfigMap", "plain"))
+    plane.lab.run("node-1", "pkill -STOP -x etcd")
+    run = plane.workspace.run("undelete", "configmap/plain", "-n", shop.name, "--confirm", "etcd")
+    assert [(step["id"], step["status"]) for step in run.cluster["plan"]] == [("node-2/create-objects", "done")], (
+        run.out
+    )
+    assert plane.kubectl(f"get configmap plain -n {shop.name} --output name", "node-2") == "configmap/plain\n"
