@@ -135,8 +135,10 @@ class Trial:
         """Wait as an operator would after a repair. Whether a member can return depends on where the run has ended."""
         stage = self.stage
         is_started = f"pgrep -x etcd || {{ test ! -e {MANIFEST} && ! systemctl is-active etcd | grep activating; }}"
+        # With Kubernetes, each member can. After a cut of two minutes, etcd 3.5.16 needed 17 s to answer a read again.
+        patience = RESTART_TIMEOUT if self.scenario.hosts == "kubernetes" else 15
         comes_true(lambda: all(stage.holds(host, is_started) for host in stage.running), RESTART_TIMEOUT)
-        comes_true(lambda: all(stage.ask(host, "get", "any") for host in stage.statuses()), 15)
+        comes_true(lambda: all(stage.ask(host, "get", "any") for host in stage.statuses()), patience)
 
     def _against_clients(self, verdict: Verdict) -> Iterator[str]:
         judged = verdict.judgement
