@@ -27,6 +27,7 @@ from nornir_etcd.objects.reader import Reader
 from nornir_etcd.objects.saved import chosen_backups, opened_source
 from nornir_etcd.objects.search import Search
 from nornir_etcd.objects.source import Source
+from nornir_etcd.observe.apiserver import with_readiness
 from nornir_etcd.phases.usage import PAGE_TIMEOUT_FACTOR, progress_callback, reading_member
 from nornir_etcd.plan.objects.choice import Item, choose
 from nornir_etcd.plan.objects.planner import Choice
@@ -167,10 +168,11 @@ def _with_list(session: Session, situation: Situation) -> Situation:
 def _control_plane(session: Session, situation: Situation, kubeconfig: str) -> ControlPlane:
     via = situation.desired.get(Request).via
     state = situation.state
-    # kubeadm gives each API server only the member of its own host.
+    ready = with_readiness(situation.nr, situation.observation).ready_apiservers if kubeconfig and not via else ()
+    # Where readiness is not known, health tells: kubeadm gives each API server only the member of its own host.
     members = sorted(
         state.on({via} if via else situation.run.scope),
-        key=lambda member: (member.name not in state.healthy, member.name == state.leader),
+        key=lambda member: (member.name not in ready, member.name not in state.healthy, member.name == state.leader),
     )
     hosts = [situation.nr.inventory.hosts[member.name] for member in members if member.host.error is None or via]
     return find_control_plane([session.via] if session.via else hosts, situation.nr.config, kubeconfig)

@@ -6,6 +6,7 @@ import base64
 import http.client
 import json
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import yaml
@@ -160,6 +161,16 @@ class Shop:
         job = {"spec": {"template": {"spec": POD | {"restartPolicy": "Never"}}}}
         self.create("CronJob", name, spec={"schedule": "0 0 1 1 *", "suspend": True, "jobTemplate": job})
         self.deployment(name, int(number == 0), widget)
+
+    def await_server(self) -> None:
+        """Wait until the API server of these requests is ready. One that is starting forbids everything."""
+
+        def is_ready() -> bool:
+            with suppress(OSError, http.client.HTTPException):
+                return self.ask("GET", "/readyz")[0] == 200
+            return False
+
+        eventually(is_ready, "a ready API server")
 
     def content(self) -> dict[str, Any]:
         """Return each object without what the server sets. An owner's UID becomes whether it is the right one."""

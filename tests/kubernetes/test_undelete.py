@@ -412,18 +412,22 @@ def test_a_missing_key_is_named_beforehand(small: Plane, shop: Shop) -> None:
         encrypt(small.lab, HOSTS[:1], "key1")
 
 
-def test_the_api_server_beside_a_member_that_hangs_is_not_used(plane: Plane) -> None:
+def test_a_host_on_which_the_api_server_or_the_member_hangs_is_not_used(plane: Plane) -> None:
     plane.build()
     plane.adopt()
     plane.run("move-leader", "--to", "node-3")
     shop = Shop(plane.lab, plane.directory)
     shop.begin()
-    shop.create("ConfigMap", "plain")
+    programs = ("kube-apiserver", "etcd")
+    for name in programs:
+        shop.create("ConfigMap", name)
     plane.run("backup", "create")  # the history may be compacted at any moment
-    shop.must("DELETE", shop.path("ConfigMap", "plain"))
-    plane.lab.run("node-1", "pkill -STOP -x etcd")
-    run = plane.workspace.run("undelete", "configmap/plain", "-n", shop.name, "--confirm", "etcd")
-    assert [(step["id"], step["status"]) for step in run.cluster["plan"]] == [("node-2/create-objects", "done")], (
-        run.out
-    )
-    assert plane.kubectl(f"get configmap plain -n {shop.name} --output name", "node-2") == "configmap/plain\n"
+    for name in programs:
+        shop.must("DELETE", shop.path("ConfigMap", name))
+    for name in programs:
+        plane.lab.run("node-1", f"pkill -STOP -x {name}")
+        run = plane.workspace.run("undelete", f"configmap/{name}", "-n", shop.name, "--confirm", "etcd")
+        plane.lab.run("node-1", f"pkill -CONT -x {name}")
+        steps = [(step["id"], step["status"]) for step in run.cluster["plan"]]
+        assert steps == [("node-2/create-objects", "done")], run.out
+        assert plane.kubectl(f"get configmap {name} -n {shop.name} --output name", "node-2") == f"configmap/{name}\n"

@@ -303,13 +303,19 @@ def all_endpoints(stage: Stage) -> Job:
 def deleted_namespace(stage: Stage) -> Job:
     name = f"shop-{stage.statuses()['node-1']['header']['revision']}"
     shop = Shop(stage.lab, stage.workspace.directory.parent, name)
+    shop.await_server()
     shop.begin()
     for number in range(10):
         shop.create("ConfigMap", f"app-{number}", data={"number": str(number)})
     succeed(stage, "backup create")  # the history may be compacted at any moment
     before = shop.content()
     shop.delete()
-    return Job(program(f"undelete {name} --confirm etcd"), lambda: shop.content() == before)
+
+    def is_back() -> bool:
+        shop.await_server()
+        return shop.content() == before
+
+    return Job(program(f"undelete {name} --confirm etcd"), is_back)
 
 
 def patches(stage: Stage) -> Job:
