@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import http.client
 import json
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
@@ -90,7 +91,12 @@ class Shop:
             connection.close()
 
     def must(self, method: str, path: str, body: object = None) -> Any:
-        status, answer = self.ask(method, path, body)
+        """Ask again after a 429, as client-go does: the first list of a resource gets that while its cache fills."""
+        for _ in range(10):
+            status, answer = self.ask(method, path, body)
+            if status != 429:
+                break
+            time.sleep(1)
         assert status < 300, answer
         return answer
 
