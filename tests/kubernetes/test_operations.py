@@ -86,6 +86,8 @@ def test_a_lost_quorum_is_recovered_and_the_controllers_continue(plane: Plane) -
         for host in HOSTS[1:]:
             plane.lab.run(host, f"pkill -STOP -x etcd; rm {MANIFEST}; find /var/lib/etcd -mindepth 1 -delete")
             plane.lab.run(host, "pkill -KILL -x etcd", check=False)
+        # If a kubelet restarts etcd once more, that leaves a database without a log.
+        plane.lab.run("node-3", "mkdir -p /var/lib/etcd/member/snap; touch /var/lib/etcd/member/snap/db")
         status = f"{kubeadm.CLIENT.etcdctl} endpoint status --write-out fields"
         eventually(lambda: '"Leader" : 0\n' in plane.lab.run("node-1", status).stdout, "no leader")
         before = writer.between(0, time.time())

@@ -23,6 +23,7 @@ from nornir_etcd.plan.data.progress import RECOVERED, replaced_tokens, restored_
 from nornir_etcd.plan.data.restore import age_of, former_data, stopping
 from nornir_etcd.plan.deployment.images import pulls
 from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.members.data_directory import lacks_log
 from nornir_etcd.plan.members.planner import joins, plan_members
 from nornir_etcd.plan.quorum import login_refusal, runtime_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
@@ -188,10 +189,10 @@ def _plan_completion(desired: Desired, state: ClusterState, store: StoreContent)
     """Plan the steps after the new cluster has started: the other hosts join, and then their API servers start."""
     readable = [member for member in state.members if member.host.error is None]
     scope = frozenset(member.name for member in readable)
-    new = joins(state) & scope
+    new = joins(state, scope)
     rebuilt = rebuilt_member(state)
     if rebuilt is not None:
-        lost = [member for member in readable if member.entry is None and member.has_data]
+        lost = [member for member in readable if member.entry is None and _has_remains(member)]
         kept = [member for member in readable if member is not rebuilt and member.host.has(member.paths.stopped)]
         repeat = desired.get(Recovery).write_again and any(entry.write for entry in _uncommitted(state, rebuilt))
         waves = (
@@ -206,9 +207,21 @@ def _plan_completion(desired: Desired, state: ClusterState, store: StoreContent)
         return Plan(waves=tuple(filter(None, waves)), again=True)
     stopped = [member for member in readable if member.host.has(member.paths.apiserver_stopped)]
     # An API server may have only its own host's member, and does not start before that votes.
-    if clients := [member for member in stopped if (member.entry and not member.entry.is_learner) or not new]:
-        return Plan(waves=(steps(clients, Action.START_APISERVER, "the cluster has a quorum again"),), again=True)
-    return plan_members(desired._replace(scope=scope), state, store) if new else Plan()
+    if voting := [member for member in stopped if member.entry and not member.entry.is_learner]:
+        return _start_apiservers(voting)
+    if not new and not stopped:
+        return Plan()
+    joining = plan_members(desired._replace(scope=scope), state, store)
+    return joining if new or joining.refusals else _start_apiservers(stopped)
+
+
+def _start_apiservers(members: Sequence[MemberState]) -> Plan:
+    return Plan(waves=(steps(members, Action.START_APISERVER, "the cluster has a quorum again"),), again=True)
+
+
+def _has_remains(member: MemberState) -> bool:
+    """Whether a host has a member's data, or only the database that etcd creates if it is restarted without any."""
+    return member.has_data or (not isinstance(member.data, Unknown) and lacks_log(member.data))
 
 
 def _is_rebuilt(member: MemberState) -> bool:

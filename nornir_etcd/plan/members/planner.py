@@ -143,11 +143,13 @@ def _at_new_addresses(desired: Desired, state: ClusterState, store: StoreContent
     return Plan(ordered_waves(certificates.issue, [tuple(start)]), again=True)
 
 
-def joins(state: ClusterState) -> frozenset[str]:
-    """Return the hosts that are new to a live cluster; none if there are other membership differences."""
+def joins(state: ClusterState, scope: frozenset[str] | None = None) -> frozenset[str]:
+    """Return the hosts that are new to a live cluster; none if there are other membership differences in the scope."""
     if state.live is None:
         return frozenset()
     differences = _differing(state, live.entries_of(state))
+    if scope is not None:
+        differences = _in_scope(state, differences, scope)
     # A member that is not running is started in the same way as a member whose manifest differs.
     changes = [change for change in differences.changes if change.purpose != "start"]
     # If a learner has lost its data, its withdrawal was interrupted.

@@ -222,8 +222,13 @@ def test_an_interrupted_recovery_starts_the_data_that_is_in_place() -> None:
 
 
 @pytest.mark.parametrize("again", [False, True])
-def test_once_the_new_cluster_answers_old_data_is_put_aside_and_its_last_writes_are_repeated(again: bool) -> None:
+@pytest.mark.parametrize("left", ["data", "a database without a log"])
+def test_once_the_new_cluster_answers_old_data_is_put_aside_and_its_last_writes_are_repeated(
+    again: bool, left: str
+) -> None:
     world = lost(5, 1, 4)
+    if left != "data":
+        world[4].data = DataDirectory("other", content=("member", "member/snap"))
     node = rebuilt(world)
     data = node.data
     assert isinstance(data, DataDirectory)
@@ -237,6 +242,34 @@ def test_once_the_new_cluster_answers_old_data_is_put_aside_and_its_last_writes_
     expected = [("set-data-aside", 1), ("keep-former-data", 4), ("keep-former-data", 1)]
     assert actions(found) == ([("write-again", 1), *expected] if again else expected)
     assert found.waves[-1][0].host == node.name  # what shows that something is left goes last
+
+
+def with_one_member() -> World:
+    """Return a new cluster of master-1. The other hosts are empty, and their API servers are stopped."""
+    world = deployed(3)
+    for node in (world[2], world[3]):
+        node.data = ABSENT
+        node.manifest = None
+        node.up = False
+        node.files[layout(node.member.settings).apiserver_stopped] = FileState("file", 0o600, "0:0")
+    world.unlisted = frozenset({"master-2", "master-3"})
+    return world
+
+
+def test_a_host_joins_although_another_one_is_lost() -> None:
+    world = with_one_member()
+    world[3].error = GONE
+    found = planned(world, {}, gone=["master-3"])
+    assert [step.host for step in found.steps if step.action == "add-learner"] == ["master-2"]
+    assert "start-apiserver" not in dict(actions(found))
+
+
+def test_a_host_that_cannot_join_is_named_before_its_api_server_fails() -> None:
+    world = with_one_member()
+    world[3].data = DataDirectory("other", content=("notes.txt",))
+    found = planned(world, {})
+    assert [(refusal.code, refusal.host) for refusal in found.refusals] == [("data.foreign", "master-3")]
+    assert not found.steps
 
 
 @pytest.mark.parametrize("joining", [2, 3])
