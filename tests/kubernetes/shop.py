@@ -65,8 +65,10 @@ def encrypt(lab: Lab, hosts: Sequence[str], *keys: str, flags: Sequence[str] = (
         add = f"sed -i 's#^    - kube-apiserver$#&\\n{lines}#' {MANIFEST}"
         lab.run(host, f"grep -q encryption-provider {MANIFEST} || {add}")
     for host in hosts:
+        # The former process may still run, and answer, when the new one starts.
         ready = (
-            "pgrep -f '^kube-apiserver .*encryption-provider' && curl -fsk --noproxy '*' https://127.0.0.1:6443/readyz"
+            "pgrep -f '^kube-apiserver .*encryption-provider' && ! pgrep -af '^kube-apiserver ' | grep -v encryption "
+            "&& curl -fsk --noproxy '*' https://127.0.0.1:6443/readyz"
         )
         eventually(
             lambda host=host, ready=ready: lab.run(host, f"{ready} || true").stdout.endswith("ok"), "an API server"
