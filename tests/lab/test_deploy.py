@@ -67,6 +67,9 @@ def test_empty_hosts_become_a_healthy_cluster_and_a_second_run_changes_nothing(w
 
 
 def test_files_on_hosts_and_controller_have_the_modes_that_keep_keys_secret(workspace: Workspace) -> None:
+    ca_keys = "find /etc /var/lib /root -name ca-key.pem | sort"
+    # A lab host shows the files of the machine in these folders, such as a workspace in /root.
+    before = {node: workspace.lab.run(node, ca_keys).stdout for node in NODES}
     workspace.deploy()
     for node in NODES:
         modes = workspace.lab.run(
@@ -76,7 +79,7 @@ def test_files_on_hosts_and_controller_have_the_modes_that_keep_keys_secret(work
         ).stdout.split()
         assert modes[::2] == ["700", "600", "644", "700", "600", "700", "700"]
         assert workspace.lab.run(node, "find /etc/kubernetes -name '*-key.pem' | wc -l").stdout.strip() == "3"
-        assert workspace.lab.run(node, "find /etc /var/lib /root -name ca-key.pem | wc -l").stdout.strip() == "0"
+        assert workspace.lab.run(node, ca_keys).stdout == before[node]
         own = (workspace.directory / f"certs/example/members/{node}-key.pem").read_text()
         assert workspace.lab.run(node, "cat /etc/kubernetes/pki/etcd-key.pem").stdout == own
     for path in (workspace.directory / "certs").rglob("*"):
