@@ -39,7 +39,9 @@ PROMISES = (
     "tests/unit/run/test_fleet.py::test_each_of_a_thousand_clusters_gets_its_own_result",
 )
 """The tests that the README means if it cites a file in which some are `long`."""
-CITED = sorted(set(re.findall(r"\]\((tests/\S+?\.py)\)", (ROOT / "README.md").read_text(encoding="utf-8"))))
+MEASUREMENTS = {"tests/kubernetes/test_incidents.py"}
+"""The files that the README cites as the method of a figure, and not for a promise. `make faults` runs them."""
+CITED = set(re.findall(r"\]\((tests/\S+?\.py)\)", (ROOT / "README.md").read_text(encoding="utf-8")))
 
 
 def long_tests(file: str) -> dict[str, bool]:
@@ -67,6 +69,6 @@ def test_a_guard_exists_and_is_not_long(test: str) -> None:
 
 
 @pytest.mark.costly
-@pytest.mark.parametrize("file", CITED)
+@pytest.mark.parametrize("file", sorted(CITED - MEASUREMENTS))
 def test_a_file_that_the_readme_cites_has_a_guard_or_runs_whole(file: str) -> None:
     assert any(test.startswith(f"{file}::") for test in PROMISES) or not any(long_tests(file).values())
