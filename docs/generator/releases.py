@@ -14,13 +14,14 @@ TESTED: Final = """
 
 ## Tested releases
 
-| | tested in CI | tried once | only read |
-| --- | --- | --- | --- |
-| etcd | 3.4.23, 3.5.16, and the release in Debian's sid (3.5.30) | 3.5.33, 3.6.14, 3.7.1 | all other releases from 3.4 to 3.7 |
-| Kubernetes | 1.34.3 | 1.36.2: `adopt`, `certs renew`, `members apply`, `restore` | all other releases |
+| | tested in CI | also in [`make faults`](../reliability.md#all-tests) | tried once | only read |
+| --- | --- | --- | --- | --- |
+| etcd | 3.4.23, 3.5.16, and the release in Debian's sid (3.5.30) | 3.5.33, 3.6.14 | 3.7.1 | all other releases from 3.4 to 3.7 |
+| Kubernetes | 1.34.3 | | 1.36.2: `adopt`, `certs renew`, `members apply`, `restore` | all other releases |
 
-- "Tried once" for etcd: built from its tag, then the contract tests, upgrades and downgrades under a writer,
-  rehearsals, defragmentation, `restore` and `recover` on lab hosts. 3.6.14 also ran under a real control plane.
+- The releases of etcd that are not in CI were built from their tags. They get the contract tests, upgrades and
+  downgrades under a writer, rehearsals, defragmentation, `restore` and `recover` on lab hosts. 3.6.14 also runs under a
+  real control plane.
 - "Only read": flags, limits and known faults are taken from the sources and release notes.
 - 3.7.1 is [refused](#releases-with-known-faults). With that refusal switched off, it crashed in the rehearsal on data
   that came from 3.5, unless `etcd_snapshot_count` was 100.
