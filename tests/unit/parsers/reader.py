@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging.handlers
 import signal
+import traceback
 import tracemalloc
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -69,7 +70,9 @@ def watchdog(seconds: float) -> Iterator[None]:
     try:
         yield
     except Hang as hang:
-        raise AssertionError(f"no end after {seconds} s of CPU time") from hang
+        # The signal can arrive at a jump that has no line. pytest crashes on such a traceback, and the input is lost.
+        calls = [frame.f_code.co_name for frame, _ in traceback.walk_tb(hang.__traceback__)]
+        raise AssertionError(f"no end after {seconds} s of CPU time, in {' > '.join(calls[-10:])}") from None
     finally:
         signal.setitimer(signal.ITIMER_PROF, 0)
         signal.signal(signal.SIGPROF, former)

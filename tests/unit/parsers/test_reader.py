@@ -6,6 +6,7 @@ import logging
 import re
 import time
 from contextlib import suppress
+from itertools import repeat
 from random import Random
 from typing import TYPE_CHECKING
 
@@ -52,6 +53,17 @@ def test_an_error_of_two_lines_fails() -> None:
 def test_too_much_memory_fails_also_if_it_is_freed_again() -> None:
     with pytest.raises(AssertionError, match="bytes of memory"):
         tried(lambda _: len(bytes(2 * MEMORY)))
+
+
+def test_pytest_can_show_a_hang_in_a_loop() -> None:
+    def spins(_content: bytes) -> None:
+        for never in repeat(0, 10**10):
+            if never:  # in Python 3.11, the jump back from here has no line
+                time.sleep(0)
+
+    with pytest.raises(AssertionError) as raised:
+        tried(spins, 0.05)
+    assert "no end after 0.05 s of CPU time, in " in str(raised.getrepr())
 
 
 def test_a_hang_fails_and_a_wait_for_the_processor_does_not() -> None:
