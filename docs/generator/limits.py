@@ -21,7 +21,7 @@ from nornir_etcd.settings.layers import _MAX_REFERENCES
 from nornir_etcd.settings.values import _MAX_PATH
 from nornir_etcd.signers.passphrase import _MAX_BYTES as MAX_PASSPHRASE
 from nornir_etcd.ssh import known_hosts
-from nornir_etcd.texts import config_file, pod, unit, yaml_limits
+from nornir_etcd.texts import config_file, pod, unit, yaml_limits, yaml_text
 from nornir_etcd.texts.pod import _MAX_BRACKETS
 from nornir_etcd.texts.yaml_text import _MOST_NODES
 
@@ -57,7 +57,7 @@ def _sizes() -> dict[str, str]:
         f"{yaml_limits.MAX_CHARACTERS:,} characters",
         "the manifest of a static Pod, rendered or on a host": f"{_size(pod.SIZE_LIMIT)}, {_MOST_NODES:,} values, "
         f"{_MAX_BRACKETS:,} brackets, no aliases",
-        "etcd's `--config-file` on a host": f"{config_file.MOST_VALUES:,} values",
+        "etcd's `--config-file` on a host": f"{config_file.MOST_VALUES:,} values, {yaml_text.DEEPEST} open brackets",
         "the variables in the command of a unit": f"{unit.MOST_EXPANDED:,} characters",
         "YAML in a variable or in `--set`": f"{inline.MAX_LENGTH:,} characters, no aliases",
         "a number, size or duration": f"{quantities.MAX_LENGTH} characters",

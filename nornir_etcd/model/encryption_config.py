@@ -11,9 +11,13 @@ import yaml
 
 from nornir_etcd.etcd.encryption import ENCRYPTED, IDENTITY, KMS, Encryption, encryption_of
 from nornir_etcd.etcd.keys import key_text
-from nornir_etcd.texts.yaml_text import BROKEN
+from nornir_etcd.texts.yaml_text import BROKEN, FewBrackets
 
 _WITH_KEYS = ("aescbc", "aesgcm", "secretbox")
+
+
+class _Loader(FewBrackets, yaml.BaseLoader):
+    """Keeps a name such as 2024-01-01 as it is written."""
 
 
 class Key(NamedTuple):
@@ -76,8 +80,8 @@ def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
     """
     config: dict[str, tuple[Key, ...]] = {}
     try:
-        # JSON may have tabs. The base loader keeps a name such as 2024-01-01 as it is written.
-        document = yaml.load(outline.expandtabs(1), Loader=yaml.BaseLoader)  # noqa: S506 - it only makes texts
+        # JSON may have tabs.
+        document = yaml.load(outline.expandtabs(1), Loader=_Loader)  # noqa: S506 - it only makes texts
         for entry in _list(document["resources"]):
             keys = tuple(key for provider in _list(entry["providers"]) for key in _keys(provider, fingerprints))
             for resource in _list(entry["resources"]):

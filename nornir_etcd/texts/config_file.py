@@ -16,7 +16,7 @@ MOST_VALUES = 5000
 _MOST_MERGES = 100
 
 
-class Loader(yaml.SafeLoader):
+class Loader(yaml_text.FewBrackets, yaml.SafeLoader):
     """Ends at `MOST_VALUES`."""
 
     _events = 0

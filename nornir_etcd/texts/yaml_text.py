@@ -22,7 +22,7 @@ BROKEN = (yaml.YAMLError, ValueError, TypeError, LookupError, AttributeError, Ar
 _MOST_NODES = 5000
 """Maximum values in a manifest, which has about a hundred. Malicious keys can force a comparison of each with all
 others."""
-_DEEPEST = 100
+DEEPEST = 100
 
 # Text that every YAML parser reads as a string without quotes: a flag, a path or an image, and an annotation's key.
 _PLAIN = r"(?a)(?:--|/|[A-Za-z][\w.-]*(?::\d+)?/)[\w./=@%+-]+(?:[:,][\w./=@%+-]+)*"
@@ -31,6 +31,16 @@ _UNPRINTABLE = "[\x7f-\xa0\u2028\u2029\ud800-\udfff\ufeff\ufffe\uffff]"
 _DASH = r"[ \t]*-[ \t]+"
 _NULL = "tag:yaml.org,2002:null"
 _MERGE = "tag:yaml.org,2002:merge"
+
+
+class FewBrackets(yaml.scanner.Scanner):
+    """Ends a loader in Python at `DEEPEST` open brackets. For each token, PyYAML looks at all that are open."""
+
+    def fetch_flow_collection_start(self, TokenClass: type[yaml.Token]) -> None:  # noqa: N803 - PyYAML's name
+        """Read an opening bracket."""
+        if self.flow_level >= DEEPEST:
+            raise ValueError(f"more than the limit of {DEEPEST} open brackets")
+        super().fetch_flow_collection_start(TokenClass)
 
 
 def odd_shape(text: str) -> str:
@@ -44,8 +54,8 @@ def odd_shape(text: str) -> str:
         if isinstance(event, yaml.AliasEvent):  # nested aliases can expand beyond all memory
             return "it has a YAML alias, which is not supported"
         depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-        if count > _MOST_NODES or depth > _DEEPEST:
-            return f"it has more than {_MOST_NODES} values or {_DEEPEST} levels of nesting"
+        if count > _MOST_NODES or depth > DEEPEST:
+            return f"it has more than {_MOST_NODES} values or {DEEPEST} levels of nesting"
     return ""
 
 

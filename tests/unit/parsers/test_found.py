@@ -116,6 +116,18 @@ def test_a_configuration_file_full_of_values_is_refused() -> None:
         config_flags("a: b\n" * 50_000)
 
 
+@pytest.mark.parametrize(("opening", "closing"), [("[", "]"), ("{a: ", "}")])
+def test_a_file_with_many_open_brackets_is_refused(opening: str, closing: str) -> None:
+    allowed, excess = (f"other: {opening * levels}{closing * levels}\n" for levels in (100, 101))
+    assert config_flags(f"{allowed}name: a") == {"name": "a"}
+    with pytest.raises(ValueError, match="limit of 100 open brackets"):
+        config_flags(f"{excess}name: a")
+    resources = "resources: [{resources: [secrets], providers: [identity: {}]}]"
+    assert list(parse_config(allowed + resources, [])) == ["secrets"]
+    with pytest.raises(ValueError, match="not an EncryptionConfiguration"):
+        parse_config(excess + resources, [])
+
+
 def test_the_variables_of_a_unit_take_little_time_and_memory() -> None:
     with watchdog(10):
         spaces = " " * 200_000
