@@ -12,6 +12,7 @@ from nornir_etcd.backups.containers import _MOST_PADDING, _MOST_ZIP_DIRECTORY
 from nornir_etcd.backups.snapshot import _SPARE_BYTES
 from nornir_etcd.etcd import database
 from nornir_etcd.images import archive, blob
+from nornir_etcd.model import encryption_config
 from nornir_etcd.notation import quantities
 from nornir_etcd.objects import finding, listing, reader, search
 from nornir_etcd.report import document, saved
@@ -57,6 +58,9 @@ def _sizes() -> dict[str, str]:
         f"{yaml_limits.MAX_CHARACTERS:,} characters",
         "the manifest of a static Pod, rendered or on a host": f"{_size(pod.SIZE_LIMIT)}, {_MOST_NODES:,} values, "
         f"{_MAX_BRACKETS:,} brackets, no aliases",
+        "an API server's encryption configuration": (
+            f"{encryption_config.MOST_KEYS:,} keys of all resources together, {yaml_text.DEEPEST} open brackets"
+        ),
         "etcd's `--config-file` on a host": f"{config_file.MOST_VALUES:,} values, {yaml_text.DEEPEST} open brackets",
         "the variables in the command of a unit": f"{unit.MOST_EXPANDED:,} characters",
         "YAML in a variable or in `--set`": f"{inline.MAX_LENGTH:,} characters, no aliases",

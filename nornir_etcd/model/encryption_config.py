@@ -5,6 +5,7 @@ The rules are those of getTransformerOverridesAndKMSProbes and transformerFromOv
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Any, NamedTuple
 
 import yaml
@@ -13,6 +14,8 @@ from nornir_etcd.etcd.encryption import ENCRYPTED, IDENTITY, KMS, Encryption, en
 from nornir_etcd.etcd.keys import key_text
 from nornir_etcd.texts.yaml_text import BROKEN, FewBrackets
 
+MOST_KEYS = 20_000
+"""Of all resources together. With aliases, a small file can name billions."""
 _WITH_KEYS = ("aescbc", "aesgcm", "secretbox")
 
 
@@ -76,20 +79,34 @@ def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
         fingerprints: of the secrets.
 
     Raises:
-        ValueError: it is not an EncryptionConfiguration. The message quotes nothing of it.
+        ValueError: it is not an EncryptionConfiguration, or has too many keys. The message quotes nothing of it.
     """
-    config: dict[str, tuple[Key, ...]] = {}
     try:
         # JSON may have tabs.
         document = yaml.load(outline.expandtabs(1), Loader=_Loader)  # noqa: S506 - it only makes texts
-        for entry in _list(document["resources"]):
-            keys = tuple(key for provider in _list(entry["providers"]) for key in _keys(provider, fingerprints))
-            for resource in _list(entry["resources"]):
-                name = resource.rstrip(".")
-                config[name] = config.get(name, ()) + keys
+        pairs = list(islice(_resources_and_keys(document, fingerprints), MOST_KEYS + 1))
     except BROKEN:
         raise ValueError("it is not an EncryptionConfiguration") from None
-    return config
+    if len(pairs) > MOST_KEYS:
+        raise ValueError(f"its resources have more than the limit of {MOST_KEYS:,} keys together")
+    config: dict[str, list[Key]] = {}
+    for resource, key in pairs:
+        config.setdefault(resource, []).append(key)
+    return {resource: tuple(keys) for resource, keys in config.items()}
+
+
+def _resources_and_keys(document: Any, fingerprints: Sequence[str]) -> Iterator[tuple[str, Key]]:
+    for entry in _list(document["resources"]):
+        for resource in _list(entry["resources"]):
+            for provider in _list(entry["providers"]):
+                yield from ((resource.rstrip("."), key) for key in _keys(provider, fingerprints))
+
+
+def _text(value: Any) -> str:
+    """Refuse a list or mapping: `str` would write out all that its aliases stand for."""
+    if not isinstance(value, str):
+        raise TypeError
+    return value
 
 
 def _list(value: Any) -> list[Any]:
@@ -103,8 +120,8 @@ def _keys(provider: Any, fingerprints: Sequence[str]) -> Iterator[Key]:
     if kind == IDENTITY:
         yield Key()
     elif kind == KMS:
-        yield Key(KMS, str(options["name"]))
+        yield Key(KMS, _text(options["name"]))
     elif kind in _WITH_KEYS:
-        yield from (Key(kind, str(key["name"]), fingerprints[int(key["secret"])]) for key in _list(options["keys"]))
+        yield from (Key(kind, _text(key["name"]), fingerprints[int(key["secret"])]) for key in _list(options["keys"]))
     else:
         raise LookupError

@@ -128,6 +128,22 @@ def test_a_file_with_many_open_brackets_is_refused(opening: str, closing: str) -
         parse_config(excess + resources, [])
 
 
+@pytest.mark.parametrize("provider", ["kms: {name: [a]}", "aescbc: {keys: [{name: [a], secret: 0}]}"])
+def test_the_name_of_a_key_is_a_text(provider: str) -> None:
+    with pytest.raises(ValueError, match="not an EncryptionConfiguration"):
+        parse_config(f"resources: [{{resources: [secrets], providers: [{provider}]}}]", ["aa"])
+
+
+def test_aliases_name_only_so_many_keys() -> None:
+    def repeated(times: int) -> str:
+        providers = f"[&p {{identity: {{}}}}{', *p' * (times - 1)}]"
+        return f"resources: [&e {{resources: [{'secrets, ' * times}], providers: {providers}}}{', *e' * (times - 1)}]"
+
+    assert len(parse_config(repeated(20), [])["secrets"]) == 20**3
+    with pytest.raises(ValueError, match="limit of 20,000 keys"):
+        parse_config(repeated(30), [])
+
+
 def test_the_variables_of_a_unit_take_little_time_and_memory() -> None:
     with watchdog(10):
         spaces = " " * 200_000
