@@ -120,6 +120,14 @@ def mappings_in(spec: dict[str, Any], key: str) -> list[dict[str, Any]]:
     return [item for item in listed if isinstance(item, dict)] if isinstance(listed, list) else []
 
 
+def capabilities(container: dict[str, Any], change: str) -> set[str]:
+    """Return what a container lists under `add` or `drop`. Ignores invalid entries, as `mappings_in` does."""
+    found: Any = container
+    for key in ("securityContext", "capabilities", change):
+        found = found.get(key) if isinstance(found, dict) else None
+    return {name for name in found if isinstance(name, str)} if isinstance(found, list) else set()
+
+
 def probed_hosts(container: dict[str, Any], port: int) -> tuple[str, ...]:
     """Return the hosts of a container's probes of a port, which they may name. Without one, it is empty."""
     names = [each.get("name") for each in mappings_in(container, "ports") if each.get("containerPort") == port]

@@ -18,7 +18,7 @@ from nornir_etcd.plan.deployment.origin import data_elsewhere, log_elsewhere, un
 from nornir_etcd.plan.deployment.stopped import unwritable_definitions
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.plan.unlisted import never_started, unlisted
-from nornir_etcd.texts.pod import container, pod, user_of
+from nornir_etcd.texts.pod import capabilities, container, pod, user_of
 from nornir_etcd.unknown import Unknown
 
 MOVE_AWAY = "if nobody needs it and no etcd runs on it, move it away"
@@ -297,6 +297,5 @@ def _user(manifest: str) -> tuple[int, bool]:
     content = pod(manifest)
     etcd = container(content, "etcd")
     user = user_of(content["spec"], etcd)
-    capabilities = (etcd.get("securityContext") or {}).get("capabilities") or {}
-    keeps_all = {"ALL", "DAC_OVERRIDE"}.isdisjoint(capabilities.get("drop") or [])
-    return user, user == 0 and (keeps_all or "DAC_OVERRIDE" in (capabilities.get("add") or []))
+    keeps_all = {"ALL", "DAC_OVERRIDE"}.isdisjoint(capabilities(etcd, "drop"))
+    return user, user == 0 and (keeps_all or "DAC_OVERRIDE" in capabilities(etcd, "add"))

@@ -19,7 +19,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.report.console import mesh_table
 from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.runtimes import runtime
-from nornir_etcd.texts import yaml_document
+from nornir_etcd.texts import pod, yaml_document
 from nornir_etcd.texts.config_file import config_flags
 from nornir_etcd.texts.service import unit_flags
 from nornir_etcd.unknown import Unknown
@@ -142,6 +142,19 @@ def test_aliases_name_only_so_many_keys() -> None:
     assert len(parse_config(repeated(20), [])["secrets"]) == 20**3
     with pytest.raises(ValueError, match="limit of 20,000 keys"):
         parse_config(repeated(30), [])
+
+
+@pytest.mark.parametrize(
+    ("context", "dropped"),
+    [
+        ([None], set()),
+        ({"capabilities": "ALL"}, set()),
+        ({"capabilities": {"drop": 1}}, set()),
+        ({"capabilities": {"drop": [["CHOWN"], "ALL"]}}, {"ALL"}),
+    ],
+)
+def test_capabilities_of_another_form_are_ignored(context: object, dropped: set[str]) -> None:
+    assert pod.capabilities({"securityContext": context}, "drop") == dropped
 
 
 def test_the_variables_of_a_unit_take_little_time_and_memory() -> None:
