@@ -209,9 +209,10 @@ def test_what_etcd_would_not_read_as_asked_is_refused(changes: dict[str, str | N
         ("", "no settings"),
         ("ETCD_NAME=a", "no settings"),
         ("a: 1\npassword: 'secret", "line 2"),
-        ("[" * 2000, "levels"),
+        ("- " * 2000, "levels"),
+        ("[" * 2000, "100 open brackets"),
     ],
-    ids=["empty", "variables", "open quote", "deep"],
+    ids=["empty", "variables", "open quote", "deep", "brackets"],
 )
 def test_a_broken_file_is_reported_without_its_content(content: str, cause: str) -> None:
     with pytest.raises(ValueError, match=cause) as raised:
