@@ -23,6 +23,8 @@ SEEDS = st.binary(min_size=16, max_size=16)
 """Of all choices for one example. If hypothesis drew each of them, it would take longer than most parsers do."""
 
 
+# cryptography warns and reads on. Only pytest would make an exception of that.
+@pytest.mark.filterwarnings("ignore:Parsed a serial number which wasn't positive")
 @pytest.mark.parametrize("parser", PARSERS, ids=[parser.readers for parser in PARSERS])
 def test_any_input_is_read_or_refused(parser: Parser, request: pytest.FixtureRequest) -> None:
     module, function = parser.readers.split(".")
