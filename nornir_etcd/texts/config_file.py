@@ -17,7 +17,7 @@ _MOST_MERGES = 100
 
 
 class Loader(yaml_text.FewBrackets, yaml.SafeLoader):
-    """Ends at `MOST_VALUES`."""
+    """Ends at `MOST_VALUES`, and at too many open brackets."""
 
     _events = 0
 
