@@ -240,10 +240,11 @@ def test_a_playbook_counts_with_its_group_its_variables_and_its_login() -> None:
 
 
 @pytest.mark.long
-def test_no_members_and_no_inventory_are_refused() -> None:
-    assert "masters" not in str(refused({"hosts": "[masters]\nm1\n"}))
-    assert refused({"hosts": "[etcd]\n[masters]\nm1\n"}) == (
-        "the group etcd has no hosts, but must list the members of etcd",
+@pytest.mark.parametrize("etcd", ["", "[etcd]\n"], ids=["missing", "empty"])
+def test_an_inventory_without_members_is_refused_with_its_other_groups(etcd: str) -> None:
+    assert refused({"hosts": f"{etcd}[masters]\nm1\n"}) == (
+        "the group etcd has no hosts, but must list the members of etcd; "
+        "the inventory has the groups masters; name the one with the members in group",
     )
 
 
