@@ -13,9 +13,10 @@ from urllib.request import urlopen
 import pytest
 import yaml
 
+from nornir_etcd.etcd.versions import Version
 from nornir_etcd.texts.config_edit import edited_config
 from tests.contract.etcd_cluster import Node, TestCa, loopback_addresses
-from tests.contract.releases import RELEASES, programs
+from tests.contract.releases import RELEASES, programs, version_of
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -62,6 +63,7 @@ def test_etcd_has_the_edited_values(release: str, content: str, tmp_path: Path) 
     arguments = ["-config-file", str(config), "--name=ignored"]
     node = Node("007", address, tmp_path, arguments=arguments, binary=programs(release, tmp_path) / "etcd")
     peer_url = node.peer_url.replace("https", "http")
+    prefix = "" if version_of(release) >= Version(3, 6, 0) else "experimental-"
     changes = {
         **dict.fromkeys(("listen-client-urls", "advertise-client-urls"), node.client_url),
         **dict.fromkeys(("listen-peer-urls", "initial-advertise-peer-urls"), peer_url),
@@ -77,7 +79,7 @@ def test_etcd_has_the_edited_values(release: str, content: str, tmp_path: Path) 
         "initial-election-tick-advance": "False",
         "auto-compaction-mode": "periodic",
         "auto-compaction-retention": "2",
-        "corrupt-check-time" if release >= "3.6" else "experimental-corrupt-check-time": "1.5h",
+        f"{prefix}corrupt-check-time": "1.5h",
     }
     config.write_bytes(edited_config(content, changes).encode())
     node.start()
