@@ -242,9 +242,10 @@ def test_a_playbook_counts_with_its_group_its_variables_and_its_login() -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("etcd", ["", "[etcd]\n"], ids=["missing", "empty"])
 def test_an_inventory_without_members_is_refused_with_its_other_groups(etcd: str) -> None:
-    assert refused({"hosts": f"{etcd}[masters]\nm1\n"}) == (
+    (line,) = refused({"hosts": f"{etcd}[masters]\nm1\n"})
+    assert line == (
         "the group etcd has no hosts, but must list the members of etcd; "
-        "the inventory has the groups masters; name the one with the members in group",
+        "the inventory has the groups masters; name the one with the members in group"
     )
 
 
