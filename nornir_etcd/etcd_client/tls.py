@@ -14,6 +14,7 @@ from OpenSSL import SSL, crypto
 
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.exceptions import EtcdTlsError, EtcdUnreachable
+from nornir_etcd.pki.keys import load_key
 
 Dial = Callable[[str, int, float], socket.socket]
 """Connects to an address and port within a number of seconds: `dial` from the controller, a tunnel's method from a
@@ -165,15 +166,15 @@ def presenting(certificate: bytes, key: bytes) -> SSL.Context:
     """Return a context of pyOpenSSL that sends a certificate, and accepts any. See `_anonymous` and `use_certificate`.
 
     Raises:
-        SSL.Error: they are unreadable or do not match, or the key has a passphrase.
+        SSL.Error: the certificate is unreadable, or does not match the key.
+        PkiError: the key is unreadable, or has a passphrase.
         OSError: there is no folder for temporary files.
     """
     context = SSL.Context(SSL.TLS_CLIENT_METHOD)
     context.set_min_proto_version(SSL.TLS1_2_VERSION)
-    context.set_passwd_cb(lambda *_: b"")
-    with _as_file(certificate + key) as path:
+    with _as_file(certificate) as path:
         context.use_certificate_chain_file(path)
-        context.use_privatekey_file(path)
+    context.use_privatekey(load_key(key, test_primes=False))
     context.check_privatekey()
     return context
 

@@ -64,12 +64,13 @@ def make_like(public_key: object) -> PrivateKey:
     raise PkiError("private key", expected="an ECDSA, RSA or Ed25519 key", found=type_of(public_key))
 
 
-def load_key(pem: bytes, passphrase: bytes | None = None) -> PrivateKey:
+def load_key(pem: bytes, passphrase: bytes | None = None, *, test_primes: bool = True) -> PrivateKey:
     """Return the private key from a PEM text: PKCS#8, PKCS#1 (kubeadm's RSA), SEC1 or cfssl's Ed25519 format.
 
     Args:
         pem: the key. If encrypted, it must be PKCS#8 or OpenSSL's traditional format (RFC 1421).
         passphrase: the key's passphrase; ignored if the key is not encrypted.
+        test_primes: of an RSA key, which is slow. A key that only takes part in a handshake does not need it.
 
     Raises:
         PkiError: it is unreadable, the passphrase is missing or wrong, or etcd does not support this type of key.
@@ -79,7 +80,8 @@ def load_key(pem: bytes, passphrase: bytes | None = None) -> PrivateKey:
     if encrypted and passphrase is None:
         raise PkiError("private key", expected="its passphrase", found="none", remedy=_ENCRYPTED_KEY_REMEDY)
     try:
-        key = serialization.load_pem_private_key(pem, passphrase if encrypted else None)
+        password = passphrase if encrypted else None
+        key = serialization.load_pem_private_key(pem, password, unsafe_skip_rsa_key_validation=not test_primes)
     except (TypeError, ValueError, UnsupportedAlgorithm) as error:
         # Do not chain the original exception, so that no key material gets into a traceback.
         raise _unreadable(error, encrypted=encrypted) from None
