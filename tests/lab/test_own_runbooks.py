@@ -14,6 +14,7 @@ from nornir_utils.plugins.tasks.files import write_file
 
 import nornir_etcd
 from nornir_etcd import Outcome, Run, runbook
+from nornir_etcd.checks.members.consensus import ROUND_TRIP_DUE
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.tasks import etcd_status, shell
 from tests.contract.releases import programs
@@ -258,7 +259,14 @@ def test_the_shipped_scripts_report_what_their_commands_do(systemd_lab: Lab, tmp
         )
         return run.report["runbook"], cluster["outcome"], [step["id"] for step in cluster["plan"]], findings
 
+    def have_measured() -> bool:
+        """A member has no such finding until it has evaluated its first probes, 30 s after its start."""
+        return len(workspace.run("verify", "--no-ssh", "--check", "member.round_trip").cluster["findings"]) == len(
+            NODES
+        )
+
     script(workspace, "upgrade", "--to", newer, "--rehearse-only")  # only the first one pulls the image
+    wait_for(have_measured, "all members have measured their round trips", ROUND_TRIP_DUE)
     for name, *words in (
         ("deploy",),
         ("certs",),
