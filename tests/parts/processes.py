@@ -22,7 +22,9 @@ from tests.parts.folders import SCRIPTS, file_of
 from tests.parts.results import Result
 
 PLUGINS = ("tests.parts.plugin", "tests.parts.scripts", "no:cacheprovider")
-PYTEST = (sys.executable, "-m", "pytest", "-q", *(f"-p{plugin}" for plugin in PLUGINS))
+WHOLE_DIFFERENCES = "-overbosity_assertions=2"
+"""A failure may not come again, so nothing of its comparison is cut."""
+PYTEST = (sys.executable, "-m", "pytest", "-q", WHOLE_DIFFERENCES, *(f"-p{plugin}" for plugin in PLUGINS))
 CLEANUP = 60
 """Seconds for an interrupted process to remove what it started. A lab also removes itself if its process is killed."""
 NO_TESTS = 5
