@@ -261,9 +261,8 @@ def test_the_shipped_scripts_report_what_their_commands_do(systemd_lab: Lab, tmp
 
     def have_measured() -> bool:
         """A member has no such finding until it has evaluated its first probes, 30 s after its start."""
-        return len(workspace.run("verify", "--no-ssh", "--check", "member.round_trip").cluster["findings"]) == len(
-            NODES
-        )
+        run = workspace.run("verify", "--no-ssh", "--check", "member.round_trip")
+        return len(run.cluster["findings"]) == len(NODES)
 
     script(workspace, "upgrade", "--to", newer, "--rehearse-only")  # only the first one pulls the image
     wait_for(have_measured, "all members have measured their round trips", ROUND_TRIP_DUE)
