@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nornir_etcd.lab import Lab
+from tests.lab.processor import share_processor
 from tests.needs import archive_folder, cannot_run
 
 if TYPE_CHECKING:
@@ -31,6 +32,7 @@ def lab_of(suffix: str = "", **hosts: Any) -> Iterator[Lab]:
     made = Lab(f"{PREFIX}{os.getpid()}{suffix}", until_exit=True, etcd_archives=archive_folder(), **hosts)
     made.up()
     try:
+        share_processor()
         yield made
     finally:
         made.down()
@@ -58,6 +60,7 @@ def fresh(lab: Lab) -> Lab:
     with ThreadPoolExecutor() as pool:
         list(pool.map(lab.wipe, names))
     lab.set_delay("0.2")
+    share_processor()  # another lab may have ended
     return lab
 
 

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.kubernetes.conftest import share_processor
 from tests.kubernetes.plane import Plane
 from tests.lab.conftest import fresh, lab_of, need_root
 from tests.lab.workspace import Workspace
@@ -51,7 +50,6 @@ class Labs:
         hosts = {"kubernetes": kubernetes_programs()} if kind == "kubernetes" else {"systemd": kind == "services"}
         self._lab = self._stack.enter_context(lab_of("-steps", hosts=4 if kind == "pods" else 3, **hosts))
         self._lab.each(move_to_memory)
-        share_processor()
         if kind == "kubernetes":
             self._plane = Plane(self._lab, folders.mktemp("plane"))
             self._plane.build()
