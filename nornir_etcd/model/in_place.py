@@ -199,12 +199,13 @@ def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:
         flag: str(getattr(settings, name)) for name, flag in FLAGS.items() if name in member.set_variables
     }
     inventory_flags |= settings.etcd_extra_args
-    former = version_or_none(image_tag(image_of(text)))
+    # Another tool may have replaced only the programs. The flags are then those of the release that still runs.
+    former = filter(None, map(version_or_none, (image_tag(image_of(text)), member.other_release)))
     expected = parse_version(settings.etcd_version)
     flags = {**present, **inventory_flags}
     changes = dict[str, str | None]()
     reasons = list[str]()
-    if former is not None and former.line != expected.line:
+    if any(release.line != expected.line for release in former):
         effective = _spelled_out(member, flags)
         changes, reasons = translate_flags(effective, expected)
         changes |= {name: None for name in flags if name not in effective and knows_flag(expected, name) is False}

@@ -195,3 +195,16 @@ def test_newer_programs_on_the_disks_are_started_by_an_upgrade(
     assert run.code == 0, run.out + run.err
     assert (len(upgraded(run)), versions(run)) == (3, {str(parse_version(later))})
     assert workspace.deploy().cluster["outcome"] == "unchanged"
+
+
+@each_upgrade(LAST_STEP)
+def test_an_upgrade_continues_after_one_member_has_started_with_newer_programs(
+    systemd_lab: Lab, tmp_path: Path, former: str, later: str
+) -> None:
+    workspace = adopted(systemd_lab, "kubespray", tmp_path, version=former)
+    replace_programs(workspace, programs(later, tmp_path))
+    systemd_lab.run("node-2", "systemctl restart etcd", timeout=60)  # with variables that 3.6 does not know
+    run = workspace.run("upgrade")
+    assert run.code == 0, run.out + run.err
+    assert (sorted(upgraded(run)), versions(run)) == (["node-1", "node-3"], {str(parse_version(later))})
+    assert workspace.deploy().cluster["outcome"] == "unchanged"

@@ -11,8 +11,9 @@ from typing import Literal, NamedTuple, TypeVar
 
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.answers import MemberStatus
-from nornir_etcd.etcd.versions import Version, version_or_none
+from nornir_etcd.etcd.versions import Version, parse_version, version_or_none
 from nornir_etcd.model.definition import command_flags, hidden_by
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.releases import reported_release
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
@@ -31,7 +32,7 @@ downgrade-minor does. unclear: no version is known, or the versions are too far 
 class Facts:
     """An observed cluster's state besides its members' versions. Mappings are by member."""
 
-    expected_flags: Mapping[str, Mapping[str, str]]  # flags in the new manifest
+    expected_flags: Mapping[str, Mapping[str, str]]  # flags in the new manifest, unless the member runs with it
     auth: Maybe[bool] = NOT_READ  # authentication by user and role is on
     cluster_version: Maybe[Version] = NOT_READ  # etcdcluster in /version: the minor version of the cluster's protocol
     downgrade: Maybe[Version | None] = NOT_READ  # the enabled downgrade; reported by 3.6 and later
@@ -168,8 +169,10 @@ def facts(state: ClusterState, definitions: Mapping[str, str]) -> Facts:
     reported = {
         name: reported_release(name, "cluster version", endpoint.cluster_version) for name, endpoint in endpoints
     }
+    proven = {member.name for member in state.members if _already_runs(member, definitions.get(member.name))}
+    untried = {name: text for name, text in definitions.items() if name not in proven}
     return Facts(
-        expected_flags={name: command_flags(text) for name, text in definitions.items() if not hidden_by(text)},
+        expected_flags={name: command_flags(text) for name, text in untried.items() if not hidden_by(text)},
         auth=_agreed({name: endpoint.auth for name, endpoint in endpoints}),
         cluster_version=_agreed(reported),
         downgrade=_agreed({name: _downgrade(name, endpoint.status) for name, endpoint in endpoints}),
@@ -177,6 +180,13 @@ def facts(state: ClusterState, definitions: Mapping[str, str]) -> Facts:
         present_flags={member.name: member.written_flags for member in state.members},
         v2_clean=state.observation.v2_clean,
     )
+
+
+def _already_runs(member: MemberState, text: str | None) -> bool:
+    """Whether a member runs the expected release with this text. etcd ignores variables that it does not know."""
+    running = version_or_none(member.status.version) if member.status else None
+    is_expected = running == parse_version(member.settings.etcd_version)
+    return is_expected and text == member.definition and not member.awaits_start
 
 
 def _agreed(reports: Mapping[str, Maybe[T]]) -> Maybe[T]:

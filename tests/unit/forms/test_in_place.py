@@ -20,6 +20,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation, Process
 from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.plan.deployment import origin
+from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings import HostVariables
 from tests.refusal_lines import as_line
 from tests.unit.program import ROOT
@@ -135,6 +136,15 @@ def test_flags_of_the_v2_api_and_its_proxy_are_dropped_for_3_6() -> None:
     gone = dict.fromkeys(("enable-v2", "proxy", "experimental-initial-corrupt-check"))
     assert (changed, len(why)) == ({**gone, "feature-gates": gates}, 3)
     assert translate_flags({"enable-v2": "true"}, parse_version("3.5.36")) == ({}, [])
+
+
+@pytest.mark.parametrize(("running", "is_dropped"), [("3.5.36", True), ("3.6.17", False)])
+def test_flags_are_translated_if_another_tool_has_replaced_only_the_programs(running: str, *, is_dropped: bool) -> None:
+    text = KUBESPRAY.replace("3.5.16", "3.6.17")
+    found = member(text, etcd_preset="found", etcd_deploy_mode="systemd")
+    process = Container("1", "CONTAINER_RUNNING", "", 0, "5eed", 0, image=f"etcd:{running}")
+    found = replace(found, host=replace(found.host, containers=(process,)))
+    assert ("- ETCD_PROXY=off" in changes(text, kept(found))) is is_dropped
 
 
 def test_a_pod_with_a_configuration_file_is_only_refused_if_a_setting_differs() -> None:
