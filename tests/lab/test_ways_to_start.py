@@ -118,7 +118,7 @@ def adopted(lab: Lab, way: Way, folder: Path, further: Mapping[str, str] = {}) -
 def test_it_is_read_and_edited_or_refused(systemd_lab: Lab, tmp_path: Path, name: str) -> None:
     way = WAYS[name]
     workspace, said = adopted(systemd_lab, way, tmp_path)
-    assert ("refused" in said) == bool(way.refusal), said
+    assert ("; these commands work: " in said) == bool(way.refusal), said
     assert not wrong(workspace.verify())
     for words in READING:
         succeed(workspace, *words)
