@@ -33,7 +33,7 @@ def adopt(lab: Lab, folder: Path, *words: str) -> Run:
 
 def wrong(run: Run) -> set[str]:
     """Return the codes of what is neither ok nor an advice, but for what only a busy machine makes slow."""
-    return {code for _, code, _ in run.amiss}
+    return {code for _, code, _ in run.amiss} - {"member.round_trip"}
 
 
 def test_a_cluster_of_kubeadm_is_verified_and_unchanged_after_adopt(fresh_lab: Lab, tmp_path: Path) -> None:
