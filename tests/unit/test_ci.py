@@ -17,6 +17,12 @@ def test_every_lane_runs_to_its_end_and_one_failure_is_enough(end: str, code: in
     assert "second | finished\n" in done.out
 
 
+def test_the_cause_of_an_early_failure_stands_at_the_end_of_the_log() -> None:
+    done = run(str(ROOT / ".ci/lanes"), "first", "echo cause; exit 1", "second", "sleep 0.2; seq 500", cwd=ROOT)
+    assert "first | cause" in done.out.splitlines()[-6:]
+    assert "the end of second" not in done.out
+
+
 def test_a_commit_always_draws_the_same_cells_and_others_reach_the_rest() -> None:
     assert sample(CELLS, "commit") == sample(CELLS, "commit")
     assert len(sample(CELLS, "commit")) == KINDS_OF_A_RUN
