@@ -203,3 +203,10 @@ def test_what_was_found_in_the_v2_store_reaches_the_gate() -> None:
     world = deployed()
     observation = replace(world.observe(), v2_clean={"master-1": False})
     assert facts(cluster_state(world.cluster, observation), world.expected).v2_clean == {"master-1": False}
+
+
+def test_flags_are_not_judged_if_a_member_already_runs_the_expected_release_with_them() -> None:
+    world = deployed(etcd_version="3.6.14-0")
+    observation = seen(world, **stati({"version": "3.6.14"}, {"version": "3.5.33"}, {"version": "3.6.14"}))
+    definitions = {**world.expected, "master-3": world.expected["master-3"] + "# edited\n"}
+    assert set(facts(cluster_state(world.cluster, observation), definitions).expected_flags) == {"master-2", "master-3"}
