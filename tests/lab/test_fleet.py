@@ -93,7 +93,7 @@ def test_a_host_joins_a_live_cluster_only_with_confirmation_and_none_leaves_by_d
     workspace.deployed()
     workspace.inventory()
     run = workspace.deploy(code=3)
-    assert any("node-3: add-learner" in line and "--accept-no-margin" in line for line in run.cluster["refusals"])
+    assert any("add-learner on node-3; pass --accept-no-margin" in line for line in run.cluster["refusals"])
     assert workspace.lab.run("node-3", "find /etc/kubernetes /var/lib/etcd -type f 2>/dev/null; true").stdout == ""
     workspace.inventory(hosts={"node-2": None, "node-3": None})
     run = workspace.deploy(code=3)
