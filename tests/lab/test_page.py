@@ -143,10 +143,11 @@ def test_numbers_are_sorted_as_numbers(show: Show) -> None:
     page = show(pages.fleet())
     button = "table.overview thead th:nth-of-type(3) button"
     cells = "[...document.querySelectorAll('table.overview tbody tr')].map(row => row.cells[2].textContent.trim())"
+    unreached = "health of 3 members unknown"
     page.click(button)
-    assert page.run(cells)[:3] == ["0 of 3", "2 of 3", "3 of 3"]
+    assert page.run(cells)[:3] == [unreached, "2 of 3", "3 of 3"]
     page.click(button)
-    assert page.run(cells)[-2:] == ["2 of 3", "0 of 3"]
+    assert page.run(cells)[-2:] == ["2 of 3", unreached]
 
 
 def test_findings_are_filtered_by_severity_check_subject_and_text(show: Show) -> None:
