@@ -66,12 +66,16 @@ def apply(workspace: Workspace, *words: str, code: int = 0) -> Run:
 
 
 def switch_off(lab: Lab, host: str) -> None:
-    """Switch a host off after its member's connections have closed.
+    """Switch a host off after the other members have closed their streams to its member.
 
-    A killed etcd closes them only when its last write to the disk has ended, which may be after the host has gone. A
-    removal of that member may then pause all writes: see tests/faults/test_silent_member.py.
+    They only write to these, so they notice the member's end when its host answers a write with a reset. If the host
+    goes before that, a removal of the member may pause all writes: see tests/faults/test_silent_member.py.
     """
-    lab.run(host, "pkill -STOP -x kubelet; pkill -KILL -x etcd; while pgrep -x etcd; do sleep 0.05; done")
+    lab.run(host, "pkill -STOP -x kubelet; pkill -KILL -x etcd")
+    streams = f"ss -Htn state established state close-wait sport = :2380 and dst {lab.node(host).address}"
+    for node in lab.nodes:
+        if node.name != host and lab.is_running(node.name):
+            node.run(f"while {streams} | grep -q .; do sleep 0.1; done")
     lab.kill(host)
 
 
