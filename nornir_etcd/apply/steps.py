@@ -14,7 +14,7 @@ from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS, Work
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.deployment.await_member import container_log
 from nornir_etcd.connect.route import disconnect
-from nornir_etcd.exceptions import NornirEtcdError, StepFailed
+from nornir_etcd.exceptions import EtcdError, NornirEtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import cluster_state
@@ -187,6 +187,8 @@ def error_line(host: str, results: MultiResult) -> str:
     error: BaseException | None = results[0].exception
     while isinstance(error, NornirSubTaskError):
         error = error.result.exception
+    if isinstance(error, EtcdError) and not error.host:  # a client knows only the address
+        return f"{host}: {error}"
     if isinstance(error, NornirEtcdError):
         return str(error)
     return f"{host}: internal error: {type(error).__name__}: {' '.join(str(error).split())}; see the log"

@@ -17,7 +17,7 @@ from nornir_etcd.apply import waves
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, _Running, error_line, step_report
 from nornir_etcd.apply.turns import finished
-from nornir_etcd.exceptions import CommandFailed, StepFailed
+from nornir_etcd.exceptions import BackupError, CommandFailed, EtcdUnreachable, StepFailed
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.step import Plan, Step
@@ -51,6 +51,20 @@ def test_the_error_of_the_innermost_subtask_is_reported(depth: int) -> None:
     error = CommandFailed("push failed", host="node-1", found="no space")
     results = nr.run(task=nested, depth=depth, error=error)
     assert error_line("node-1", results["node-1"]) == "node-1: push failed: no space"
+
+
+@pytest.mark.parametrize(
+    ("error", "line"),
+    [
+        (EtcdUnreachable("etcd at 192.0.2.1:2379", found="refused"), "node-1: etcd at 192.0.2.1:2379: refused"),
+        (EtcdUnreachable("no answer", host="node-1"), "node-1: no answer"),
+        (BackupError("backups", found="no space"), "backups: no space"),
+    ],
+)
+def test_an_error_of_etcd_names_its_host_once_and_one_of_the_controller_none(error: Exception, line: str) -> None:
+    nr = Nornir(Inventory(Hosts({"node-1": Host("node-1")}), Groups(), Defaults()), runner=SerialRunner())
+    results = nr.run(task=nested, depth=1, error=error)
+    assert error_line("node-1", results["node-1"]) == line
 
 
 def test_an_error_that_is_not_ours_is_one_line_with_its_host_and_kind() -> None:
