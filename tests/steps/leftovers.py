@@ -41,7 +41,7 @@ ON_CONTROLLER = (
     r"(config|hosts|groups|defaults)\.yaml|nornir\.log|out|err|report\.json|events\.jsonl",
     r"certs/\w+/(\.gitignore|\.lock|trust\.json)",
     r"certs/\w+/(client|(authorities/etcd-\w+/)?ca|(members|apiservers)/node-\d)(-key)?\.pem",
-    rf"backups/(\.gitignore|\w+/{TIME}\.(json|proof|tar\.zst)|\w+/\w{{16}}\.start)",
+    rf"backups/(\.gitignore|\w+/{TIME}\.(json|proof|tar\.zst)|\w+/[0-9a-f]{{1,16}}\.start)",  # an ID is not padded
 )
 
 
