@@ -63,24 +63,28 @@ def _certificates() -> list[Row]:
 def _manifests() -> list[Row]:
     mode = paths.MANIFEST_MODE
     apiserver = posixpath.basename(POD.apiserver_manifest)
+    not_put_back = "Such a manifest that was not put back: its member has no data, or there is another one."
     return [
         (POD.pod, mode, "The manifest of the static Pod.", CLEARED),
         (POD.former, mode, "The last manifest that the member ran with, for a rollback.", f"{CLEARED}, if it is ours"),
         (f"{POD.former}-TIME", mode, "An older manifest, or one that did not start.", BY_YOU),
         (POD.taken_out, None, "The manifest, during the seconds of a restart.", AFTER_STEP),
         (POD.stopped, None, "The manifest, while `restore` or `recover` has stopped the member.", "when that ends"),
+        (f"{POD.stopped}-TIME", None, not_put_back, BY_YOU),
         (POD.moving, None, "The manifest, while the member moves to a service.", "when the move ends"),
         (POD.cleared, None, "Another tool's manifest from a cleared host, for its owner and mode.", BY_YOU),
         (POD.roles_manifest, mode, "The manifest of the Ansible role, which `deploy` has replaced.", BY_YOU),
         (POD.apiserver_manifest, None, "Edited: the API server's etcd endpoints and certificate files.", "never"),
         (f"{POD.staging}/{apiserver}{PREFIX}TIME", mode, "The API server's manifest before each edit.", BY_YOU),
         (POD.apiserver_stopped, None, "The API server's manifest, during `restore` or `recover`.", "when that ends"),
+        (f"{POD.apiserver_stopped}-TIME", None, "Such a manifest, if there is another one.", BY_YOU),
     ]
 
 
 def _service() -> list[Row]:
     kept = (
-        "The unit before its last change. `.former-TIME`, `.stopped`, `.moving` and `.cleared` are as for a manifest."
+        "The unit before its last change. `.former-TIME`, `.stopped`, `.stopped-TIME`, `.moving` and `.cleared` are as "
+        "for a manifest."
     )
     return [
         (SERVICE.unit, SERVICE.definition_mode, "The unit. It is enabled.", CLEARED),

@@ -30,6 +30,7 @@ GENERATION = rf"/etc/kubernetes/pki/etcd/\.\.{TIME}-\w{{8}}/"
 ON_HOSTS = (
     r"/etc/kubernetes/manifests/(etcd|kube-apiserver)\.yaml",
     rf"/etc/kubernetes/(etcd\.yaml\.former(-{TIME})?|kube-apiserver\.yaml\.nornir-etcd-{TIME})",
+    rf"/etc/kubernetes/etcd\.yaml\.stopped-{TIME}",
     r"/etc/kubernetes/pki/apiserver-etcd-client(-key)?\.pem",
     rf"(/etc/kubernetes/pki/(etcd/)?|{GENERATION})(ca\.pem|etcd\.pem|etcd-key\.pem|\.\.data)",
     "/run/nornir-etcd/lock",
