@@ -138,7 +138,9 @@ class Trial:
         # With Kubernetes, each member can. After a cut of two minutes, etcd 3.5.16 needed 17 s to answer a read again.
         patience = RESTART_TIMEOUT if self.scenario.hosts == "kubernetes" else 15
         comes_true(lambda: all(stage.holds(host, is_started) for host in stage.running), RESTART_TIMEOUT)
-        comes_true(lambda: all(stage.ask(host, "get", "any") for host in stage.statuses()), patience)
+        # A member that is starting listens, but does not even tell its status until it has joined the others.
+        started = [host for host in stage.running if stage.holds(host, "pgrep -x etcd")]
+        comes_true(lambda: all(stage.ask(host, "get", "any") for host in started), patience)
 
     def _against_clients(self, verdict: Verdict) -> Iterator[str]:
         judged = verdict.judgement
