@@ -30,7 +30,6 @@ GENERATION = rf"/etc/kubernetes/pki/etcd/\.\.{TIME}-\w{{8}}/"
 ON_HOSTS = (
     r"/etc/kubernetes/manifests/(etcd|kube-apiserver)\.yaml",
     rf"/etc/kubernetes/(etcd\.yaml\.former(-{TIME})?|kube-apiserver\.yaml\.nornir-etcd-{TIME})",
-    rf"/etc/kubernetes/etcd\.yaml\.stopped-{TIME}",
     r"/etc/kubernetes/pki/apiserver-etcd-client(-key)?\.pem",
     rf"(/etc/kubernetes/pki/(etcd/)?|{GENERATION})(ca\.pem|etcd\.pem|etcd-key\.pem|\.\.data)",
     "/run/nornir-etcd/lock",
@@ -38,6 +37,8 @@ ON_HOSTS = (
     rf"/var/lib/etcd(/member)?\.removed-{TIME}/.*",
 )
 """Patterns of what a command leaves on purpose."""
+AFTER_FAILED_RECOVERY = (*ON_HOSTS, rf"/etc/kubernetes/etcd\.yaml\.stopped-{TIME}")
+"""The manifest of a member without data is not put back, since that member would start empty."""
 ON_CONTROLLER = (
     r"(config|hosts|groups|defaults)\.yaml|nornir\.log|out|err|report\.json|events\.jsonl",
     r"certs/\w+/(\.gitignore|\.lock|trust\.json)",
@@ -57,12 +58,13 @@ def listed(node: Node) -> set[str]:
     return temporary | set(node.run(LIST, check=False).stdout.splitlines())
 
 
-def leftovers(stage: Stage, before: dict[str, set[str]]) -> Iterator[str]:
+def leftovers(stage: Stage, before: dict[str, set[str]], *, recovery_failed: bool) -> Iterator[str]:
     """Yield what is left that was not there before the command, and that it does not leave on purpose."""
+    meant = AFTER_FAILED_RECOVERY if recovery_failed else ON_HOSTS
     for host in stage.running:
         now = listed(stage.lab.node(host))
         new = now - before.get(host, set())
-        yield from (f"{host}: {line}" for line in sorted(new) if not _is_meant(line, ON_HOSTS))
+        yield from (f"{host}: {line}" for line in sorted(new) if not _is_meant(line, meant))
         if len(generations := {match[0] for line in now if (match := re.match(GENERATION, line))}) > 1:
             yield f"{host}: keys of more than one generation: {sorted(generations)}"
     folder = stage.workspace.directory

@@ -71,6 +71,7 @@ class Trial:
         with ExitStack() as stack:
             writer = None if self.scenario.clients == "later" else stack.enter_context(self._writer(job))
             run = self._first_run(job)
+            recovery_failed = self.scenario.command == "recover" and run.code != 0
             if self.case is not None:
                 run = self._finish(HeldRun(self.stage.workspace, job.argv))
             if run.code:
@@ -84,7 +85,8 @@ class Trial:
             self.wrong += self._against_clients(writer.stop())
         self.wrong += self._against_members(job)
         self.is_whole = True
-        self.wrong += (f"left: {line}" for line in leftovers.leftovers(self.stage, before))
+        left = leftovers.leftovers(self.stage, before, recovery_failed=recovery_failed)
+        self.wrong += (f"left: {line}" for line in left)
 
     def _writer(self, job: Job) -> Writer:
         _, cert, key = self.stage.identity
