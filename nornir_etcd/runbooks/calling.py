@@ -97,6 +97,8 @@ def with_arguments(
 
         return printable(report)
 
+    # They hold the options. Since Python 3.14, `wraps` only copies annotations that a `def` has made (PEP 749).
+    run.__annotations__ = function.__annotations__
     return run
 
 

@@ -151,7 +151,7 @@ def _own_parameters(steps: Steps, taken: set[str]) -> dict[str, Parameter]:
     name = getattr(steps, "__name__", "")
     if not name or isgeneratorfunction(steps) or iscoroutinefunction(steps) or isasyncgenfunction(steps):
         raise InventoryError(f"@runbook: expected a plain function, without yield or async, found {name or steps!r}")
-    parameters = list(signature(steps).parameters.values())
+    parameters = list(_signature(steps).parameters.values())
     if not parameters or parameters[0].kind not in {Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD}:
         raise InventoryError(f"@runbook {name}: expected a first parameter for the Run, as in `def {name}(run)`")
     own = {}
@@ -163,6 +163,18 @@ def _own_parameters(steps: Steps, taken: set[str]) -> dict[str, Parameter]:
             raise InventoryError(f"@runbook {name}: every runbook has the argument {parameter.name}; {remedy}")
         own[parameter.name] = parameter.replace(kind=Parameter.KEYWORD_ONLY, annotation=_as_option(steps, parameter))
     return own
+
+
+def _signature(steps: Steps) -> Signature:
+    """Return the signature of a user's function, even if a name in it is only imported for the type checker."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        try:
+            return signature(steps)
+        except NameError:  # annotations are evaluated at their first use (PEP 649)
+            return signature(steps, annotation_format=Format.STRING)
+    return signature(steps)
 
 
 def _as_option(steps: Steps, parameter: Parameter) -> Any:
@@ -178,7 +190,7 @@ def _as_option(steps: Steps, parameter: Parameter) -> Any:
 
 
 def _evaluated(steps: Steps, parameter: Parameter) -> Any:
-    """Return an annotation that `from __future__ import annotations` has left as text."""
+    """Return an annotation that `from __future__ import annotations` or `_signature` has left as text."""
     if not isinstance(parameter.annotation, str):
         return parameter.annotation
     holder = SimpleNamespace(__annotations__={"value": parameter.annotation})
