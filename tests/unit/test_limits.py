@@ -101,7 +101,7 @@ CASES: dict[str, tuple[str, str, Content, str]] = {
     "deep report": (
         "report show a",
         "a",
-        '{"a":' * 2000,
+        '{"a":' * 2000 + "1" + "}" * 2000,
         "a: expected a report of nornir-etcd, found no JSON within the limit of 100 levels",
     ),
     "huge configuration": (

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import tarfile
 from typing import TYPE_CHECKING, Any
 
@@ -216,7 +217,8 @@ def test_a_level_that_is_no_text_is_no_exit() -> None:
     ids=["long name", "negative size"],
 )
 def test_an_archive_of_images_with_an_impossible_size_is_refused(content: bytes, cause: str, tmp_path: Path) -> None:
-    (tmp_path / "a.tar").write_bytes(content + bytes(1024))
+    (tmp_path / "a.tar").write_bytes(content)
+    os.truncate(tmp_path / "a.tar", 2**26)  # newer Pythons read a name in pieces, and would first notice a short file
     with pytest.raises(ImageError, match=cause):
         images_in(tmp_path / "a.tar")
 
