@@ -68,7 +68,7 @@ def _chain_faults(
     elif cas:
         yield from chain.limits(cas, usages) or _openssl_faults(leaf, cas)
     else:
-        names = ", ".join(f"'{certificates.common_name(ca.subject)}'" for ca in trusted)
+        names = ", ".join(f"'{certificates.subject_of(ca)}'" for ca in trusted)
         issuer = certificates.common_name(leaf.issuer)
         if any(certificates.issued_by(leaf, ca) for ca in trusted):
             yield f"signed by '{issuer}', which does not chain to a root among the CAs {names}"
@@ -85,7 +85,7 @@ def _openssl_faults(leaf: x509.Certificate, cas: chain.Chain) -> list[str]:
     try:
         crypto.X509StoreContext(store, crypto.X509.from_cryptography(leaf), between).verify_certificate()
     except crypto.X509StoreContextError as error:
-        return [f"refused below the CA '{certificates.common_name(cas[0].subject)}' ({error})"]
+        return [f"refused below the CA '{certificates.subject_of(cas[0])}' ({error})"]
     return []
 
 
@@ -113,7 +113,7 @@ def _date_faults(info: certificates.CertificateInfo, cas: chain.Chain, now: date
     if now >= info.not_after:
         yield f"expired on {info.not_after:%Y-%m-%d %H:%M} UTC"
     for ca in cas:
-        name = certificates.common_name(ca.subject)
+        name = certificates.subject_of(ca)
         if now < ca.not_valid_before_utc:
             yield f"its CA '{name}' is not valid before {ca.not_valid_before_utc:%Y-%m-%d %H:%M} UTC"
         if info.not_after > ca.not_valid_after_utc:

@@ -156,7 +156,7 @@ def signature_hash(key: keys.PrivateKey) -> hashes.SHA256 | None:
 
 
 def _check_dates(certificate: x509.Certificate, now: datetime) -> None:
-    name = f"CA certificate '{certificates.common_name(certificate.subject)}'"
+    name = f"CA certificate '{certificates.subject_of(certificate)}'"
     start = certificate.not_valid_before_utc
     end = certificate.not_valid_after_utc
     if now >= end:

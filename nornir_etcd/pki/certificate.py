@@ -27,6 +27,9 @@ millisecond, and a file on a host may have hundreds of certificates."""
 _KEPT_BYTES = 16 * 1024
 """Each check reads the same certificates again. So short texts are kept with their result, unless they have a key."""
 
+DAMAGED_NAME = (ValueError, TypeError, KeyError)
+"""cryptography parses a name when it is used, and raises these then. Version 45 raises KeyError for an unknown tag."""
+
 ANY_USAGE = "2.5.29.37.0"
 """anyExtendedKeyUsage (RFC 5280, 4.2.1.12)."""
 
@@ -140,8 +143,7 @@ def _certificate_info(certificate: x509.Certificate) -> CertificateInfo:
             key_type=keys.type_of(certificate.public_key()),
         )
     except (
-        ValueError,
-        TypeError,  # a name with damaged bytes
+        *DAMAGED_NAME,
         x509.DuplicateExtension,
         x509.UnsupportedGeneralNameType,
         UnsupportedAlgorithm,
@@ -179,7 +181,7 @@ def trust_anchors(leaf_pem: bytes, ca_pem: bytes, between: Sequence[bytes] = ())
     anchors: list[x509.Certificate] = []
     while pending:
         issued = pending.pop()
-        candidates = [ca for ca in trusted if _is_named(ca, issued)][:_MAX_CERTIFICATES]
+        candidates = [ca for ca in trusted if is_named(ca, issued)][:_MAX_CERTIFICATES]
         anchors += [ca for ca in candidates if ca not in anchors and issued_by(issued, ca)]
         issuers = [ca for ca in intermediates if ca not in visited and issued_by(issued, ca)]
         pending += issuers
@@ -188,11 +190,11 @@ def trust_anchors(leaf_pem: bytes, ca_pem: bytes, between: Sequence[bytes] = ())
 
 
 @lru_cache(maxsize=256)
-def _is_named(issuer: x509.Certificate, issued: x509.Certificate) -> bool:
+def is_named(issuer: x509.Certificate, issued: x509.Certificate) -> bool:
     """Return whether a certificate names the other one as its issuer. Each access parses the names."""
     try:
         return issuer.subject == issued.issuer
-    except ValueError:
+    except DAMAGED_NAME:
         return False
 
 
@@ -249,3 +251,11 @@ def common_name(name: x509.Name) -> str:
     """Return the first common name of a distinguished name; empty if it has none."""
     values = name.get_attributes_for_oid(NameOID.COMMON_NAME)
     return str(values[0].value) if values else ""
+
+
+def subject_of(certificate: x509.Certificate) -> str:
+    """Return the common name of a certificate for a message, also if it is damaged."""
+    try:
+        return common_name(certificate.subject)
+    except DAMAGED_NAME:
+        return "(unreadable name)"

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import PublicKeyAlgorithmOID
 
-from nornir_etcd.pki.certificate import common_name, describe, extension, ip_address, issued_by
+from nornir_etcd.pki.certificate import describe, extension, ip_address, is_named, issued_by, subject_of
 
 Chain = tuple[x509.Certificate, ...]
 """The CAs above a certificate: its issuer first, the root last."""
@@ -52,7 +52,7 @@ _MAILBOX = rf"[!-?A-~]+@{_LABELS}"
 
 def is_root(certificate: x509.Certificate) -> bool:
     """Return whether the certificate is its own issuer."""
-    return certificate.subject == certificate.issuer
+    return is_named(certificate, certificate)
 
 
 def is_ca(certificate: x509.Certificate) -> bool:
@@ -96,7 +96,7 @@ def earliest_expiry(cas: Sequence[x509.Certificate]) -> datetime:
 def unreadable_by_etcd(trusted: Sequence[x509.Certificate]) -> list[str]:
     """Return the certificates in a trust bundle that etcd cannot read. It does not start if there is one."""
     return [
-        f"the CA '{common_name(certificate.subject)}' has {part}, which etcd cannot read"
+        f"the CA '{subject_of(certificate)}' has {part}, which etcd cannot read"
         for certificate in trusted
         if (part := _unsupported_curve(certificate) or _unsupported_name(certificate))
     ]
@@ -172,7 +172,7 @@ def limits(cas: Sequence[x509.Certificate], usages: Collection[str]) -> list[str
         usages: serverAuth, clientAuth: the leaf's purpose. Every CA above it must allow them, or have no extended key
             usages (checkChainForKeyUsage in verify.go of Go's crypto/x509).
     """
-    return [f"its CA '{common_name(ca.subject)}' {limit}" for ca in cas for limit in _limits(ca, usages)]
+    return [f"its CA '{subject_of(ca)}' {limit}" for ca in cas for limit in _limits(ca, usages)]
 
 
 def _limits(ca: x509.Certificate, usages: Collection[str]) -> Iterator[str]:

@@ -12,9 +12,10 @@ from cryptography.hazmat.primitives.serialization import Encoding, load_der_priv
 
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.pki import keys
+from nornir_etcd.pki.certificate import DAMAGED_NAME
 
-_UNREADABLE = (ValueError, UnsupportedAlgorithm, x509.InvalidVersion)
-"""What cryptography raises for other formats."""
+_UNREADABLE = (*DAMAGED_NAME, UnsupportedAlgorithm, x509.InvalidVersion)
+"""What cryptography raises for other formats, and for damaged ones."""
 
 _BEGIN_IN_BASE64 = b"LS0tLS1CRUdJTi"
 _PKCS12 = rb"(?s)0.{1,5}\x02\x01\x03"
