@@ -63,6 +63,8 @@ class Prefixes:
             self._add(_before_kind(folders, value), folders, is_certain=False)
 
     def _add(self, prefix: bytes, folders: list[bytes], *, is_certain: bool) -> None:
+        if b"//" in prefix:  # an API server cleans its prefix (storage/etcd3/store.go in k8s.io/apiserver)
+            return
         self._is_certain[prefix] = is_certain or self.is_certain(prefix)
         if prefix == b"/" and len(self._root_folders) < MOST:  # the other folders there are not Kubernetes'
             self._root_folders.add(_joined(folders[:1]))

@@ -6,7 +6,7 @@ import re
 from typing import TYPE_CHECKING
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from nornir_etcd.etcd.prefixes import Prefixes
@@ -120,6 +120,7 @@ VALUES = st.sampled_from([PROTOBUF, ENCRYPTED, CUSTOM, OPAQUE, b""])
 
 
 @given(st.dictionaries(st.lists(SEGMENTS, max_size=7).map(lambda path: "/".join(["", *path])), VALUES, max_size=30))
+@example({"//minions/": PROTOBUF, "/minions/": PROTOBUF})
 def test_any_keys_are_counted_once_under_names_of_their_own(values: dict[str, bytes]) -> None:
     parts = resources(values)
     assert sum(part.key_count for part in parts) == len(values)
