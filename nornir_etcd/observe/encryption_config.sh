@@ -26,6 +26,7 @@ head -c 262144 -- "$path" | awk -v salt="$salt" -v quote="'" '
         if (rest ~ /^[ \t]*:/) {
             if (text !~ /^[A-Za-z]+$/ || length(text) > 12) refuse()
             field = text
+            field_line = NR
             values = 0
             return written
         }
@@ -35,7 +36,8 @@ head -c 262144 -- "$path" | awk -v salt="$salt" -v quote="'" '
         }
         if (values++) refuse()
         if (field == "secret") return secret(text)
-        if (field == "name" && length(text) > 21 && text ~ /[ \t]|secret:|=$/) refuse()
+        # After a slip in the file, a secret can stand where a name is expected. The shortest has 22 letters.
+        if (field == "name" && length(text) > 21 && (NR != field_line || text ~ /[ \t]|secret:|=$/)) refuse()
         return field == "name" ? written : "x"
     }
     {

@@ -153,6 +153,12 @@ def test_nothing_is_printed_of_a_file_that_is_not_understood(tmp_path: Path, lin
     assert b"has a form of YAML" in done.stderr
 
 
+@pytest.mark.parametrize(("name", "field"), [("*key1", "*secret: "), ("&key1", "&secret: "), ("# key1", "secret")])
+def test_a_key_is_not_taken_for_a_missing_name(tmp_path: Path, name: str, field: str) -> None:
+    done = output(tmp_path, by_hand(field + LOWER).replace("key1", name))
+    assert (done.returncode, len(done.stdout.split())) == (1, 1)
+
+
 @pytest.mark.parametrize("text", ["", "resources: []", "resources:\n- resources: [secrets]", by_hand("secrte: x")])
 def test_another_document_is_no_configuration(tmp_path: Path, text: str) -> None:
     with pytest.raises(ValueError, match="not an EncryptionConfiguration"):
