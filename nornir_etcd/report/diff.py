@@ -69,7 +69,8 @@ def to_text(changes: list[Difference]) -> str:
 def differences_to_json(changes: list[Difference]) -> str:
     """Return the differences as JSON, and whether anything got worse."""
     document = {"worse": got_worse(changes), "differences": [change._asdict() for change in changes]}
-    return json.dumps(document, indent=2, ensure_ascii=False) + "\n"
+    text = json.dumps(document, indent=2, ensure_ascii=False) + "\n"
+    return text.encode(errors="backslashreplace").decode()  # a lone surrogate gets the escape that JSON has for it
 
 
 def to_line(change: Difference) -> str:

@@ -141,7 +141,7 @@ class EventFile:
         """Append an event. If that fails, log the error and continue: a missing line must not stop a run."""
         line = json.dumps({"time": event.time, **asdict(event)}, ensure_ascii=False)
         try:
-            self._append(f"{line}\n".encode())
+            self._append(f"{line}\n".encode(errors="backslashreplace"))
         except OSError as error:
             logger.warning("events: %s: %s; lost: %s", self._path, error.strerror, line)
 

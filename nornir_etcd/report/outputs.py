@@ -132,8 +132,8 @@ def _write(path: Path, report: ReportData, form: Callable[[ReportData], str] | N
         form = form or FORMS.get(path.suffix.lower(), FORMS[".json"])
         text = _prometheus(report, path) if form is _prometheus else form(report)
         if textfile.is_device(path):
-            with os.fdopen(textfile.opened(path, os.O_WRONLY), "w", encoding="utf-8") as stream:
-                stream.write(text)
+            with os.fdopen(textfile.opened(path, os.O_WRONLY), "wb") as stream:
+                stream.write(text.encode(errors="backslashreplace"))
         else:
             textfile.write(path, text, PROM_MODE if path.suffix.lower() == ".prom" else None)
     except OSError as error:

@@ -146,6 +146,12 @@ def test_the_worst_is_listed_first_and_the_totals_last() -> None:
     ]
 
 
+def test_json_escapes_only_what_utf_8_cannot_hold() -> None:
+    text = differences_to_json([Difference("new", "c", "s", "a.b", "", "critical", "é\ud800")])
+    assert "é" in text
+    assert json.loads(text.encode())["differences"][0]["message"] == "é\ud800"
+
+
 def test_json_has_every_field() -> None:
     told = [Difference("new", "c", "s", "a.b", "", "critical", "m")]
     assert json.loads(differences_to_json(told)) == {

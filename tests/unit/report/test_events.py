@@ -39,6 +39,12 @@ def test_an_event_is_one_line_of_json_with_every_field(tmp_path: Path) -> None:
     }
 
 
+def test_a_text_that_utf_8_cannot_hold_is_escaped(tmp_path: Path) -> None:
+    name = os.fsdecode(b"caf\xe9")
+    EventFile(tmp_path / "events")(Event("observed", "verify", "example", text=name))
+    assert json.loads((tmp_path / "events").read_bytes())["text"] == name
+
+
 def test_events_are_appended_and_runs_may_share_a_file(tmp_path: Path) -> None:
     path = tmp_path / "events"
     path.write_text("before\n")

@@ -162,6 +162,11 @@ def test_no_link_of_another_user_is_followed(tmp_path: Path) -> None:
     assert ours.read_text(encoding="utf-8") == "ours"
 
 
+def test_a_device_takes_a_text_that_utf_8_cannot_hold_as_a_file_does(tmp_path: Path) -> None:
+    report = samples.refused().model_copy(update={"warnings": [os.fsdecode(b"caf\xe9")]})
+    assert list(write_outputs([null_device(tmp_path), tmp_path / "a.json"], report)) == []
+
+
 def test_a_device_is_written_to_and_not_replaced(tmp_path: Path) -> None:
     null = null_device(tmp_path)
     full = full_device(tmp_path)
