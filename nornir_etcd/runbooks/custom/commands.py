@@ -47,7 +47,7 @@ def _part(session: Session, function: Callable[..., Report], arguments: Mapping[
     """
     if misplaced := [name for name in _OF_THE_CALL if name in arguments]:
         raise InventoryError(f"{misplaced[0]} applies to the whole runbook; pass it to the runbook's call")
-    known = signature(function).parameters
+    known = signature(function).parameters if hasattr(function, "describe") else ()  # `described` refuses the others
     inherited = {name: value for name, value in session.shared.items() if name in known}
     command = described(function, session.nr, **{**inherited, **arguments})
     run = session.run

@@ -119,6 +119,7 @@ def test_a_host_that_cannot_be_read_refuses_all_turns_and_changes(nr: Nornir) ->
         (lambda run: run.read(task="uptime"), "task: expected a Nornir task, found str; for a command, use shell"),
         (lambda run: list(run.one_at_a_time()), "one_at_a_time may change hosts, and the runbook only reads; remove"),
         (lambda run: run.command(nornir_etcd.deploy), "deploy may change hosts, and the runbook only reads; remove"),
+        (lambda run: run.command(min), "expected a command of nornir_etcd, such as nornir_etcd.deploy, found min"),
         (lambda run: run.command(print), "expected a command of nornir_etcd, such as nornir_etcd.deploy, found print"),
         (lambda run: run.verify(chek="cert"), "verify has no argument chek; help(nornir_etcd.verify) lists them"),
         (lambda run: run.backup(dry_run=True), "dry_run applies to the whole runbook; pass it to the runbook's call"),
