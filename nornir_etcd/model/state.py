@@ -266,6 +266,11 @@ def live_list(observation: ClusterObservation) -> MemberList | None:
     return None
 
 
+def quorum_answers(state: ClusterState) -> bool:
+    """Whether a member answered a linearizable read. That needs a quorum, even if nothing else is known."""
+    return any(not isinstance(member.endpoint.read_seconds, Unknown) for member in state.members)
+
+
 def hiding_refusal(state: ClusterState) -> Denial | None:
     """Return the refusal because of which no quorum is seen, if there may be one; otherwise None.
 
@@ -276,7 +281,7 @@ def hiding_refusal(state: ClusterState) -> Denial | None:
     refusals = [endpoint.refusal for endpoint in endpoints if endpoint.refusal and endpoint.blind]
     if state.live is not None or not refusals:
         return None
-    if any(not isinstance(endpoint.read_seconds, Unknown) for endpoint in endpoints):
+    if quorum_answers(state):
         return min(refusals, key=lambda refusal: refusal.cause == "tls")
     listening = sum(endpoint.client_port is True for endpoint in endpoints)
     early = (refusal for refusal in refusals if not refusal.is_about_user)
@@ -287,7 +292,7 @@ def no_quorum(state: ClusterState, remedy: str) -> Refusal:
     """Return why no quorum answers. The cluster may be healthy if the controller just cannot connect.
 
     Args:
-        state: the state of a cluster in which no member answers a linearizable read.
+        state: the state of a cluster whose live member list is not known.
         remedy: what to do if a member could be reached.
     """
     endpoints = state.observation.endpoints.values()
@@ -297,6 +302,9 @@ def no_quorum(state: ClusterState, remedy: str) -> Refusal:
     blind = [endpoint.blind for endpoint in endpoints if endpoint.blind is not None]
     if refusal is not None:
         blind = [Unknown(refusal.error)]
+    elif quorum_answers(state):
+        fault = "a quorum answers a read, but no member returns both its status and the member list"
+        return Refusal("quorum.none", state.name, fault, remedy="run this again; if it stays so, look at their load")
     elif not blind or len(blind) < len(endpoints) or state.user_refusal:
         return Refusal("quorum.none", state.name, "the cluster does not answer with a quorum", remedy=remedy)
     return Refusal("etcd.unreachable", state.name, f"the controller cannot ask the members: {blind[0].reason}")

@@ -230,6 +230,10 @@ def _query(route: Route, pool: ThreadPool) -> EndpointObservation:
         status = endpoint.status
         members = status if isinstance(status, Unknown) else maybe(lambda: member_list(linearizable=False))
         return endpoint._replace(members=members)
+    # The read shows that it has a leader now. Before, it may have been too busy to answer, or in an election.
+    if endpoint.refusal is None and (isinstance(endpoint.status, Unknown) or not endpoint.status.leader):
+        with suppress(EtcdError):
+            endpoint = EndpointObservation(status=rpc.member_status(client, timeout=timeout))
     if is_denied and endpoint.refusal is None:
         endpoint = endpoint._replace(refusal=root_refusal(client, route.certificate, timeout=timeout))
     listing = pool.submit(maybe, lambda: member_list(linearizable=True))

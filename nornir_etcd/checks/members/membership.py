@@ -8,7 +8,7 @@ from nornir_etcd.etcd.urls import has_url, host_in, normal_url, with_hosts
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.own_urls import lost_addresses
-from nornir_etcd.model.state import hiding_refusal, is_blind
+from nornir_etcd.model.state import hiding_refusal, is_blind, quorum_answers
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.plan.unlisted import never_started, unlisted
 from nornir_etcd.settings.addresses import is_loopback
@@ -260,7 +260,7 @@ def _quorum(check: Check) -> Finding:
 
 
 def _without_list(check: Check) -> Finding:
-    """Evaluate a cluster in which no linearizable read succeeds: it has no quorum, or is only unreachable from here."""
+    """Evaluate a cluster whose member list is not known: it has no quorum, or only does not show it to us."""
     members = check.state.members
     needed = check.state.cluster.quorum
     unchecked = sum(isinstance(host.endpoint.client_port, Unknown) or is_blind(host.endpoint) for host in members)
@@ -269,11 +269,11 @@ def _without_list(check: Check) -> Finding:
     unread = [member.name for member in members if member.host.error]
     if check.state.life == "new" and not unchecked and not unread:
         return check.critical("no member has data or a manifest: nothing is deployed", "run `nornir-etcd deploy`")
-    if hiding_refusal(check.state) and not is_leaderless:
-        if all(isinstance(member.endpoint.read_seconds, Unknown) for member in members):
-            return check.unknown("the members refuse the controller, so it is not known whether they have a quorum")
+    if quorum_answers(check.state):
         return check.unknown("a quorum answers, but it is not known how many members may fail")
-    if check.state.healthy or not check.state.cluster.declared or (unchecked >= needed and not is_leaderless):
+    if hiding_refusal(check.state) and not is_leaderless:
+        return check.unknown("the members refuse the controller, so it is not known whether they have a quorum")
+    if not check.state.cluster.declared or (unchecked >= needed and not is_leaderless):
         return check.unknown(_no_list(check))
     fault = f"no quorum: none of {len(members)} members answers a read, {needed} are needed"
     return check.critical(fault, quorum_remedy(check.state))

@@ -308,6 +308,8 @@ def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[Refu
             member.name,
             f"it has a leader ({hexadecimal(member.status.leader)}), so the cluster may have a quorum",
         )
+    elif not isinstance(member.endpoint.read_seconds, Unknown):
+        yield Refusal("recover.may_serve", member.name, "it answers a read, so the cluster has a quorum")
     elif not member.has_data and not member.is_surely_down:
         yield Refusal(
             "recover.may_serve",

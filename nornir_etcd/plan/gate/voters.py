@@ -6,7 +6,7 @@ The rule for the quorum is etcd's own: https://etcd.io/docs/v3.5/faq/.
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.model.state import ClusterState, hiding_refusal, is_blind, list_disagreement, no_quorum
+from nornir_etcd.model.state import ClusterState, hiding_refusal, is_blind, list_disagreement, no_quorum, quorum_answers
 from nornir_etcd.plan.corruption import corrupt_alarms, damages
 from nornir_etcd.plan.gate.question import SEE, Certainty, Objection, Question
 from nornir_etcd.plan.quorum import Margin, runtime_fault
@@ -26,7 +26,7 @@ def without_quorum(question: Question) -> Objection | None:
     if state.healthy:
         return Objection("no member returns the member list", certainty="unclear")
     is_unseen = all(endpoint.blind is not None for endpoint in state.observation.endpoints.values())
-    is_unseen |= hiding_refusal(state) is not None
+    is_unseen |= hiding_refusal(state) is not None or quorum_answers(state)
     refusal = no_quorum(state, SEE)
     certainty: Certainty = "unclear" if is_unseen else "certain"
     return Objection(refusal.problem, refusal.remedy, certainty, expected=refusal.expected, found=refusal.found)
@@ -45,6 +45,8 @@ def may_serve(member: MemberState, state: ClusterState) -> str:
         return ""
     if member.endpoint.blind is not None:
         return f"etcd runs and the controller cannot ask it: {member.endpoint.blind.reason}"
+    if not isinstance(member.endpoint.read_seconds, Unknown):
+        return "etcd answers a read"
     if member.status is not None and member.status.leader:
         return f"etcd has a leader, but did not answer a read {within}"
     if member.status is None and len(running) >= state.cluster.quorum:

@@ -129,6 +129,19 @@ def test_a_member_that_could_not_be_asked_does_not_hide_a_margin_that_is_gone() 
     ), "a quorum has answered, so the one that could not be asked is part of it"
 
 
+@pytest.mark.parametrize("has_status", [False, True])
+def test_one_answered_read_shows_a_quorum_whatever_the_status(has_status: bool) -> None:
+    world = deployed(3)
+    for name in ("master-2", "master-3"):
+        endpoint(world, name, status=SILENT, read_seconds=SILENT, members=SILENT, alarms=SILENT)
+    if has_status:
+        status(world, "master-1", leader=0)
+    else:
+        endpoint(world, "master-1", status=SILENT)
+    one = margin(world)
+    assert (one.severity, one.message) == (UNKNOWN, "a quorum answers, but it is not known how many members may fail")
+
+
 def test_a_lost_quorum_is_unknown_if_no_member_answers() -> None:
     world = deployed(3)
     blind(world, "master-1", "master-2", "master-3")

@@ -7,9 +7,13 @@ from dataclasses import replace
 import pytest
 
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
+from nornir_etcd.model.state import cluster_state
+from nornir_etcd.plan.gate.question import Question
+from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import World, deployed, differ
+from tests.unit.checks.seen import endpoint, status
 
 NO_CERTIFICATE = Unknown("certs/example: expected a CA and a client certificate of the controller, found none")
 FILTERED = Unknown("no answer to the TCP connection within 3 s")
@@ -122,6 +126,23 @@ def test_members_that_know_no_leader_are_restarted() -> None:
         alone = seen.status._replace(leader=0)
         world.seen.endpoints[name] = seen._replace(read_seconds=late, members=late, alarms=late, status=alone)
     assert [len(wave) for wave in world.plan().waves] == [3]
+
+
+def test_members_that_know_no_leader_but_have_answered_a_read_are_not_restarted() -> None:
+    world = all_differ(3)
+    for name in world.names:
+        status(world, name, leader=0)
+    assert world.refusals().count("etcd answers a read") == 3
+
+
+def test_a_quorum_that_answers_only_a_read_is_not_called_lost() -> None:
+    world = deployed(3)
+    for name in world.names:
+        endpoint(world, name, status=Unknown("no answer within 3 s"))
+    state = cluster_state(world.cluster, world.seen)
+    judgement = judge_stop(Question("machine", state, "master-1"), accept_unknown=True)
+    assert judgement.safe is None
+    assert "a quorum answers a read, but no member returns both its status and the member list" in judgement.reason
 
 
 def test_a_port_that_refuses_the_controller_proves_nothing() -> None:

@@ -17,6 +17,7 @@ from nornir_etcd.plan.data.recovery import Recovery, disk_lines
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_lines
 from tests.unit.builders import ABSENT, NOW, Node, World, deployed
+from tests.unit.checks.seen import endpoint
 from tests.unit.commands import RECOVER, desired_by, plan_of
 
 if TYPE_CHECKING:
@@ -45,7 +46,7 @@ def lost(size: int = 3, *left: int) -> World:
 
 
 def seen(world: World, disks: dict[int, Disk | Unknown]) -> ClusterObservation:
-    return replace(world.observe(), disks={f"master-{number}": one for number, one in disks.items()})
+    return replace(world.seen or world.observe(), disks={f"master-{number}": one for number, one in disks.items()})
 
 
 def planned(world: World, disks: dict[int, Disk | Unknown], *, gone: Collection[str] = (), again: bool = False) -> Plan:
@@ -72,6 +73,13 @@ def test_everything_stops_before_the_newest_disk_becomes_a_new_cluster() -> None
     (consent,) = found.consents
     assert (consent.kind, consent.subject) == ("restore", "example")
     assert "writes that only master-2 and master-3 had are lost" in consent.text
+
+
+def test_a_cluster_is_not_rebuilt_while_a_member_answers_a_read() -> None:
+    world = lost(3, 1)
+    endpoint(world, "master-1", read_seconds=1.0)
+    refusals = planned(world, {1: disk(world, 4, 31)}).refusals
+    assert as_lines(refusals) == ("master-1: it answers a read, so the cluster has a quorum",)
 
 
 def test_a_cluster_is_not_rebuilt_with_an_older_release() -> None:
