@@ -156,7 +156,9 @@ def test_a_partial_file_with_other_content_is_not_resumed(
 
 def test_a_file_of_another_sha256_is_never_used(host: Host, config: Config, folder: Path, source: Bytes) -> None:
     part = folder / os.path.basename(bring(host, config, source))  # noqa: PTH119 - a name on the host
-    part.write_bytes(part.read_bytes()[:-1] + b"\0")
+    content = bytearray(part.read_bytes())
+    content[-1] ^= 1  # it is random, so any fixed value may be the one that it has
+    part.write_bytes(content)
     with pytest.raises(CommandFailed, match="had the wrong SHA-256 and was removed: run again"):
         use_upload(host, config, source.sha256, "touch /nowhere/used", deadline=20, purpose="load")
     assert not part.exists()
