@@ -14,7 +14,7 @@ help:
 	@echo 'make demo        create three test hosts on this machine and deploy a three-member etcd cluster (as root)'
 	@echo 'make demo-down   remove the demo'
 	@echo 'make unit        run the quick tests, which need no root: after every edit'
-	@echo 'make test        run the tests that guard each change, also on test hosts (as root, 30 minutes)'
+	@echo 'make test        run the tests that guard each change, also on test hosts (as root, 40 minutes)'
 	@echo 'make faults      try every fault at every moment, every release and every kind of cluster (as root, for hours)'
 	@echo '                 in parts of half an hour at most: PART=list shows them, PART=3,5-7 runs these, AGAIN=failed repeats'
 	@echo '                 it writes tests/results/ and docs/reliability.md; AGAIN=missing runs only what has no pass there'
