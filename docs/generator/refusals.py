@@ -23,7 +23,7 @@ Codes are stable. The texts are not, and each may be empty. If a check refuses a
 """
 CODES: Final = {
     "Quorum and cluster": {
-        "quorum.none": "No quorum answers.",
+        "quorum.none": "No quorum answers, or no member returns its status and the member list.",
         "quorum.lost": "Too few voters would stay.",
         "cluster.absent": "The inventory describes another tool's cluster, but its hosts have no etcd.",
         "cluster.differing_lists": "The members disagree about who is a member.",
