@@ -80,6 +80,11 @@ class Stage:
         """Whether a command succeeds on a host."""
         return self.lab.run(host, test, check=False).returncode == 0
 
+    def is_retransmitting(self, host: str) -> bool:
+        """Whether a connection between members waits on this host to send a lost packet again."""
+        connections = "ss -tnoH state established '( sport = 2380 or dport = 2380 )'"
+        return self.holds(host, f"{connections} | grep 'timer:(on,[^,]*,[1-9]'")
+
     def holds_everywhere(self, test: str) -> bool:
         return all(self.holds(host, test) for host in self.hosts)
 

@@ -124,12 +124,13 @@ def fill_disk(moment: Moment) -> Struck:
 
 CONTROLLER_KILLED = "controller killed"
 SSH_CUT = "SSH cut"
+LINK_CUT = "link cut"
 DISK_FULL = "disk full"
 FAULTS: dict[str, Callable[[Moment], Struck]] = {
     CONTROLLER_KILLED: kill_controller,
     SSH_CUT: cut_ssh,
     "member killed": kill_member,
     "leader killed": kill_leader,
-    "link cut": cut_link,
+    LINK_CUT: cut_link,
     DISK_FULL: fill_disk,
 }

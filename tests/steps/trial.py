@@ -17,7 +17,7 @@ from tests.steps import leftovers
 from tests.steps.boundaries import HeldRun
 from tests.steps.cases import SEED
 from tests.steps.stage import comes_true
-from tests.steps.strikes import CONTROLLER_KILLED, FAULTS, SSH_CUT, Moment
+from tests.steps.strikes import CONTROLLER_KILLED, FAULTS, LINK_CUT, SSH_CUT, Moment
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -37,6 +37,8 @@ LEAST = {"writes": 60, "reads": 5, "swaps": 3}
 RUN_TIMEOUT = 420
 RESTART_TIMEOUT = 180
 """Seconds. A kubelet waits longer after each crash of a member."""
+RETRANSMISSION_TIMEOUT = 130
+"""Seconds. Linux sends a lost packet again after 120 at most."""
 LOCK = "nornir-etcd/lock"
 LEASE = 75
 """Seconds. The lock of a run that was killed ends by itself after 60, unless a run with work takes it over."""
@@ -117,7 +119,7 @@ class Trial:
             if self.scenario.hosts == "pods" and not self.stage.holds(name, "test -d /etc/kubernetes/stand-in"):
                 nothing_is_half(self.stage.lab, name)
         if case.fault not in {CONTROLLER_KILLED, SSH_CUT}:
-            self._let_members_return()
+            self._let_members_return(case.fault)
         return run
 
     def _finish(self, held: HeldRun) -> Run:
@@ -133,16 +135,23 @@ class Trial:
         if not all(re.search(name, line) for name in (*struck.hosts, struck.words)):
             yield f"the first line does not name the fault on {struck.hosts}: {line}"
 
-    def _let_members_return(self) -> None:
+    def _let_members_return(self, fault: str) -> None:
         """Wait as an operator would after a repair. Whether a member can return depends on where the run has ended."""
         stage = self.stage
         is_started = f"pgrep -x etcd || {{ test ! -e {MANIFEST} && ! systemctl is-active etcd | grep activating; }}"
-        # With Kubernetes, each member can. After a cut of two minutes, etcd 3.5.16 needed 17 s to answer a read again.
-        patience = RESTART_TIMEOUT if self.scenario.hosts == "kubernetes" else 15
+        patience = RESTART_TIMEOUT if self.scenario.hosts == "kubernetes" else 15  # with Kubernetes, each member can
         comes_true(lambda: all(stage.holds(host, is_started) for host in stage.running), RESTART_TIMEOUT)
         # A member that is starting listens, but does not even tell its status until it has joined the others.
         started = [host for host in stage.running if stage.holds(host, "pgrep -x etcd")]
-        comes_true(lambda: all(stage.ask(host, "get", "any") for host in started), patience)
+
+        def all_answer() -> bool:
+            return all(stage.ask(host, "get", "any") for host in started)
+
+        if fault == LINK_CUT:
+            # etcd 3.5.16 keeps its connections through a cut, and TCP doubles its pause after each loss. So a link that
+            # was cut for 30 s carries nothing for another 24 s.
+            comes_true(lambda: all_answer() or not any(map(stage.is_retransmitting, started)), RETRANSMISSION_TIMEOUT)
+        comes_true(all_answer, patience)
 
     def _against_clients(self, verdict: Verdict) -> Iterator[str]:
         judged = verdict.judgement
