@@ -47,7 +47,16 @@ def assert_recorded(scenario: str, actions: list[str]) -> None:
     if os.environ.get("RECORD_STEPS"):
         lines = (f" {json.dumps(name)}: {json.dumps(it)}" for name, it in (recorded() | {scenario: actions}).items())
         RECORDED.write_text("{\n" + ",\n".join(lines) + "\n}\n", encoding="utf-8")
-    assert actions == recorded().get(scenario), f"its steps are {actions}; if that is meant, run with RECORD_STEPS=1"
+    is_same = scenario in recorded() and _in_one_order(actions) == _in_one_order(recorded()[scenario])
+    assert is_same, f"its steps are {actions}; if that is meant, run with RECORD_STEPS=1"
+
+
+def _in_one_order(actions: list[str]) -> list[str]:
+    """Put first the pulls of new hosts. These run beside the other steps, and only have to precede the first start."""
+    if "prepare-member" not in actions or "start-member" not in actions:
+        return actions
+    start = actions.index("start-member")
+    return sorted(actions[:start], key=lambda action: action != "pull-image") + actions[start:]
 
 
 def boundaries_of(actions: Iterable[str]) -> list[Boundary]:
