@@ -1,4 +1,4 @@
-"""What all tests share: which of them run, and how long each group took."""
+"""What all tests share: which of them run, where their files go, and how long each group took."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from hypothesis import settings
 
 from tests.effort import PROFILE, TRIES
+from tests.temporary import OwnFolder
 
 if TYPE_CHECKING:
     import pytest
@@ -21,6 +22,13 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # as after `nohup make te
     # Programs that the tests start would inherit it, and Python would not raise KeyboardInterrupt in them. A handler is
     # not inherited. This process still ignores the signal.
     signal.signal(signal.SIGINT, lambda *_: None)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.option.basetemp is None:  # pytest-xdist gives its processes folders below this one
+        folder = OwnFolder()
+        config.option.basetemp = folder.path
+        config.pluginmanager.register(folder)
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
