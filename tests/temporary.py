@@ -1,8 +1,8 @@
 """A temporary folder for each run of pytest, which no other run touches.
 
-By default all runs of a user share `pytest-of-USER`. Each removes the dead link `pytest-current` there when it ends, and
-of two that end together, one crashes with FileNotFoundError (`cleanup_dead_symlinks` in pytest 9.2). A run also deletes
-the files of failed tests that are three runs old, and `make faults` has dozens of runs.
+By default all runs of a user share `pytest-of-USER`. Each removes the dead link `pytest-current` there when it ends,
+and of two that end together, one crashes with FileNotFoundError (`cleanup_dead_symlinks` in pytest 9.2). A run also
+deletes the files of failed tests that are three runs old, and `make faults` has dozens of runs.
 """
 
 from __future__ import annotations
