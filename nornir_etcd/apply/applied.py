@@ -47,7 +47,8 @@ class Applied:
         changing = {action for action in Action if action.touches in {"files", "manifest", "data", "running"}}
         steps = [step for step in self.steps if step.action in changing - {Action.ROLL_BACK_MEMBER}]
         done = {step.host for step in steps if step.status is StepStatus.DONE}
-        failed = {step.host for step in steps if step.status is StepStatus.FAILED}
+        # A step that the gate refuses has failed too, but has never started.
+        failed = {step.host for step in steps if step.status is StepStatus.FAILED and step.started_at is not None}
         return frozenset(done | failed - self._done_on(Action.ROLL_BACK_MEMBER))
 
     @property

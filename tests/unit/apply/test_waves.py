@@ -74,7 +74,7 @@ def test_an_error_that_is_not_ours_is_one_line_with_its_host_and_kind() -> None:
 
 
 def test_a_member_that_was_put_back_is_not_changed_nor_is_one_that_only_got_an_image() -> None:
-    failed = {"status": StepStatus.FAILED}
+    failed = {"status": StepStatus.FAILED, "started_at": NOW}
     steps = [
         samples.step("", "issue-client", "due"),
         *(samples.step(f"node-{number}", "pull-image", "absent") for number in (1, 2, 3, 4)),
@@ -85,6 +85,11 @@ def test_a_member_that_was_put_back_is_not_changed_nor_is_one_that_only_got_an_i
         samples.step("node-4", "roll-back-member", "it did not come up", **failed),
     ]
     assert Applied(steps).changed == {"node-2", "node-4"}
+
+
+def test_a_member_whose_step_was_refused_is_not_changed() -> None:
+    refused = step_report(Step("node-1", Action.UPGRADE_MEMBER, "a follower"), status=StepStatus.FAILED)
+    assert Applied([refused]).changed == set()
 
 
 def context(interrupted: Callable[[], bool] = never) -> Context:
