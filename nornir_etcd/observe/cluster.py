@@ -25,6 +25,7 @@ from nornir_etcd.observe.examination import observe_deeper, unexamined
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.member import observe_endpoint, silent, wants_tunnel
 from nornir_etcd.observe.metrics import observe_metrics
+from nornir_etcd.observe.swamped import swamped
 from nornir_etcd.unknown import NOT_ASKED, Unknown
 
 Hosts = dict[str, HostObservation]
@@ -32,6 +33,8 @@ Endpoints = dict[str, EndpointObservation]
 """Observations by host name."""
 Kept = Mapping[str, KeptSession]
 BLOCKED = Unknown("the port refuses the controller, but etcd listens on it; open the firewall, or set etcd_via: auto")
+REPEATS = 2
+"""How often an observation is repeated for a member that may be swamped. Each waits for about `etcd_timeout`."""
 
 
 def observe(  # noqa: PLR0913 - one keyword for each part
@@ -47,6 +50,8 @@ def observe(  # noqa: PLR0913 - one keyword for each part
 ) -> ClusterObservation:
     """Observe a whole cluster: hosts and endpoints in parallel.
 
+    If a member that has just started is silent, all are observed again, so that no answer is old.
+
     Args:
         nr: Nornir with exactly the hosts of the cluster.
         cluster: the cluster.
@@ -58,10 +63,29 @@ def observe(  # noqa: PLR0913 - one keyword for each part
         earlier: the scrapes of an earlier run, by host name. They serve as the first ones.
         sockets: also list all sockets on which the members listen.
     """
-    nr.data.reset_failed_hosts()
     read_hosts = partial(
         _observe_hosts, nr, cluster, ssh=ssh, host_details=host_details, handshakes=deep, sockets=sockets
     )
+    observe_once = partial(_observe_once, nr, cluster, read_hosts, ssh=ssh, deep=deep, measure=measure, earlier=earlier)
+    observation = observe_once()
+    for _ in range(REPEATS):
+        if not swamped(observation):
+            break
+        observation = observe_once()
+    return observation
+
+
+def _observe_once(  # noqa: PLR0913 - one keyword for each part
+    nr: Nornir,
+    cluster: Cluster,
+    read_hosts: Callable[..., Hosts],
+    *,
+    ssh: bool,
+    deep: bool,
+    measure: bool,
+    earlier: Mapping[str, Scrape] | None,
+) -> ClusterObservation:
+    nr.data.reset_failed_hosts()
     scrapes = dict(earlier or {})
     with remembering(), ExitStack() as opened:
         kept = {name: opened.enter_context(closing(KeptSession())) for name in nr.inventory.hosts if deep}

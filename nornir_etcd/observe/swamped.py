@@ -1,0 +1,39 @@
+"""Finds members that may be too busy with their returning clients to answer. Pure: no I/O.
+
+An API server has one connection to each member for each kind of object. After a restart they all come back at once, and
+a new TLS handshake waits behind theirs: https://github.com/grpc/grpc/blob/master/doc/connection-backoff.md. With three
+API servers and no custom resources, 190 arrived within 2 s, and cost the member more than a second of CPU.
+"""
+
+from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
+from nornir_etcd.model.state import is_healthy
+from nornir_etcd.unknown import Unknown
+
+CLIENTS_RETURN = 30.0
+"""Seconds after its start in which a member's clients may return together. If it takes longer to start, their attempts
+have drifted apart."""
+
+
+def swamped(observation: ClusterObservation) -> set[str]:
+    """Return the hosts whose member has just started, and accepts connections but does not answer.
+
+    A member that waits for a quorum looks the same, so another member must be healthy, unless there is none.
+    """
+    endpoints = observation.endpoints
+    if len(endpoints) > 1 and not any(map(is_healthy, endpoints.values())):
+        return set()
+    silent = (name for name, endpoint in endpoints.items() if _only_listens(endpoint))
+    return {name for name in silent if _has_just_started(observation.hosts[name])}
+
+
+def _only_listens(endpoint: EndpointObservation) -> bool:
+    is_explained = endpoint.blind is not None or endpoint.refusal is not None or endpoint.is_other_server
+    is_silent = isinstance(endpoint.status, Unknown) and not endpoint.replaced_cluster
+    return endpoint.client_port is True and is_silent and not is_explained
+
+
+def _has_just_started(host: HostObservation) -> bool:
+    container = host.container
+    if container is None or not container.running or not host.clock:  # 0: the host's clock could not be read
+        return False
+    return host.clock - container.created_ns / 1e9 < CLIENTS_RETURN
