@@ -23,6 +23,7 @@ from nornir_etcd.plan.data.progress import RECOVERED, replaced_tokens, restored_
 from nornir_etcd.plan.data.restore import age_of, former_data, stopping
 from nornir_etcd.plan.deployment.images import pulls
 from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.gate.question import SEE
 from nornir_etcd.plan.members.data_directory import lacks_log
 from nornir_etcd.plan.members.planner import joins, plan_members
 from nornir_etcd.plan.quorum import login_refusal, runtime_refusal
@@ -307,15 +308,17 @@ def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[Refu
             "recover.may_serve",
             member.name,
             f"it has a leader ({hexadecimal(member.status.leader)}), so the cluster may have a quorum",
+            remedy=f"{SEE}; run this again when no member has a leader",
         )
     elif not isinstance(member.endpoint.read_seconds, Unknown):
-        yield Refusal("recover.may_serve", member.name, "it answers a read, so the cluster has a quorum")
+        problem = "it answers a read, so the cluster has a quorum"
+        yield Refusal("recover.may_serve", member.name, problem, remedy=f"no recovery is needed; {SEE}")
     elif not member.has_data and not member.is_surely_down:
         yield Refusal(
             "recover.may_serve",
             member.name,
             "etcd runs there without its data, so it may still vote",
-            remedy="see `nornir-etcd verify`",
+            remedy=SEE,
         )
     yield from filter(None, (login_refusal(member), runtime_refusal(member)))
 

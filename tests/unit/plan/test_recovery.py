@@ -79,7 +79,8 @@ def test_a_cluster_is_not_rebuilt_while_a_member_answers_a_read() -> None:
     world = lost(3, 1)
     endpoint(world, "master-1", read_seconds=1.0)
     refusals = planned(world, {1: disk(world, 4, 31)}).refusals
-    assert as_lines(refusals) == ("master-1: it answers a read, so the cluster has a quorum",)
+    remedy = "no recovery is needed; see `nornir-etcd verify`"
+    assert as_lines(refusals) == (f"master-1: it answers a read, so the cluster has a quorum; {remedy}",)
 
 
 def test_a_cluster_is_not_rebuilt_with_an_older_release() -> None:
