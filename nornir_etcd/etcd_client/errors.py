@@ -126,6 +126,7 @@ _RENEW = "run `nornir-etcd certs renew`, or correct the clock"
 _CLIENT_REFUSED = "the client certificate was refused, or none was sent"
 _NAME = "issue the member's certificate again with this address among its SANs"
 _NETWORK = "check address, routes and firewall"
+_DEADLINE = "context deadline exceeded"
 _NO_HTTP2 = "the server speaks TLS without HTTP/2, so it is not etcd"
 _NO_GRPC = "the server does not speak gRPC, so it is not etcd"
 
@@ -135,7 +136,7 @@ _NO_GRPC = "the server does not speak gRPC, so it is not etcd"
 _CAUSES = (
     _Cause("etcdserver: request timed out", EtcdTimeout, "", QUORUM),
     # gRPC also sends the deadline to the server. If etcd notices it first, its error has the code UNKNOWN.
-    _Cause("context deadline exceeded", EtcdTimeout, "", QUORUM),
+    _Cause(_DEADLINE, EtcdTimeout, "", QUORUM),
     _Cause("etcdserver: ", EtcdRefused, "", ""),
     _Cause("certificate has expired", EtcdTlsError, "its certificate, or a CA, has expired", _RENEW),
     _Cause("certificate is not yet valid", EtcdTlsError, "its certificate is not valid yet", _RENEW),
@@ -182,8 +183,9 @@ def explain_rpc_error(code: str, details: str, *, endpoint: str, timeout: float)
     if cause.error is EtcdRefused:
         reason = f"{code} {reason}"
     if cause.error is EtcdTimeout:
-        # gRPC's own text for a deadline adds nothing.
-        reason = f"no answer within {timeout:g} s" + (f" ({reason})" if cause.text else "")
+        # etcd and an attempt to connect have their own limits. gRPC's own text for a deadline adds nothing.
+        limit = f"within {timeout:g} s" if cause.text in {"", _DEADLINE} else "in time"
+        reason = f"no answer {limit}" + (f" ({reason})" if cause.text else "")
     remedy = cause.remedy or REMEDIES.get(details, "")
     error = cause.error(f"etcd at {endpoint}", found=reason, remedy=remedy)
     error.is_other_server = cause.is_other_server

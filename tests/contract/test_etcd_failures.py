@@ -149,7 +149,7 @@ def test_a_listener_that_sends_nothing_times_out(cluster: EtcdCluster) -> None:
         # With more time the attempt to connect ends first, and says how far it came.
         error = failure(cluster, target=target)
     assert type(error) is EtcdTimeout
-    assert "connected, but no TLS handshake" in str(error)
+    assert "no answer in time (connected, but no TLS handshake)" in str(error)
 
 
 @contextmanager

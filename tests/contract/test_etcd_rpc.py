@@ -120,7 +120,7 @@ def test_one_member_down_and_then_no_quorum(tmp_path: Path) -> None:
         with pytest.raises(EtcdError) as caught:
             linearizable_read(up.connection, timeout=30)
         assert isinstance(caught.value, EtcdTimeout)
-        assert "etcdserver: request timed out" in str(caught.value)
+        assert "no answer in time (etcdserver: request timed out" in str(caught.value)
         down.close()
         up.close()
 

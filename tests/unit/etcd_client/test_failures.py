@@ -74,7 +74,7 @@ UNCONNECTED = "failed to connect to all addresses; last error: "
             "etcdserver: request timed out, possibly due to previous leader failure",
             EtcdTimeout,
             (
-                "no answer within 2 s (etcdserver: request timed out, possibly due to previous leader "
+                "no answer in time (etcdserver: request timed out, possibly due to previous leader "
                 "failure); check that a majority of the members is running, and check their load and disks"
             ),
         ),
