@@ -103,9 +103,12 @@ class Sites(Executor):
 
     def _end(self, result: Future[Any], outcome: Future[Any] | str) -> None:
         """Pass on what a worker has answered, or why none will."""
-        if self._pending.pop(result, None) is None or not (result.running() or result.set_running_or_notify_cancel()):
+        pending = self._pending.pop(result, None)
+        if pending is None or not (result.running() or result.set_running_or_notify_cancel()):
             return
         if isinstance(outcome, str):
+            sent, _ = pending
+            sent.cancel()  # first, because the caller may close the client as soon as it has the result
             result.set_exception(NornirEtcdError(outcome))
         elif outcome.cancelled():
             result.set_exception(ConnectionError("the scheduler has dropped it"))

@@ -59,6 +59,28 @@ print(*(cluster.error or cluster.outcome for cluster in report.clusters), sep="\
     assert (done.out.splitlines(), done.err) == (["checked", missing], "")
 
 
+@pytest.mark.long
+def test_a_job_that_no_worker_takes_is_cancelled_before_the_run_returns(dask: Dask, tmp_path: Path) -> None:
+    """Otherwise the caller closes the client meanwhile, and Dask prints a traceback."""
+    script = f"""
+import time
+from distributed import Client
+from nornir_etcd import load_workspace, verify
+from nornir_etcd.run import dask
+class Slow(Client):
+    def cancel(self, *arguments, **options):
+        time.sleep(1)
+        super().cancel(*arguments, **options)
+        print("cancelled")
+dask.WORKER_SECONDS = 1
+with Slow("{dask.address}") as client:
+    verify(load_workspace(), hosts=["h5"], executor=client.get_executor())
+    print("returned")
+"""
+    done = run(sys.executable, "-c", script, cwd=write_fleet(tmp_path, SITES), env=dask.env)
+    assert done.out.splitlines() == ["cancelled", "returned"], done.err
+
+
 def test_a_client_without_its_certificate_gets_one_line(dask: Dask, tmp_path: Path) -> None:
     stranger = certificate(tmp_path / "stranger")
     for env in ({}, client_environment(stranger[0], *stranger)):
