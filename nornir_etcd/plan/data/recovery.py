@@ -303,16 +303,17 @@ def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[Refu
             f"{member.settings.etcd_data_dir} could not be read: {data.reason}",
             remedy=remedy,
         )
+    in_doubt = f"leave it running, and {SEE}"
     if member.status is not None and member.status.leader:
         yield Refusal(
             "recover.may_serve",
             member.name,
             f"it has a leader ({hexadecimal(member.status.leader)}), so the cluster may have a quorum",
-            remedy=f"{SEE}; run this again when no member has a leader",
+            remedy=in_doubt,
         )
     elif not isinstance(member.endpoint.read_seconds, Unknown):
         problem = "it answers a read, so the cluster has a quorum"
-        yield Refusal("recover.may_serve", member.name, problem, remedy=f"no recovery is needed; {SEE}")
+        yield Refusal("recover.may_serve", member.name, problem, remedy=in_doubt)
     elif not member.has_data and not member.is_surely_down:
         yield Refusal(
             "recover.may_serve",

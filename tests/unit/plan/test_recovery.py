@@ -75,11 +75,19 @@ def test_everything_stops_before_the_newest_disk_becomes_a_new_cluster() -> None
     assert "writes that only master-2 and master-3 had are lost" in consent.text
 
 
+def test_a_cluster_is_not_rebuilt_while_a_member_has_a_leader() -> None:
+    world = lost(3, 1)
+    endpoint(world, "master-1", status=deployed(3).observe().endpoints["master-1"].status)
+    (line,) = as_lines(planned(world, {1: disk(world, 4, 31)}).refusals)
+    assert line.startswith("master-1: it has a leader (")
+    assert line.endswith("so the cluster may have a quorum; leave it running, and see `nornir-etcd verify`")
+
+
 def test_a_cluster_is_not_rebuilt_while_a_member_answers_a_read() -> None:
     world = lost(3, 1)
     endpoint(world, "master-1", read_seconds=1.0)
     refusals = planned(world, {1: disk(world, 4, 31)}).refusals
-    remedy = "no recovery is needed; see `nornir-etcd verify`"
+    remedy = "leave it running, and see `nornir-etcd verify`"
     assert as_lines(refusals) == (f"master-1: it answers a read, so the cluster has a quorum; {remedy}",)
 
 
