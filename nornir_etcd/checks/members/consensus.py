@@ -23,6 +23,11 @@ ROUND_TRIP_DUE = 240.0
 """Seconds after a member's start until it has measured its peers several times. It probes every 4 s, but evaluates the
 results only every 30 s (statusMonitoringInterval,
 https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/rafthttp/probing_status.go)."""
+SETTLED_PROBES = 17
+"""Fewest probes whose median is not the echo of one stall; a member has them after four minutes. Members that start
+together may listen for many seconds before they answer, because each waits for the others' hashes. etcd records a
+moving average, which falls to 37 % in 30 s. So each of its 2 probers has at most 4 values above 100 ms after a stall of
+up to 30 s."""
 
 
 @check.member(
@@ -138,7 +143,8 @@ def _round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
     alive.
 
     Severity: warning if the median to the slowest peer is above the heartbeat interval, or a tenth of the election
-    timeout; critical if it reaches the election timeout.
+    timeout; critical if it reaches the election timeout. Only advice in a member's first four minutes: until then, one
+    probe that waited for a starting peer can raise the median.
 
     Cause: The members are far apart, or the network or a member is overloaded.
 
@@ -164,7 +170,9 @@ def _round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
 def _judge_round_trip(check: Check, trips: Mapping[str, Median], member: MemberState) -> Finding:
     heartbeat = member.settings.etcd_heartbeat_interval
     election = member.settings.etcd_election_timeout
-    slowest = max(trips, key=lambda peer: trips[peer].seconds)
+    limit = min(heartbeat, election / 10)
+    proven = [peer for peer, one in trips.items() if one.samples >= SETTLED_PROBES and one.seconds * 1000 > limit]
+    slowest = max(proven or trips, key=lambda peer: trips[peer].seconds)
     worst = trips[slowest].seconds * 1000
     median_of = f"median of {trips[slowest].samples} probes"
     message = f"a round trip to {slowest} takes {duration(trips[slowest].seconds)} ({median_of})"
@@ -174,13 +182,16 @@ def _judge_round_trip(check: Check, trips: Mapping[str, Median], member: MemberS
         "look at the network between the members and at their load; if the distance is the cause, set "
         "etcd_heartbeat_interval to the round-trip time and etcd_election_timeout to ten times that, on every member"
     )
+    if worst <= limit:
+        return check.ok(message)
+    if not proven:  # reports show only the remedy of an advice
+        doubt = f"{message}, but so few probes may still show the wait for a starting member"
+        return check.advice(doubt, f"{doubt}; run `nornir-etcd verify` again in four minutes")
     if worst >= election:
         return check.critical(f"{message}, which reaches the election timeout of {election} ms", remedy)
     if worst > heartbeat:
         return check.warning(f"{message}, longer than the heartbeat interval of {heartbeat} ms", remedy)
-    if worst * 10 > election:
-        return check.warning(f"{message}, more than a tenth of the election timeout of {election} ms", remedy)
-    return check.ok(message)
+    return check.warning(f"{message}, more than a tenth of the election timeout of {election} ms", remedy)
 
 
 def _peers(check: Check, member: MemberState) -> dict[str, str]:

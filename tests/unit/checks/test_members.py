@@ -12,7 +12,20 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.report.figures import duration
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, deployed
-from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING, bad, endpoint, findings, found, metrics, status
+from tests.unit.checks.seen import (
+    ADVICE,
+    CRITICAL,
+    DEAD,
+    OK,
+    UNKNOWN,
+    WARNING,
+    bad,
+    endpoint,
+    findings,
+    found,
+    metrics,
+    status,
+)
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Severity
@@ -169,9 +182,27 @@ def test_a_member_that_has_just_started_is_judged_only_by_what_is_known() -> Non
     world = deployed()
     metrics(world, "master-1", peer_round_trip={}, started_at=NOW.timestamp() - 20)
     assert ("member.round_trip", "master-1") not in findings(world)
-    slow = {peer(world, 2): Median(0.2, 9)}
+    slow = {peer(world, 2): Median(0.2, 17)}
     metrics(world, "master-1", peer_round_trip=slow, started_at=NOW.timestamp() - 20)
     assert found(world, "member.round_trip").severity is WARNING
+
+
+@pytest.mark.parametrize("echo", [Median(0.2048, 10), Median(0.1536, 10), Median(1.2, 4), Median(0.2, 16)])
+def test_the_first_probes_raise_no_alarm(echo: Median) -> None:
+    """The first two are of etcd 3.6.14 on loopback, 87 s after all members had started together."""
+    world = deployed()
+    metrics(world, "master-1", peer_round_trip={peer(world, 2): Median(0.001, 10), peer(world, 3): echo})
+    one = found(world, "member.round_trip")
+    assert one.severity is ADVICE
+    assert f"to master-3 takes {duration(echo.seconds)} (median of {echo.samples} probes), but so few" in one.remedy
+    assert one.remedy.endswith("run `nornir-etcd verify` again in four minutes")
+
+
+def test_a_new_peer_does_not_hide_one_that_is_known_to_be_far() -> None:
+    world = deployed()
+    metrics(world, "master-1", peer_round_trip={peer(world, 2): Median(0.2, 500), peer(world, 3): Median(1.2, 4)})
+    one = found(world, "member.round_trip")
+    assert (one.severity, one.message.partition(" (")[0]) == (WARNING, "a round trip to master-2 takes 200 ms")
 
 
 def test_a_single_member_has_no_peers() -> None:
