@@ -198,7 +198,7 @@ def histogram_quantile(quantile: float, buckets: Mapping[float, float]) -> Maybe
         return Unknown("a histogram without buckets")
     if any(count < 0 for count in counts) or any(low > high for low, high in pairwise(counts)):
         return Unknown("a histogram whose buckets do not add up")
-    if counts[-1] == 0:
+    if counts[-1] < 1:  # the rank in a tiny fraction of a sample would be rounded to 0
         return _NO_SAMPLE
     rank = quantile * counts[-1]
     bucket = bisect_left(counts, rank)

@@ -121,6 +121,7 @@ def test_a_quantile_is_what_prometheus_computes(counts: dict[float, float], expe
         ({0.1: 3, INF: 2}, "a histogram whose buckets do not add up"),
         ({0.1: -1, INF: 2}, "a histogram whose buckets do not add up"),
         ({0.1: 0, INF: 0}, "nothing was measured yet"),
+        ({0.001: 0, 0.002: 5e-324, INF: 5e-324}, "nothing was measured yet"),
     ],
 )
 def test_a_histogram_that_gives_no_quantile_is_unknown(counts: dict[float, float], reason: str) -> None:
