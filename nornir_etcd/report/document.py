@@ -14,6 +14,7 @@ from nornir_etcd.notation.possible import impossible
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.json_text import DERIVED, to_json, to_json_lines
 from nornir_etcd.report.model import SCHEMA_VERSION, ClusterReport, Report
+from nornir_etcd.settings.problems import printable
 
 __all__ = ["from_json", "report_schema", "to_json", "to_json_lines"]
 
@@ -161,7 +162,7 @@ def _validated(model: type[_Model], document: Any, *place: str | int) -> _Model:
         return model.model_validate(document)
     if any(isinstance(problem["input"], str) and problem["input"].startswith("@{") for problem in differences):
         raise ValueError("one that PowerShell has shortened; pass -Depth 100 to ConvertTo-Json")
-    field = ".".join(map(str, (*place, *differences[0]["loc"])))
+    field = ".".join(printable(str(part)) for part in (*place, *differences[0]["loc"]))
     count = plural(len(differences), "difference")
     raise ValueError(f"{count} from its schema, first {field}: {differences[0]['msg']}")
 

@@ -15,6 +15,7 @@ from pydantic_core import ErrorDetails
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.run.groups import group_problem
+from nornir_etcd.settings.problems import printable
 
 
 class _Place(BaseModel):
@@ -131,7 +132,7 @@ def _content(path: Path, encoding: str) -> object:
 
 def _fault(paths: Mapping[str, Path], error: ErrorDetails) -> str:
     """Return a description of a problem. It shows only the type of the value, which may be a password."""
-    option, *keys = (str(part) for part in error["loc"] if part != "[key]")
+    option, *keys = (printable(str(part)) for part in error["loc"] if part != "[key]")
     place = ": ".join([str(paths[option]), *keys])
     if error["type"] == "extra_forbidden":
         return f"{place}: no such key; variables belong under data"

@@ -89,6 +89,16 @@ def test_what_cannot_be_read_is_named(cause: str) -> None:
         read(FAULTS[cause])
 
 
+@pytest.mark.parametrize("line_break", ["\n", "\u2028"])
+def test_a_key_with_a_line_break_is_named_in_one_line(line_break: str) -> None:
+    document = json.loads(WHOLE)
+    document["clusters"][0]["findings"][0]["evidence"] = {f"a{line_break}b": []}
+    with pytest.raises(InventoryError) as raised:
+        read(json.dumps(document))
+    (line,) = str(raised.value).splitlines()
+    assert f"first clusters.0.findings.0.evidence.{f'a{line_break}b'!r}: " in line
+
+
 @examples(500)
 @given(st.sampled_from([WHOLE, LINES]), st.integers(0, len(LINES)), st.binary(max_size=4))
 def test_any_damage_is_an_error_of_ours_or_a_report(text: str, at: int, noise: bytes) -> None:
