@@ -10,6 +10,7 @@ from graphlib import CycleError, TopologicalSorter
 from nornir.core.inventory import Inventory
 
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.settings.problems import printable
 
 MAX_CHAIN = 100
 """Groups, of which each is in the next."""
@@ -48,7 +49,7 @@ def group_problem(hosts: Mapping[str, Sequence[str]], groups: Mapping[str, Seque
     except CycleError as error:
         cycle = error.args[1][::-1]
         shown = cycle if len(cycle) <= _MOST_NAMES else [*cycle[: _MOST_NAMES - 2], "...", cycle[-1]]
-        return f"groups: expected no cycle, found {' in '.join(shown)}"
+        return f"groups: expected no cycle, found {' in '.join(map(printable, shown))}"
     too_many = f"groups: expected to inherit from at most {MAX_PATHS:,} groups, counting each path, found more"
     chains: dict[str, int] = {}
     paths: dict[str, int] = {}
@@ -57,10 +58,12 @@ def group_problem(hosts: Mapping[str, Sequence[str]], groups: Mapping[str, Seque
         chains[name] = 1 + max((chains[parent] for parent in parents), default=0)
         paths[name] = sum(1 + paths[parent] for parent in parents)
         if chains[name] > MAX_CHAIN:
-            return f"group {name}: groups: expected a chain of at most {MAX_CHAIN} groups, found a longer one"
+            return (
+                f"group {printable(name)}: groups: expected a chain of at most {MAX_CHAIN} groups, found a longer one"
+            )
         if paths[name] > MAX_PATHS:
-            return f"group {name}: {too_many}"
+            return f"group {printable(name)}: {too_many}"
     for name, parents in hosts.items():
         if sum(1 + paths.get(parent, 0) for parent in parents) > MAX_PATHS:
-            return f"host {name}: {too_many}"
+            return f"host {printable(name)}: {too_many}"
     return ""

@@ -145,12 +145,14 @@ def _group_faults(
     hosts: Mapping[str, _Element], groups: Mapping[str, _Element], paths: Mapping[str, Path]
 ) -> Iterator[str]:
     """Yield groups that do not exist, and groups that Nornir cannot follow to their end."""
-    existing = ", ".join(islice(groups, _MOST_NAMES)) + (", ..." if len(groups) > _MOST_NAMES else "") or "none"
+    names = ", ".join(map(printable, islice(groups, _MOST_NAMES)))
+    existing = names + (", ..." if len(groups) > _MOST_NAMES else "") or "none"
+    expected = f"expected a group of the inventory ({existing})"
     for kind, elements in (("host", hosts), ("group", groups)):
         for name, element in elements.items():
             for group in element.groups or ():
                 if group not in groups:
-                    yield f"{kind} {name}: groups: expected a group of the inventory ({existing}), found '{group}'"
+                    yield f"{kind} {printable(name)}: groups: {expected}, found {group!r}"
     parents = ({name: element.groups or () for name, element in elements.items()} for elements in (hosts, groups))
     if problem := group_problem(*parents):
         yield f"{problem}; correct {paths['group_file']}"

@@ -143,8 +143,8 @@ def _round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
     alive.
 
     Severity: warning if the median to the slowest peer is above the heartbeat interval, or a tenth of the election
-    timeout; critical if it reaches the election timeout. Only advice in a member's first four minutes: until then, one
-    probe that waited for a starting peer can raise the median.
+    timeout; critical if it reaches the election timeout. Only advice for four minutes after a member starts or a peer
+    is added: until then, one probe that waited for a starting peer can raise the median.
 
     Cause: The members are far apart, or the network or a member is overloaded.
 

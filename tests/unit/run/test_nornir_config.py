@@ -183,6 +183,25 @@ def test_every_fault_of_every_file_is_reported_at_once(workspace: Path) -> None:
     assert [line.partition(":")[0] for line in faults()] == ["hosts.yaml", "groups.yaml"]
 
 
+@pytest.mark.parametrize(
+    ("hosts", "groups"),
+    [
+        (r'"a\nb": {port: x}', "{}"),
+        (r'a: {"a\nb": 1}', "{}"),
+        (r'"a\nb": {groups: [etcd]}', "{}"),
+        (r'a: {groups: ["a\nb"]}', "{}"),
+        ("a: {groups: [etcd]}", r'"a\nb": {}'),
+        ("a: {}", r'"a\nb": {groups: ["a\nb"]}'),
+    ],
+    ids=["host", "key", "host without its group", "missing group", "existing group", "cycle"],
+)
+def test_a_name_with_a_line_break_is_quoted(workspace: Path, hosts: str, groups: str) -> None:
+    (workspace / "hosts.yaml").write_text(hosts, encoding="utf-8")
+    (workspace / "groups.yaml").write_text(groups, encoding="utf-8")
+    (told,) = faults()
+    assert r"'a\nb'" in told
+
+
 def test_no_value_of_a_bad_inventory_is_printed(workspace: Path) -> None:
     for content in (
         "a: {password: [hunter2]}\n",
