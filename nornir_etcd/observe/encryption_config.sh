@@ -22,6 +22,12 @@ head -c 262144 -- "$path" | awk -v salt="$salt" -v quote="'" '
         secrets[found++] = text
         return found - 1
     }
+    # A slip can make part of a secret look like an anchor or an alias, so their names are replaced by numbers.
+    function anchor(written) {
+        label = substr(written, 2)
+        if (!(label in anchors)) anchors[label] = labels++
+        return substr(written, 1, 1) anchors[label]
+    }
     function scalar(written, text) {
         if (rest ~ /^[ \t]*:/) {
             if (text !~ /^[A-Za-z]+$/ || length(text) > 12) refuse()
@@ -47,8 +53,8 @@ head -c 262144 -- "$path" | awk -v salt="$salt" -v quote="'" '
         while (rest != "" && rest !~ /^#/) {
             if (match(rest, /^[][{},: \t]+/) || match(rest, /^(-|---|[|>][+-]?)([ \t]|$)/)) {
                 outline = outline take(RLENGTH)
-            } else if (match(rest, /^[&*][A-Za-z0-9_-]+/) && RLENGTH < 22) {
-                outline = outline take(RLENGTH)
+            } else if (match(rest, /^[&*][A-Za-z0-9_-]+/)) {
+                outline = outline anchor(take(RLENGTH))
             } else if (match(rest, /^"([^"\\]|\\.)*"/) || match(rest, "^" quote "[^" quote "]*" quote)) {
                 take(RLENGTH)
                 outline = outline scalar(token, substr(token, 2, length(token) - 2))

@@ -159,6 +159,22 @@ def test_a_key_is_not_taken_for_a_missing_name(tmp_path: Path, name: str, field:
     assert (done.returncode, len(done.stdout.split())) == (1, 1)
 
 
+@pytest.mark.parametrize("shell", SHELLS)
+@pytest.mark.parametrize("slip", ["[*", "{&", ",*"])
+def test_a_part_of_a_key_is_not_taken_for_an_alias(tmp_path: Path, shell: str, slip: str) -> None:
+    done = output(tmp_path, by_hand(f"secret: {LOWER[:10]}{slip}{LOWER[12:]}"), shell)
+    assert LOWER[12:].encode() not in done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+def test_an_alias_stands_for_its_own_key(tmp_path: Path, shell: str) -> None:
+    first, second = "old", "the-key-of-the-first-quarter"
+    keys = [f"&{first} {SECRET}", f"&{second} {LOWER}", f"*{second}", f"*{first}"]
+    text = by_hand("\n            - name: key1\n              ".join(f"secret: {one}" for one in keys))
+    expected = [key("aescbc", "key1", secret) for secret in (SECRET, LOWER, LOWER, SECRET)]
+    assert read(tmp_path, text, shell) == {"secrets": (*expected, Key())}
+
+
 @pytest.mark.parametrize("text", ["", "resources: []", "resources:\n- resources: [secrets]", by_hand("secrte: x")])
 def test_another_document_is_no_configuration(tmp_path: Path, text: str) -> None:
     with pytest.raises(ValueError, match="not an EncryptionConfiguration"):
