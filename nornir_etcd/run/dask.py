@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Executor, Future
 from contextlib import contextmanager, suppress
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
@@ -62,6 +62,23 @@ def _require_tls(address: str) -> None:
         raise InventoryError(f"{argument('executor')}: expected mutual TLS or a loopback address, {found}; {_TLS}")
 
 
+class _Sent(NamedTuple):
+    """A job that the scheduler has."""
+
+    answer: Future[Any]
+    task: Any
+    """Dask's own future. The scheduler keeps the job and its report until this is released."""
+    resource: str
+
+    def withdraw(self) -> None:
+        """Tell the scheduler to forget the job.
+
+        Dask would do so whenever the garbage collector runs. If the client is closing then, it prints a traceback.
+        """
+        self.answer.cancel()
+        self.task.release()
+
+
 class Sites(Executor):
     """Submits each job to the workers of its site. If no worker has a site, all take every job.
 
@@ -79,7 +96,7 @@ class Sites(Executor):
         for address in (cluster["address"], *cluster["workers"]):
             _require_tls(address)
         self._has_sites = any(resource.startswith(SITE) for resource in self._resources())
-        self._pending: dict[Future[Any], tuple[Future[Any], str]] = {}
+        self._pending: dict[Future[Any], _Sent] = {}
         self._ended = threading.Event()
         threading.Thread(target=self._watch, daemon=True, name="sites").start()
 
@@ -88,13 +105,14 @@ class Sites(Executor):
         (job,) = arguments
         resource = f"{SITE}{job.site}" if job.site and self._has_sites else ""
         executor = self._client.get_executor(pure=False, resources={resource: 1} if resource else None)
-        sent = executor.submit(function, job)
+        answer = executor.submit(function, job)
+        (task,) = executor._futures  # noqa: SLF001 - no other way to it
         result = Future[Any]()
-        self._pending[result] = sent, resource
+        self._pending[result] = _Sent(answer, task, resource)
         if job.run.changes_hosts:  # Dask does not stop a job that is cancelled. It would only lose its report.
             result.set_running_or_notify_cancel()
-        result.add_done_callback(lambda _: sent.cancel())
-        sent.add_done_callback(lambda _: self._end(result, sent))
+        result.add_done_callback(lambda _: answer.cancel())
+        answer.add_done_callback(lambda _: self._end(result, answer))
         return result
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:  # noqa: ARG002 - Executor's interface
@@ -103,12 +121,13 @@ class Sites(Executor):
 
     def _end(self, result: Future[Any], outcome: Future[Any] | str) -> None:
         """Pass on what a worker has answered, or why none will."""
-        pending = self._pending.pop(result, None)
-        if pending is None or not (result.running() or result.set_running_or_notify_cancel()):
+        sent = self._pending.pop(result, None)
+        if sent is None:
+            return
+        sent.withdraw()  # first, because the caller may close the client as soon as it has the result
+        if not (result.running() or result.set_running_or_notify_cancel()):
             return
         if isinstance(outcome, str):
-            sent, _ = pending
-            sent.cancel()  # first, because the caller may close the client as soon as it has the result
             result.set_exception(NornirEtcdError(outcome))
         elif outcome.cancelled():
             result.set_exception(ConnectionError("the scheduler has dropped it"))
@@ -129,7 +148,7 @@ class Sites(Executor):
             now = time.monotonic()
             with suppress(Exception):  # the scheduler is gone, and with it the workers
                 offered_at |= dict.fromkeys(self._resources(), now)
-            for result, (_, resource) in self._pending.copy().items():
+            for result, (_, _, resource) in self._pending.copy().items():
                 if now - offered_at.setdefault(resource, now) > WORKER_SECONDS:
                     start = f"start one with --resources {resource}=16" if resource else "start one"
                     self._end(result, f"no worker was available for {WORKER_SECONDS:g} s; {start}, and {AGAIN}")

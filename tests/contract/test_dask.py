@@ -81,6 +81,25 @@ with Slow("{dask.address}") as client:
     assert done.out.splitlines() == ["cancelled", "returned"], done.err
 
 
+@pytest.mark.long
+def test_the_client_holds_no_job_once_the_run_has_returned(dask: Dask, tmp_path: Path) -> None:
+    """Otherwise the garbage collector may release one while the client closes, and Dask prints a traceback."""
+    script = f"""
+import gc
+from distributed import Client
+from nornir_etcd import load_workspace, verify
+from nornir_etcd.run import dask
+dask.WORKER_SECONDS = 1
+gc.disable()
+with Client("{dask.address}") as client:
+    verify(load_workspace(), hosts=["h0", "h5"], executor=client.get_executor())
+    client.scheduler_info()  # its event loop has then done what it was asked before
+    print(dict(client.refcount))
+"""
+    done = run(sys.executable, "-c", script, cwd=write_fleet(tmp_path, SITES), env=dask.env)
+    assert done.out.splitlines() == ["{}"], done.err
+
+
 def test_a_client_without_its_certificate_gets_one_line(dask: Dask, tmp_path: Path) -> None:
     stranger = certificate(tmp_path / "stranger")
     for env in ({}, client_environment(stranger[0], *stranger)):
