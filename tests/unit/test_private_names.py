@@ -26,6 +26,7 @@ else:
 OWNERS = {
     "_client": "distributed",
     "_exit": "os",
+    "_futures": "distributed",
     "_max_workers": "concurrent",
     "_mp_context": "concurrent",
     **dict.fromkeys(("_asdict", "_field_defaults", "_fields", "_replace"), "collections"),
