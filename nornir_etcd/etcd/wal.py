@@ -10,6 +10,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+WAL_SEGMENT: Final = 64 * 2**20
+"""Bytes that etcd allocates at once for its WAL (SegmentSizeBytes,
+https://github.com/etcd-io/etcd/blob/v3.5.16/server/storage/wal/wal.go). A member needs several of them to start
+(etcd_free_data_bytes). A running member already has them, and only needs the next one."""
 HEAD_BYTES: Final = 1024
 """Bytes to read from a WAL file. Both records together take only about 60 bytes."""
 LENGTH_FIELD: Final = 8

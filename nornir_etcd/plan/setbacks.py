@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from itertools import combinations
 
+from nornir_etcd.etcd.wal import WAL_SEGMENT
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.unknown import Unknown
@@ -26,7 +27,7 @@ def _of_host(former: MemberState, now: MemberState) -> str:
     if now.host.error is not None:
         is_silent = former.status is not None and now.status is None
         return f"{name} stopped answering over SSH{' and as a member' if is_silent else ''}"
-    if _is_full(now) and _is_full(former) is False:
+    if any(lacks(now) and lacks(former) is False for lacks in (_is_full, _lacks_room_for_wal)):
         return f"the disk of {name} became full"
     if now.is_surely_down and not former.is_surely_down and now.definition is not None:  # else the run has stopped it
         return f"etcd stopped on {name}"
@@ -39,6 +40,18 @@ def _is_full(member: MemberState) -> bool | None:
     if isinstance(volumes, Unknown):
         return None
     return any(volume.free < FULL or volume.inodes == 0 for volume in volumes.values())
+
+
+def _lacks_room_for_wal(member: MemberState) -> bool | None:
+    """Whether the disk is too full for etcd, as `host.space` judges it; None if that was not read.
+
+    A member that crashes for want of a WAL segment gives back what it had allocated of it. The disk then has room for
+    anything but that member.
+    """
+    volumes = member.host_details.volumes
+    if isinstance(volumes, Unknown) or member.paths.data not in volumes:
+        return None
+    return volumes[member.paths.data].free < min(WAL_SEGMENT, member.settings.etcd_free_data_bytes)
 
 
 def _of_links(pairs: list[tuple[MemberState, MemberState]]) -> Iterator[str]:

@@ -6,6 +6,7 @@ import shutil
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, NamedTuple
 
+from nornir_etcd.etcd.wal import WAL_SEGMENT
 from nornir_etcd.plan.actions import Action
 from tests.faults.faults import Faults
 from tests.steps import disks
@@ -113,13 +114,15 @@ def fill_disk(moment: Moment) -> Struck:
     if moment.boundary.side == "before" and moment.boundary.action in WRITE_ON_CONTROLLER:
         disk = moment.repairs.enter_context(disks.controller_disk(moment.stage.workspace.directory))
         hosts = ()
+        needed = 2**20
     else:
+        needed = WAL_SEGMENT  # a member that crashes frees a part of one
         host = moment.victim()
         disk = moment.stage.lab.node(host).disk.directory
         hosts = (host,)
     disks.fill(disk)
     moment.repairs.callback(disks.make_room, disk)
-    return Struck(hosts, "space|full", lambda: shutil.disk_usage(disk).free < 2**20)  # a step may have made room
+    return Struck(hosts, "space|full", lambda: shutil.disk_usage(disk).free < needed)  # a step may have made room
 
 
 CONTROLLER_KILLED = "controller killed"

@@ -5,17 +5,13 @@ import posixpath
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.hosts import fitness, kubelet, network
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, by_kubelet
+from nornir_etcd.etcd.wal import WAL_SEGMENT
 from nornir_etcd.report.figures import size
 
 check = Checks()
 SLOW_SUDO = 2.0
 """Seconds for each command that are worth an advice: our own choice."""
 CLOCK_RULE = "etcd warns of more than 1 s between peers (maxClockDifference, rafthttp/probing_status.go)"
-WAL_SEGMENT = 64 * fitness.MIB
-"""Bytes that etcd allocates at once for its WAL (SegmentSizeBytes,
-https://github.com/etcd-io/etcd/blob/v3.5.16/server/storage/wal/wal.go). A member needs several of them to start
-(etcd_free_data_bytes). A running member already has them, and only needs the next one."""
-
 LEFTOVERS = 100 * fitness.MIB
 """Bytes above which copies that kubeadm has left are worth a warning: our own choice."""
 

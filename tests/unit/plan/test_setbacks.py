@@ -57,13 +57,26 @@ def test_a_member_that_only_lacks_a_quorum_is_not_named() -> None:
     assert setbacks(before, seen(world)) == ["etcd stopped on master-3"]
 
 
-@pytest.mark.parametrize("full", [disk(4096), disk(2**30, inodes=0)])
+@pytest.mark.parametrize("full", [disk(4096), disk(26 * 2**20), disk(2**30, inodes=0)])
 def test_a_full_disk_explains_a_member_that_has_stopped(full: HostDetails) -> None:
     world = deployed()
     before = seen(world, one=disk(2**30))
     assert setbacks(seen(world, one=HostDetails()), seen(world, one=full)) == [], "it may have been full before"
     world[1].up = False
     assert setbacks(before, seen(world, one=full)) == ["the disk of master-1 became full"]
+
+
+@pytest.mark.parametrize(
+    ("former_mib", "present_mib", "is_named"),
+    [(64, 63, True), (26, 0, True), (1024, 64, False), (40, 26, False), (0, 26, False)],
+)
+def test_a_disk_is_full_if_the_next_wal_segment_no_longer_fits(
+    former_mib: int, present_mib: int, is_named: bool
+) -> None:
+    world = deployed()
+    before = seen(world, one=disk(former_mib * 2**20))
+    after = seen(world, one=disk(present_mib * 2**20))
+    assert setbacks(before, after) == (["the disk of master-1 became full"] if is_named else [])
 
 
 def test_a_link_is_named_once_and_not_if_its_other_end_is_down() -> None:
