@@ -6,6 +6,7 @@ back from every member at the end.
 
 from __future__ import annotations
 
+import time
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING
 
@@ -80,13 +81,29 @@ def serials(workspace: Workspace) -> dict[str, set[str]]:
     }
 
 
-def nothing_was_lost(verdict: Verdict, *runs: Run) -> None:
+def leader_moves(*runs: Run) -> list[tuple[float, float]]:
+    """Return when each move of the leader began and ended, by the reports of the runs."""
+    moves = []
+    for step in (step for run in runs for step in run.steps("move-leader")):
+        began = datetime.fromisoformat(step["started_at"]).timestamp()
+        moves.append((began, began + step["seconds"]))
+    return moves
+
+
+def announced_leader_moves(run: Watched) -> list[tuple[float, float]]:
+    """Return the same by the events of a run that was just killed, and so has no report. The kill ends an open move."""
+    events = [event for event in run.seen if event["step"].endswith("/move-leader")]
+    starts = [datetime.fromisoformat(one["time"]).timestamp() for one in events if one["event"] == "step-started"]
+    ends = [datetime.fromisoformat(one["time"]).timestamp() for one in events if one["event"] == "step-finished"]
+    return list(zip(starts, [*ends, time.time()], strict=False))
+
+
+def nothing_was_lost(verdict: Verdict, moves: list[tuple[float, float]]) -> None:
     """etcd drops a write that meets a change of the leader. It times out, and its retry may meet the next restart."""
     assert verdict.ok, (verdict.judgement, verdict.violations)
     failures = verdict.failed_twice
-    for step in (step for run in runs for step in run.steps("move-leader")):
-        began = datetime.fromisoformat(step["started_at"]).timestamp()
-        failures = [one for one in failures if one.first.ended < began or one.first.time > began + step["seconds"]]
+    for began, ended in moves:
+        failures = [one for one in failures if one.first.ended < began or one.first.time > ended]
     assert not failures, failures[:3]
 
 
@@ -105,7 +122,7 @@ def test_every_certificate_is_renewed_under_load_and_no_member_restarted(workspa
     assert all(len(one) == 1 for one in after.values())
     assert not any(before[name] & after[name] for name in NODES)
     assert workspace.containers() == containers
-    nothing_was_lost(verdict)
+    nothing_was_lost(verdict, leader_moves(run))
     assert sum(one.made for one in verdict.handshakes) > 3
     assert certs(workspace, "renew").cluster["outcome"] == "unchanged"
 
@@ -143,7 +160,7 @@ def test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_la
         third = certs(workspace, "rotate-ca", *OWN, *READY)
         writing.wait(40)
         verdict = writing.stop()
-    nothing_was_lost(verdict, first, second, third)
+    nothing_was_lost(verdict, leader_moves(first, second, third))
     for run in (first, second, third):
         for step in run.steps("replace-manifest"):
             began = datetime.fromisoformat(step["started_at"]).timestamp()
@@ -175,6 +192,7 @@ def test_a_rotation_that_is_killed_at_every_boundary_is_completed_by_the_same_co
     former = authority(workspace)
     command = ("certs", "rotate-ca", *OWN, *READY)
     struck: set[tuple[str, str]] = set()
+    moves: list[tuple[float, float]] = []
     with writer(workspace, client(workspace, "writer", former, former.pem)) as writing:
         for _ in range(MAX_RUNS):
             with Watched(workspace, *command) as run:
@@ -182,6 +200,7 @@ def test_a_rotation_that_is_killed_at_every_boundary_is_completed_by_the_same_co
                 while event is not None and (event["event"], event["step"].rpartition("/")[2]) in struck:
                     event = run.next()
                 run.kill()
+                moves += announced_leader_moves(run)
                 if event is None:
                     assert run.process.returncode == 0, (workspace.directory / "out").read_text()
                     break
@@ -191,7 +210,8 @@ def test_a_rotation_that_is_killed_at_every_boundary_is_completed_by_the_same_co
             raise AssertionError(f"no run got through: {struck}")
         writing.wait(10)
         verdict = writing.stop()
-    nothing_was_lost(verdict)
+    assert moves
+    nothing_was_lost(verdict, moves)
     actions = {"add-ca", "switch-signer", "retire-ca", "issue-certificate", "place-files", "replace-manifest"}
     assert {("step-started", action) for action in actions} | {
         ("step-finished", action) for action in actions
