@@ -1,8 +1,8 @@
 """What earlier releases called things, with today's names. Programs that were written for these releases keep working.
 
-927b9dc, 45a4f7b and aa3f642 count as releases. Whatever is renamed or removed gets a row here; a renamed class may have
-an alias beside it. Help and documentation only have today's names. `tests/unit/test_releases.py` compares the package
-with the lists of what each release could do.
+927b9dc, 45a4f7b, aa3f642 and cbc0b46a (0.2.0) count as releases. Whatever is renamed or removed gets a row here; a
+renamed class may have an alias beside it. Help and documentation only have today's names. `tests/unit/test_releases.py`
+compares the package with the lists of what each release could do.
 """
 
 import sys

@@ -108,7 +108,8 @@ def is_type(source: Definition) -> bool:
     """Return whether it is a class or an alias with a public name. Nobody imports a TypeVar to call a function."""
     is_variable = isinstance(source.node, ast.Assign) and ast.unparse(source.node.value).startswith("TypeVar(")
     is_named_so = source.name[0].isupper() and not source.name.isupper()
-    return is_named_so and not is_variable and not isinstance(source.node, ast.FunctionDef)
+    is_importable = source.node.col_offset == 0  # an indented one stands under `if TYPE_CHECKING`
+    return is_named_so and is_importable and not is_variable and not isinstance(source.node, ast.FunctionDef)
 
 
 def offered(tree: Path, documented: Iterable[str]) -> list[Definition]:
@@ -120,13 +121,17 @@ def offered(tree: Path, documented: Iterable[str]) -> list[Definition]:
     return list(filter(None, (definition(tree, *path.rsplit(".", 1)) for path in paths)))
 
 
-def parameters(source: Definition) -> list[str]:
-    """Return the arguments that create an object of a class, in their order, as far as the class itself names them."""
-    body = source.node.body if isinstance(source.node, ast.ClassDef) else []
-    for part in body:
+def parameters(tree: Path, source: Definition) -> list[str]:
+    """Return the arguments that create an object of a class, in their order. Inherited fields come first."""
+    if not isinstance(source.node, ast.ClassDef):
+        return []
+    for part in source.node.body:
         if isinstance(part, ast.FunctionDef) and part.name == "__init__":
             return [argument.arg for argument in (*part.args.args[1:], *part.args.kwonlyargs)]
-    return [ast.unparse(part.target) for part in body if isinstance(part, ast.AnnAssign)]
+    bases = filter(None, (definition(tree, source.module, ast.unparse(base)) for base in source.node.bases))
+    inherited = [name for base in bases for name in parameters(tree, base)]
+    own = [ast.unparse(part.target) for part in source.node.body if isinstance(part, ast.AnnAssign)]
+    return list(dict.fromkeys([*inherited, *own]))
 
 
 def public_types(tree: Path, documented: Iterable[str]) -> dict[str, list[str]]:
@@ -143,7 +148,7 @@ def public_types(tree: Path, documented: Iterable[str]) -> dict[str, list[str]]:
         reached |= new
         waiting += new.values()
     types = sorted(path for path, source in reached.items() if is_type(source))
-    return {path: parameters(reached[path]) if path in passed else [] for path in types}
+    return {path: parameters(tree, reached[path]) if path in passed else [] for path in types}
 
 
 def _taken_by(tree: Path, function: Definition) -> list[Definition]:

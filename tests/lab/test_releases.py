@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
-RESTORE = {"927b9dc": "--file kept/example/*.db", "45a4f7b": "", "aa3f642": ""}
+RESTORE = {"927b9dc": "--file kept/example/*.db", "45a4f7b": "", "aa3f642": "", "cbc0b46a": ""}
 """927b9dc saved snapshots, and later releases backups."""
 COMMANDS = """
     verify

@@ -18,6 +18,7 @@ LISTS = {
     "45a4f7b": "8e9f3d981465abaff8f13a0cbf6645667b806ba9ee6fecc35234d109b9d29758",
     "927b9dc": "fdf7931f6aa5c573dbebe08e68a02c9df758986d4dd28acaf4edfd880e36c180",
     "aa3f642": "437eea3a885b14179cefb0ad832faf42c2e0dcbbdd31628db411e66781bff29b",
+    "cbc0b46a": "18bd9206d6ba9f827c59b4ff61340bc113f096b6161ccb41d8dd66e0da950408",
 }
 """SHA-256 of the types of each release."""
 ONLY_RETURNED = ("ClusterObservation",)

@@ -36,6 +36,7 @@ LISTS = {
     "45a4f7b": "9a5525c536c057ed1f44bfc6c7a019cddee014b4ba9030cfe77f0ecd0268c21c",
     "927b9dc": "10784223e7ba929d32fe618ea03cba0d0982400af178c0163f8d6387b7d6950e",
     "aa3f642": "f1ffc6ffd578c453af2e26dc358d4c73f2a67f0bc570a09a604f8ba2e8114845",
+    "cbc0b46a": "0d0bfd0ba48609a9c14fb3310f20f762fb9642d71e93395e5a012203c86cd88f",
 }
 """SHA-256 of what each release could do."""
 NOBODY = "error: --hosts: nobody is not in the group etcd; it contains node-1, node-2, node-3\n"

@@ -1,0 +1,11 @@
+"""Rebuild a cluster that has lost its quorum for good from the newest disk that is left.
+
+python runbooks/recover.py --dry-run
+python runbooks/recover.py --lost master-2,master-3 --write-again
+"""
+
+from nornir_etcd import recover
+from nornir_etcd.cli import script
+
+if __name__ == "__main__":
+    script(recover)
