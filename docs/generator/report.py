@@ -115,7 +115,8 @@ RESULTS: Final = """
 ## Nornir's results
 
 `report.results` is an `AggregatedResult`, so nornir-utils prints it: `print_result(report.results)`.
-`print_result(report)` prints only the headline and that call, and nothing for a report from a file.
+A report itself is no `Result`: `print_result(report)` prints nothing, and your own task can return a report like any
+other value.
 
 | key | results, after a first one that sums them up |
 | --- | --- |

@@ -92,10 +92,7 @@ def with_arguments(
     def run(*nornir: Any, **arguments: Any) -> Any:
         if nornir and hasattr(nornir[0], "nornir"):
             return _no_task(nornir[0], function.__name__)
-        report = function(*nornir, **converted_arguments(function, arguments, own))
-        from nornir_etcd.run.printable import printable
-
-        return printable(report)
+        return function(*nornir, **converted_arguments(function, arguments, own))
 
     # They hold the options. Since Python 3.14, `wraps` only copies annotations that a `def` has made (PEP 749).
     run.__annotations__ = function.__annotations__

@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import logging
-import pickle
 import re
 import sys
 from typing import TYPE_CHECKING
 
 import pytest
-from nornir.core.task import AggregatedResult
-from pydantic import ValidationError
+from nornir.core import Nornir
+from nornir.core.task import AggregatedResult, Task
+from nornir.plugins.runners import ThreadedRunner
 
 from nornir_etcd import ClusterReport, Report, Table, WholeInventory, members_status
 from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.run import reading
-from nornir_etcd.run.printable import printable
 from tests.unit.builders import deployed
 from tests.unit.program import run
 from tests.unit.report import pages, samples
@@ -30,10 +29,9 @@ from nornir_etcd.report.document import from_json
 report = from_json(pathlib.Path("report.json").read_text())
 assert "nornir" not in sys.modules
 from nornir_utils.plugins.functions import print_result
-from nornir_etcd.run.printable import printable
 print_result(report.results)
 print("====")
-print_result(printable(report))
+print_result(report)
 """
 
 
@@ -93,39 +91,46 @@ def test_a_loaded_report_has_the_public_classes() -> None:
     assert (type(report), type(report.clusters[0]), type(report.table("plan"))) == (Report, ClusterReport, Table)
 
 
-def test_print_result_shows_the_results_or_the_right_call(tmp_path: Path) -> None:
+def test_print_result_shows_the_results_and_accepts_the_report(tmp_path: Path) -> None:
     """In a program of its own: nornir-utils replaces stdout when it is imported."""
     samples.findings_of_each_severity().save(tmp_path / "report.json")
     done = run(sys.executable, "-c", PRINT, cwd=tmp_path)
     assert (done.code, done.err) == (0, "")
-    results, wrong_guess = done.out.split("====")
+    results = done.out.partition("====")[0]
     assert "warning: expires in 12 days" in results
     assert "remedy: run certs to renew it" in results
     assert "answers over SSH" not in results
-    assert "<Report verify: CRITICAL example: " in wrong_guess
-    assert "print_result(report.results)" in wrong_guess
 
 
-def test_a_program_gets_a_report_that_print_result_knows(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture
+def nr(monkeypatch: pytest.MonkeyPatch) -> Nornir:
+    """Nornir with its default runner, and hosts whose cluster runs."""
     world = deployed()
     monkeypatch.setattr(reading, "observe", lambda *_, **__: world.observe())
     monkeypatch.setattr(reading, "observe_unlisted", lambda *_: {})
-    nr = nornir()
-    nr.inventory = WholeInventory(nr.inventory.hosts, nr.inventory.groups, nr.inventory.defaults)
+    inventory = nornir().inventory
+    return Nornir(WholeInventory(inventory.hosts, inventory.groups, inventory.defaults), runner=ThreadedRunner())
+
+
+def test_a_program_gets_a_plain_report_with_results(nr: Nornir) -> None:
     report = members_status(nr)
-    assert type(report) is type(printable(report))
-    assert set(world.names) < set(report.results)
+    assert type(report) is Report
+    assert set(nr.inventory.hosts) < set(report.results)
 
 
-def test_that_report_is_used_like_any_other() -> None:
-    plain = samples.failed_step()
-    report = printable(plain)
-    assert report == plain
-    assert plain == report
-    assert report != samples.refused()
-    assert pickle.loads(pickle.dumps(report)) == plain  # noqa: S301 - the test's own
-    assert (to_json(report), repr(report), str(report)) == (to_json(plain), repr(plain), str(plain))
-    with pytest.raises(ValidationError, match="frozen"):
-        report.runbook = "other"
-    results = nornir().run(task=lambda _: report)
-    assert [(multi.failed, multi.result) for multi in results.values()] == [(True, plain)] * len(results)
+def test_a_task_may_return_the_report_of_a_runbook(nr: Nornir) -> None:
+    def audit(_task: Task) -> Report:
+        return members_status(nr)
+
+    results = nr.run(task=audit)
+    assert set(results) == set(nr.inventory.hosts)
+    for name, multi in results.items():
+        assert (multi.host.name, multi[0].name, multi.failed) == (name, "audit", False)
+        assert multi.result.runbook == "members status"
+
+
+def test_the_report_of_a_failed_run_does_not_fail_the_task_that_returns_it(nr: Nornir) -> None:
+    """Nornir would otherwise skip the host in later runs, and end a task that has started this one."""
+    report = samples.failed_step()
+    results = nr.run(task=lambda task: task.run(task=lambda _: report).result)
+    assert [(multi.failed, multi.result) for multi in results.values()] == [(False, report)] * 3
