@@ -18,7 +18,7 @@ from nornir_etcd.backups.files import ABANDONED
 from nornir_etcd.earlier_names import VARIABLES
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd_client.connection import CONNECT_TIMEOUT, DEFAULT_TIMEOUT, EXTRAS
-from nornir_etcd.lab import archives
+from nornir_etcd.lab import archives, debian
 from nornir_etcd.lab.kubernetes import programs
 from nornir_etcd.model.cluster import EQUAL
 from nornir_etcd.run.workers import WORKSPACE_VARIABLE
@@ -168,6 +168,7 @@ ENVIRONMENT: Final = {
     "GRPC_VERBOSITY": "The log level of gRPC. Default: `NONE`.",
     programs.VARIABLE: "For `lab up`: the same as `--kubernetes-from`.",
     archives.VARIABLE: "For `lab up`: the same as `--etcd-archives`.",
+    debian.MIRROR_VARIABLE: "For `lab up`: the URL of a Debian mirror. Default: the one in apt's sources.",
 }
 
 

@@ -9,7 +9,7 @@ from typing import Annotated, Any, NoReturn, Optional
 import typer
 from typer.core import TyperGroup
 
-from nornir_etcd.lab import archives, clusters
+from nornir_etcd.lab import archives, clusters, debian
 from nornir_etcd.lab.inventory import write_inventory
 from nornir_etcd.lab.kubernetes import control_plane, programs
 from nornir_etcd.lab.lab import Lab
@@ -118,6 +118,8 @@ def up(  # noqa: PLR0913, PLR0917 - one parameter for each option
     else:
         lab.up()
         typer.echo(f"lab {name}: {hosts} hosts up in {time.monotonic() - started:.1f} s")
+        for suite, reason in debian.ready_build().missing.items():
+            typer.echo(f"lab {name}: it lacks the etcd of Debian's {suite}: {reason}")
     if inventory is not None:
         write_inventory(lab, inventory)
     _show_lab(lab)

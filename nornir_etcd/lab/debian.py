@@ -3,9 +3,11 @@
 The packages are from several suites, downloaded and unpacked without installing them. apt runs with a separate
 configuration that has the machine's mirror and Debian's archive keyring. So it verifies signatures as usual.
 
+A lab needs only SUITE. FURTHER_SUITES add an older and a newer etcd; a build records why it lacks one of them.
+
 The cache is ${XDG_CACHE_HOME:-~/.cache}/nornir-etcd/lab. A build lists its files with their sizes, and is valid if all
-of them match. After MAX_AGE it is built again, because sid changes, and the new build replaces the old one. If that
-fails, for example without a network, a valid old build stays in use.
+of them match. It is built again after MAX_AGE, because sid changes, or after RETRY if it lacks a suite. If that fails
+or gets fewer suites, for example without a network, the valid old build stays in use.
 """
 
 import fcntl
@@ -21,15 +23,19 @@ from typing import NamedTuple
 from nornir_etcd.lab.machine import LabError, run_program
 from nornir_etcd.lab.registry_storage import RegistryStorage, etcd_files, image_architecture
 
-# This release has the role's default version, 1.6.5, which needs only libc and libsqlite3 as shared libraries.
-CFSSL_SUITE = "trixie"
+# This stable suite has the role's default versions of etcd and cfssl. Its cfssl needs only libc and libsqlite3.
+SUITE = "trixie"
+FURTHER_SUITES = ("bookworm", "sid")
+ETCD_PACKAGES = ("etcd-server", "etcd-client", "libc6")
+MIRROR_VARIABLE = "LAB_DEBIAN_MIRROR"
 REPOSITORY = "ikubeops/etcd"
 PAUSE = "pause"
 PAUSE_TAG = "3.6"
-# The role's default version. The hosts' etcdctl has this version if Debian has it.
+# The role's default version. The hosts' etcdctl has this version too.
 DEFAULT_VERSION = "3.5.16"
 DAY = 24 * 3600
 MAX_AGE = 7 * DAY
+RETRY = 3600
 FORMAT = 2
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 # Seconds to download a suite's index (10 MB for sid), and its packages (about 20 MB).
@@ -47,6 +53,8 @@ class DebianBuild(NamedTuple):
     """The programs etcdctl and etcdutl for the hosts."""
     cfssl: Path
     """The program cfssl, for the controller; its directory can be used as `cfssl_dir`."""
+    missing: dict[str, str]
+    """The further suites that could not be read, each with the reason."""
 
 
 def build_directory() -> Path:
@@ -65,7 +73,7 @@ def ready_build() -> DebianBuild:
     directory.parent.mkdir(parents=True, exist_ok=True)
     with directory.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        cached = valid_build()
+        cached = valid_build(directory)
         if cached and time.time() - (directory / "build.json").stat().st_mtime < MAX_AGE:
             return cached
         for unfinished in directory.parent.glob(f"{directory.name}.new-*"):
@@ -73,28 +81,33 @@ def ready_build() -> DebianBuild:
         try:
             with tempfile.TemporaryDirectory(prefix=f"{directory.name}.new-", dir=directory.parent) as name:
                 _build_from_packages(Path(name))
-                if directory.exists():
-                    directory.rename(Path(name, "old"))
-                Path(name, "build").rename(directory)
+                new = valid_build(Path(name, "build"))
+                is_replaced = new is not None and (cached is None or len(new.missing) <= len(cached.missing))
+                if is_replaced:
+                    if directory.exists():
+                        directory.rename(Path(name, "old"))
+                    Path(name, "build").rename(directory)
         except LabError:
             if not cached:
                 raise
-            # Try again tomorrow, not at every start.
-            os.utime(directory / "build.json", times=(time.time(), time.time() - MAX_AGE + DAY))
-        build = valid_build()
+            is_replaced = False
+        build = valid_build(directory)
+        if build and (build.missing or not is_replaced):
+            # Its age now says when to try again: not at every start.
+            os.utime(directory / "build.json", times=(time.time(), time.time() - MAX_AGE + RETRY))
     if not build:
         raise LabError(f"lab: {directory}: the build is not valid; remove the directory and try again")
     return build
 
 
-def valid_build() -> DebianBuild | None:
-    """Return the cached build if its files have the sizes that it lists."""
-    directory = build_directory()
+def valid_build(directory: Path) -> DebianBuild | None:
+    """Return the build in a directory if its files have the sizes that it lists."""
     try:
         listed = json.loads((directory / "build.json").read_text(encoding="utf-8"))
         if all((directory / name).stat().st_size == size for name, size in listed["files"].items()):
             tools = sorted((directory / "bin").iterdir())
-            return DebianBuild(listed["tags"], directory / "registry", tools, directory / "cfssl/cfssl")
+            missing = listed.get("missing", {})
+            return DebianBuild(listed["tags"], directory / "registry", tools, directory / "cfssl/cfssl", missing)
     except (OSError, ValueError, KeyError):
         pass
     return None
@@ -110,33 +123,43 @@ def _build_from_packages(directory: Path) -> None:
     build = directory / "build"
     uri = debian_mirror()
     storage = RegistryStorage(build / "registry")
-    roots: dict[str, Path] = {}
-    for suite in ("bookworm", "trixie", "sid"):
-        packages = ["etcd-server", "etcd-client", "libc6", "catatonit"]
-        if suite == CFSSL_SUITE:
-            packages.append("golang-cfssl")
-        root, version = _unpack_packages(suite, uri, directory / suite, packages)
-        storage.add_image(REPOSITORY, f"{version}-0", etcd_files(root), ["etcd"])
-        roots[f"{version}-0"] = root
-    tags = sorted(roots, key=version_key)
+    root, tag = _unpack_packages(SUITE, uri, directory / SUITE, [*ETCD_PACKAGES, "catatonit", "golang-cfssl"])
+    roots = {tag: root}
+    missing = {}
+    for suite in FURTHER_SUITES:
+        try:
+            further_root, further_tag = _unpack_packages(suite, uri, directory / suite, [*ETCD_PACKAGES])
+        except LabError as error:  # noqa: PERF203 - each suite may fail by itself
+            missing[suite] = str(error).removeprefix("lab: ")
+        else:
+            roots.setdefault(further_tag, further_root)
+    for tag, files_root in roots.items():
+        storage.add_image(REPOSITORY, tag, etcd_files(files_root), ["etcd"])
     # catatonit -P does the same as a pause container: it waits, and reaps ended processes.
-    pause = {"usr/local/bin/pause": roots[tags[0]] / "usr/bin/catatonit"}
+    pause = {"usr/local/bin/pause": root / "usr/bin/catatonit"}
     storage.add_image(PAUSE, PAUSE_TAG, pause, ["/usr/local/bin/pause", "-P"])
     (build / "bin").mkdir()
-    for tool in (roots.get(f"{DEFAULT_VERSION}-0", roots[tags[-1]]) / "usr/bin").glob("etcd[cu]tl"):
+    for tool in (root / "usr/bin").glob("etcd[cu]tl"):
         shutil.copy2(tool, build / "bin")
     (build / "cfssl").mkdir()
-    shutil.copy2(directory / CFSSL_SUITE / "root/usr/bin/cfssl", build / "cfssl")
+    shutil.copy2(root / "usr/bin/cfssl", build / "cfssl")
     files = {str(path.relative_to(build)): path.stat().st_size for path in build.rglob("*") if path.is_file()}
-    (build / "build.json").write_text(json.dumps({"tags": tags, "files": files}, indent=1), encoding="utf-8")
+    listed = {"tags": sorted(roots, key=version_key), "missing": missing, "files": files}
+    (build / "build.json").write_text(json.dumps(listed, indent=1), encoding="utf-8")
 
 
 def debian_mirror() -> str:
-    """Find the Debian mirror in the machine's own apt sources.
+    """Return the Debian mirror that the user has named, or else the one in the machine's own apt sources.
 
     Raises:
-        LabError: there is none.
+        LabError: the machine has no apt, or there is no mirror.
     """
+    if not shutil.which("apt-get"):
+        raise LabError("lab: this machine has no apt-get; the lab needs Debian, for example in a virtual machine")
+    if named_by_user := os.environ.get(MIRROR_VARIABLE, "").strip():
+        if not re.fullmatch(r"[a-z+]+:/\S+", named_by_user):
+            raise LabError(f"lab: {MIRROR_VARIABLE}: expected one URL, such as http://HOST/debian")
+        return named_by_user
     columns = "$(LABEL) $(REPO_URI)"
     targets = run_program("apt-get", "indextargets", "--format", columns, "Created-By: Packages").stdout.splitlines()
     # Before the first apt-get update (a new container), targets have no label, so the address must identify Debian.
@@ -144,14 +167,14 @@ def debian_mirror() -> str:
     named = [target.split()[-1] for target in targets if target.rstrip("/").endswith("/debian")]
     for uri in labelled + named:
         return uri
-    raise LabError("lab: apt sources: there is no Debian mirror; add one to /etc/apt/sources.list.d")
+    raise LabError(f"lab: apt's sources have no Debian mirror; name one: {MIRROR_VARIABLE}=http://HOST/debian")
 
 
 def _unpack_packages(suite: str, uri: str, directory: Path, packages: list[str]) -> tuple[Path, str]:
     """Download packages of a suite with apt, and unpack them into one directory.
 
     Returns:
-        That directory, and the version of etcd.
+        That directory, and the tag for the image of its etcd.
 
     Raises:
         LabError: apt could not download a package, or a signature is not valid.
@@ -173,14 +196,16 @@ def _unpack_packages(suite: str, uri: str, directory: Path, packages: list[str])
         "Acquire::Retries": "1",
     }
     options = [f"-o{name}={value}" for name, value in settings.items()]
-    run_program("apt-get", "-qq", "update", *options, timeout=DOWNLOAD_TIMEOUT)
+    # Without --error-on, apt only warns of an index that it cannot download, and the next error names a package.
+    run_program("apt-get", "-qq", "update", "--error-on=any", *options, timeout=DOWNLOAD_TIMEOUT)
     # apt-get downloads to the current directory.
     download = ("env", f"--chdir={debs}", "apt-get", "-qq", "download")
     run_program(*download, *options, *packages, timeout=DOWNLOAD_TIMEOUT)
     for deb in debs.iterdir():
         run_program("dpkg-deb", "-x", str(deb), str(root))
     (server,) = debs.glob("etcd-server_*.deb")
-    return root, upstream_version(run_program("dpkg-deb", "--field", str(server), "Version").stdout.strip())
+    version = upstream_version(run_program("dpkg-deb", "--field", str(server), "Version").stdout.strip())
+    return root, f"{version}-0"
 
 
 def upstream_version(version: str) -> str:

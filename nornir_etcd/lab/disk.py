@@ -1,8 +1,8 @@
 """A host's disk: its own directories and its first files.
 
-A host shares /usr, which it cannot change, /dev and /sys with the machine. Nearly every other directory belongs to the
-host, so that its writes never reach the machine. Such a directory is an overlay on the machine's directory, or starts
-empty if the host must not see the machine's files. The root directory and new directories such as /data belong to the
+A host shares the machine's programs, its Python and /sys, all read-only. Every other directory belongs to the host, so
+that its writes never reach the machine. Such a directory is an overlay on the machine's directory, or starts empty if
+the host must not see the machine's files. The root directory, /var and new directories such as /data belong to the
 host too. The disk survives a power cycle.
 """
 
@@ -16,10 +16,23 @@ from typing import NamedTuple
 
 from nornir_etcd.lab.machine import replace_file, run_program
 
-OVERLAID = ("/etc", "/opt", "/root", "/usr/local", "/var/backups", "/var/lib", "/var/log", "/var/spool")
+# Not all of /var/cache: it has the disks of all hosts.
+OVERLAID = (
+    "/etc",
+    "/opt",
+    "/root",
+    "/usr/local",
+    "/var/backups",
+    "/var/cache/apt",
+    "/var/cache/debconf",
+    "/var/lib",
+    "/var/log",
+    "/var/spool",
+)
 # Empty at first. If the hosts' Python is installed there, it is an overlay instead.
 EMPTY = ("/home", "/srv", "/tmp", "/var/tmp")  # noqa: S108 - directories to hide, not temporary files
-SYSTEM = "bin dev etc home lib lib64 opt proc root run sbin srv sys tmp usr var"
+SHARED = ("/bin", "/lib", "/lib64", "/sbin", "/sys", "/usr")
+SYSTEM = (*SHARED, "/dev", "/etc", "/home", "/opt", "/proc", "/root", "/run", "/srv", "/tmp", "/var")  # noqa: S108 - as above
 # Empty at first, although the machine's directory around it is not: the tested program and the runtimes write there.
 HIDDEN = (
     "/etc/kubernetes",
@@ -50,8 +63,10 @@ def overlaid_directories() -> list[str]:
 
 def shared_directories() -> list[str]:
     """Return the top directories that a host shares with the machine: the system's, and those of this Python."""
-    paths = [Path("/", name) for name in sorted({*SYSTEM.split(), *(Path(path).parts[1] for path in _PYTHON)})]
-    return [str(path) for path in paths if path.is_dir() and not path.is_symlink()]
+    overlaid = overlaid_directories()
+    python = [Path(path) for path in _PYTHON if not any(Path(path).is_relative_to(top) for top in overlaid)]
+    paths = {*map(Path, SHARED), *(Path(*path.parts[:2]) for path in python)}
+    return sorted(str(path) for path in paths if path.is_dir() and not path.is_symlink())
 
 
 class HostDisk(NamedTuple):

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from nornir_etcd.lab import network, processes
-from nornir_etcd.lab.disk import HostDisk, empty_directories, shared_directories
+from nornir_etcd.lab.disk import SYSTEM, HostDisk, empty_directories, shared_directories
 from nornir_etcd.lab.host.cri_client import GATEWAY_SOCKET, LAB_RUN, RuntimeCallError, call_cri
 from nornir_etcd.lab.machine import LabError, attempts, replace_file, run_program
 from nornir_etcd.lab.records import DISKS, STATE
@@ -157,16 +157,27 @@ class Node:
         problem: Exception | None = None
         for _ in attempts(READY_TIMEOUT):
             try:
-                with socket.create_connection((self.address, SSH if self.runtime else HTTPS), timeout=2) as connection:
-                    if self.runtime:
-                        connection.recv(1)
-                        call_cri("Version", path=f"{self.root()}{GATEWAY_SOCKET}", timeout=5)
-                    if self.systemd:
-                        self.run("systemctl is-system-running --wait", check=False)
-                    return
+                self._ask_services()
             except (OSError, RuntimeCallError) as error:  # noqa: PERF203 - a retry
                 problem = error
+            else:
+                return
         raise self._error(f"expected its services within {READY_TIMEOUT} s, found {problem}")
+
+    def _ask_services(self) -> None:
+        """Ask each service once, and sshd last, so that only one attempt reaches it.
+
+        From OpenSSH 9.8 on, sshd refuses an address for a while after 15 connections without a login
+        (PerSourcePenalties in sshd_config(5)).
+        """
+        if self.runtime:
+            call_cri("Version", path=f"{self.root()}{GATEWAY_SOCKET}", timeout=5)
+        if self.systemd:
+            self.run("systemctl is-system-running --wait", check=False)
+        with socket.create_connection((self.address, SSH if self.runtime else HTTPS), timeout=2) as connection:
+            if self.runtime:
+                connection.settimeout(READY_TIMEOUT)
+                connection.recv(1)
 
     def kill(self) -> None:
         """Switch it off, as with a power switch: everything in it stops, but its disk stays.
@@ -211,7 +222,7 @@ class Node:
         if self.run(stop_pods, check=False, timeout=WIPE_TIMEOUT).returncode != 0:
             raise self._error(f"wipe: its kubelet did not stop its Pods within {WIPE_TIMEOUT} s")
         top_directories = {f"/{path.name}" for path in self.root().iterdir() if path.is_dir()}
-        new_directories = top_directories - set(shared_directories())
+        new_directories = top_directories - {*SYSTEM, *shared_directories()}
         emptied = shlex.join(["/etc/kubernetes", "/var/log/pods", "/run/lock", *empty_directories(), *new_directories])
         self.run(
             "rm -rf /var/lib/etcd* /var/backups/etcd* /var/lib/kubelet/pods && "

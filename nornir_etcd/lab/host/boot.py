@@ -10,22 +10,34 @@ Without systemd, SIGHUP asks the init for a reboot. power.py then switches the h
 """
 
 import contextlib
+import ctypes
 import json
 import os
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import time
 from pathlib import Path
 from typing import Any
 
-# The machine's programs. A host that removes one of them would remove it from the machine.
-PROGRAMS = ("/bin", "/lib", "/lib64", "/sbin", "/usr")
 # Created in /run at each start, with these modes.
 RUN = {"sshd": 0o755, "lock": 0o1777, "containerd": 0o711}
 SYSTEMD = "/lib/systemd/systemd"
 DEVICES = ("full", "null", "random", "tty", "urandom", "zero")
+DEVICE_LINKS = {
+    "fd": "/proc/self/fd",
+    "stdin": "/proc/self/fd/0",
+    "stdout": "/proc/self/fd/1",
+    "stderr": "/proc/self/fd/2",
+    "ptmx": "pts/ptmx",
+}
+# From mount_setattr(2). The C library has no function for this system call before version 2.36.
+SYS_MOUNT_SETATTR = 442
+AT_FDCWD = -100
+AT_RECURSIVE = 0x8000
+MOUNT_ATTR_RDONLY = 1
 NETWORK_TIMEOUT = 30
 SHUTDOWN_TIMEOUT = 10
 REBOOTED = 133  # see power.py
@@ -70,33 +82,25 @@ def _mount_all(root: str, mounts: list[tuple[str, str, str]], cgroup: str) -> No
 
     Args:
         root: the directory that becomes the root.
-        mounts: source, target and options of each; see `HostDisk.mounts`.
+        mounts: source, target and options of each; see `HostDisk.mounts`. A directory of the machine that has the same
+            path on the host is read-only there.
         cgroup: the cgroup of a host with systemd, or an empty string.
     """
     _mount("--bind", root, root)
-    for top in Path("/").iterdir():
-        target = Path(f"{root}{top}")
-        if top.is_symlink() and not target.is_symlink():
-            target.symlink_to(top.readlink())
-        elif top.is_dir() and not top.is_symlink():
-            target.mkdir(exist_ok=True)
+    _copy_layout(root)
     for source, path, options in mounts:
+        Path(f"{root}{path}").mkdir(parents=True, exist_ok=True)
         _mount(*(("-t", "overlay", "-o", options) if options else ("--rbind",)), source, f"{root}{path}")
-        if source in PROGRAMS:
-            _mount("-o", "remount,bind,ro", f"{root}{path}")
-    # The machine's directories contain the new root with its first mounts. The host needs no second copy of them.
-    subprocess.run(["umount", "--lazy", f"{root}{root}"], check=False)
+        if source == path:
+            _set_read_only(f"{root}{path}", read_only=True)
+    # If the host shares /var, that contains the new root with its first mounts. The host needs no second copy of them.
+    subprocess.run(["umount", "--lazy", f"{root}{root}"], check=False, stderr=subprocess.DEVNULL)
     _mount("-t", "tmpfs", "-o", "mode=0755", "tmpfs", f"{root}/run")
-    _mount("-t", "proc", "proc", f"{root}/proc")
+    _mount_proc(root)
+    _mount_dev(root)
+    # A container runtime creates a cgroup for each container.
+    _set_read_only(f"{root}/sys/fs/cgroup", read_only=False)
     if cgroup:
-        # Systemd changes /dev, so it needs one of its own. It adds /dev/shm and the links to /proc itself.
-        _mount("-t", "tmpfs", "-o", "mode=0755", "tmpfs", f"{root}/dev")
-        for name in DEVICES:
-            Path(root, "dev", name).touch()
-            _mount("--bind", f"/dev/{name}", f"{root}/dev/{name}")
-        Path(root, "dev/pts").mkdir()
-        _mount("-t", "devpts", "-o", "newinstance,gid=5,mode=0620,ptmxmode=0666", "devpts", f"{root}/dev/pts")
-        Path(root, "dev/ptmx").symlink_to("pts/ptmx")
         _enter_cgroup(root, cgroup)
     os.chdir(root)
     _mount("--move", ".", "/")  # like switch_root(8)
@@ -107,8 +111,54 @@ def _mount_all(root: str, mounts: list[tuple[str, str, str]], cgroup: str) -> No
         Path("/run", name).chmod(mode)
 
 
+def _copy_layout(root: str) -> None:
+    """Give the host the links and, empty, the directories that the machine has in / and /var."""
+    for entry in (*Path("/").iterdir(), *Path("/var").iterdir()):
+        target = Path(f"{root}{entry}")
+        if entry.is_symlink() and not target.is_symlink():
+            target.symlink_to(entry.readlink())
+        elif entry.is_dir() and not entry.is_symlink():
+            target.mkdir(exist_ok=True)
+
+
+def _mount_proc(root: str) -> None:
+    """Mount /proc. The kernel's settings are read-only, except those of the host's own network."""
+    _mount("-t", "proc", "proc", f"{root}/proc")
+    for path, read_only in (("/proc/sys", True), ("/proc/sys/net", False)):
+        _mount("--bind", f"{root}{path}", f"{root}{path}")
+        _set_read_only(f"{root}{path}", read_only=read_only)
+
+
+def _mount_dev(root: str) -> None:
+    """Mount a /dev of the host's own. It has none of the machine's disks."""
+    dev = Path(root, "dev")
+    _mount("-t", "tmpfs", "-o", "mode=0755", "tmpfs", str(dev))
+    for name in DEVICES:
+        (dev / name).touch()
+        _mount("--bind", f"/dev/{name}", str(dev / name))
+        # This protects the owner and the mode of the machine's device file. Programs can still write to the device.
+        _set_read_only(str(dev / name), read_only=True)
+    for name, target in DEVICE_LINKS.items():
+        (dev / name).symlink_to(target)
+    (dev / "pts").mkdir()
+    _mount("-t", "devpts", "-o", "newinstance,gid=5,mode=0620,ptmxmode=0666", "devpts", str(dev / "pts"))
+    (dev / "shm").mkdir()
+    _mount("-t", "tmpfs", "-o", "mode=1777", "tmpfs", str(dev / "shm"))
+
+
 def _mount(*arguments: str) -> None:
     subprocess.run(["mount", *arguments], check=True)
+
+
+def _set_read_only(path: str, *, read_only: bool) -> None:
+    """Change a mount and all mounts below it. The program `mount` changes only the first, before version 2.39."""
+    to_set = MOUNT_ATTR_RDONLY if read_only else 0
+    to_clear = 0 if read_only else MOUNT_ATTR_RDONLY
+    attributes = struct.pack("4Q", to_set, to_clear, 0, 0)
+    libc = ctypes.CDLL(None, use_errno=True)
+    size = ctypes.c_size_t(len(attributes))
+    if libc.syscall(SYS_MOUNT_SETATTR, AT_FDCWD, os.fsencode(path), AT_RECURSIVE, attributes, size) != 0:
+        raise OSError(f"mount_setattr on {path}: {os.strerror(ctypes.get_errno())}; the lab needs Linux 5.12 or later")
 
 
 def _enter_cgroup(root: str, cgroup: str) -> None:
