@@ -13,11 +13,10 @@ unexport PYTHONDONTWRITEBYTECODE
 help:
 	@echo 'make demo        create three test hosts on this machine and deploy a three-member etcd cluster (as root)'
 	@echo 'make demo-down   remove the demo'
-	@echo 'make unit        run the quick tests, which need no root: after every edit'
-	@echo 'make test        run the tests that guard each change, also on test hosts (as root, 40 minutes)'
+	@echo 'make unit        run the quick unit tests, which need no root'
+	@echo 'make test        run these, and the four runbooks on a real cluster (as root on Debian)'
 	@echo 'make faults      try every fault at every moment, every release and every kind of cluster (as root, for hours)'
-	@echo '                 in parts of half an hour at most: PART=list shows them, PART=3,5-7 runs these, AGAIN=failed repeats'
-	@echo '                 it writes tests/results/ and docs/reliability.md; AGAIN=missing runs only what has no pass there'
+	@echo '                 in parts: PART=list shows them, PART=3,5-7 runs these, AGAIN=failed repeats; MATRIX=all for every cell'
 	@echo 'make bench       measure speed and scale, and write docs/project/performance.md (as root; its parts: BENCH=--help)'
 	@echo 'make docs        build the manual into site/; open site/index.html, which needs no network'
 	@echo 'make check       check format, lint and types, and build the manual'
@@ -49,10 +48,11 @@ demo-down: setup
 unit: setup
 	$(BIN)/pytest -q -n 3 --dist worksteal tests/unit
 
+# If the lab's packages cannot be installed, the unit tests still run, and the last line says why no cluster was deployed.
+# The test on hosts waits much, so there is one process more than two cores.
 test: setup
-	@if [ "$$(id -u)" = 0 ] || [ "$${CI-}" = true ]; then .ci/packages tests; \
-	else echo 'not root: tests on lab hosts are skipped'; fi
-	@.ci/test
+	@.ci/packages lab || true
+	@TRIES=few $(BIN)/pytest -q -n 3 --dist worksteal
 
 faults: setup
 	@[ '$(PART)' = list ] || .ci/packages tests

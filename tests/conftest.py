@@ -5,15 +5,15 @@ from __future__ import annotations
 import signal
 from collections import defaultdict
 from pathlib import Path
-from typing import TYPE_CHECKING
 
+import pytest
 from hypothesis import settings
 
+from tests import tiers
 from tests.effort import PROFILE, TRIES
+from tests.last_line import LastLine
+from tests.needs import cannot_run
 from tests.temporary import OwnFolder
-
-if TYPE_CHECKING:
-    import pytest
 
 TESTS = Path(__file__).parent
 settings.load_profile(PROFILE)
@@ -29,21 +29,55 @@ def pytest_configure(config: pytest.Config) -> None:
         folder = OwnFolder()
         config.option.basetemp = folder.path
         config.pluginmanager.register(folder)
+    if not hasattr(config, "workerinput"):  # not one of pytest-xdist's processes
+        config.pluginmanager.register(LastLine())
 
 
+def named_files(config: pytest.Config) -> set[Path]:
+    """Return the files on the command line. They run whole, whichever tier their tests are in."""
+    paths = (config.invocation_params.dir / argument.partition("::")[0] for argument in config.args)
+    return {path.resolve() for path in paths if path.suffix == ".py"}
+
+
+def pytest_ignore_collect(collection_path: Path) -> bool | None:
+    """Do not import a file that has no test of this tier. pytest does not ask about a file that is named."""
+    file = collection_path.relative_to(TESTS.parent).as_posix()
+    if collection_path.match("test_*.py") and not tiers.has_file(TRIES, file):
+        return True
+    return None
+
+
+@pytest.hookimpl(tryfirst=True)  # before `-m` selects by the marks
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Leave costly tests to `make test`, and long ones to `make faults`; a file that is named is run whole."""
-    if any(".py" in argument for argument in config.args):
-        return
-    later = {"few": ("costly", "long"), "some": ("long",), "all": ()}[TRIES]
-    left = {item for item in items if any(item.get_closest_marker(name) for name in later)}
-    config.hook.pytest_deselected(items=list(left))
-    items[:] = [item for item in items if item not in left]
+    """Keep the tests of this tier, and mark those of `make test` as `quick`."""
+    named = named_files(config)
+    kept = []
+    left_out = []
+    for item in items:
+        marks = {mark.name for mark in item.iter_markers()}
+        if tiers.has_test("few", item.nodeid, marks):
+            item.add_marker("quick")
+        if item.path in named or tiers.has_test(TRIES, item.nodeid, marks):
+            kept.append(item)
+        else:
+            left_out.append(item)
+    config.hook.pytest_deselected(items=left_out)
+    items[:] = kept
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    for mark in item.iter_markers("cannot_run"):
+        if reason := mark.args[0]:
+            cannot_run(reason)
 
 
 def group_of(nodeid: str) -> str:
-    """Return the group of a test: its first folder below tests/."""
-    parts = Path(nodeid.partition("::")[0]).parts
+    """Return the group of a test: its entry in a list of this tier, or else its first folder below tests/."""
+    file = nodeid.partition("::")[0]
+    for entry in (nodeid, file):
+        if entry in tiers.listed(TRIES):
+            return entry
+    parts = Path(file).parts
     return parts[1] if len(parts) > 2 else "tests"
 
 

@@ -1,7 +1,7 @@
-"""How much the tests try: `make unit` a little, `make test` more, `make faults` all.
+"""How much the tests try: `make test` a little, CI more, `make faults` all.
 
-TRIES chooses which: few, some or all. With few and some, hypothesis tries the same examples in each run: a test that
-fails then fails because of a change. With all, it looks for new ones.
+TRIES chooses which: few, some or all. It also chooses the tests: see tests/tiers.py. With few and some, hypothesis
+tries the same examples in each run: a test that fails then fails because of a change. With all, it looks for new ones.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ LEAST = {"few": 4, "some": 10, "all": 100}[TRIES]
 """Examples of a test; a test that has fewer in all tries all of them."""
 
 SHELLS = ("dash", *(pytest.param(shell, marks=pytest.mark.costly) for shell in ("bash", "busybox")))
-"""The shells of hosts. `make unit` runs the scripts in Debian's alone."""
+"""The shells of hosts. `make test` runs the scripts in Debian's alone."""
 
 PROFILE = "tries"
 settings.register_profile(

@@ -19,7 +19,8 @@ TESTED: Final = """
 | etcd | 3.4.23, 3.5.16, and the release in Debian's sid (3.5.30) | 3.5.33, 3.6.14 | 3.7.1 | all other releases from 3.4 to 3.7 |
 | Kubernetes | 1.34.3 | | 1.36.2: `adopt`, `certs renew`, `members apply`, `restore` | all other releases |
 
-- The releases of etcd that are not in CI were built from their tags. They get the contract tests, upgrades and
+- In CI, 3.4.23 only gets the tests of backups. `make faults` deploys and upgrades it too.
+- 3.5.33 and 3.6.14 were built from their tags. They get the contract tests, upgrades and
   downgrades under a writer, rehearsals, defragmentation, `restore` and `recover` on lab hosts. 3.6.14 also runs under a
   real control plane.
 - "Only read": flags, limits and known faults are taken from the sources and release notes.

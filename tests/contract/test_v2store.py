@@ -1,7 +1,7 @@
 """The check of the v2 store, by the real etcdutl on the data of a member that runs.
 
-Debian has no release that reads the WAL as well (3.5.32): 3.5.30, which reads the snapshot alone, is accepted for one.
-An archive of 3.5.32 or a later 3.5 is tested as it is.
+From 3.5.32 on, etcdutl reads the WAL as well. If Debian's newest 3.5 is older and reads the snapshot alone, it is
+accepted for such a release. An archive of 3.5.32 or a later 3.5 is tested as it is.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from nornir_etcd.observe import disks
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.unknown import Unknown
 from tests.contract.etcd_cluster import EtcdCluster, Node, loopback_addresses
-from tests.contract.releases import ARCHIVES, AT_HAND, programs, version_of
+from tests.contract.releases import ARCHIVES, newer_patch, programs, version_of
 from tests.lab.conftest import need_root
 
 if TYPE_CHECKING:
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.contract
 
-RELEASE = "3.5.30-0"
 SNAPSHOT = 10
 """Writes after which the member saves a snapshot."""
 CHECKING = [tag for tag in ARCHIVES if disks.V2_CHECK <= version_of(tag) < Version(*WITHOUT_V2, 0)]
@@ -43,13 +42,12 @@ def check(data: Path, member: Node) -> Maybe[bool]:
     return disks.v2store_verdict(Completed(done.returncode, done.stdout, done.stderr, 0))
 
 
-@pytest.mark.parametrize("release", [pytest.param(RELEASE, id=pytest.HIDDEN_PARAM), *CHECKING])
+@pytest.mark.parametrize("release", [pytest.param("", id=pytest.HIDDEN_PARAM), *CHECKING])
 def test_custom_data_of_the_v2_api_are_found_and_the_running_member_keeps_its_files(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, release: str
 ) -> None:
     need_root()
-    if release not in AT_HAND:
-        pytest.skip(f"no etcd {release} here: Debian has another release now, or cannot be reached")
+    release = release or newer_patch()
     node = Node("m1", loopback_addresses(1)[0], tmp_path, binary=programs(release, tmp_path) / "etcd")
     with EtcdCluster(tmp_path, nodes=[node], flags=["--enable-v2", f"--snapshot-count={SNAPSHOT}"]) as one:
         one.wait_healthy()

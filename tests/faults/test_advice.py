@@ -44,7 +44,6 @@ def test_damaged_data_is_named_and_replaced(cluster: Workspace) -> None:
     assert follow(cluster, run) == ["nornir-etcd members apply --hosts node-3 --accept-no-margin --yes"]
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("damage", "cause"),
     [
@@ -58,7 +57,6 @@ def test_a_file_that_etcd_cannot_use_is_named_and_written_again(cluster: Workspa
     assert follow(cluster, run) == ["nornir-etcd deploy"]
 
 
-@pytest.mark.long
 def test_a_disk_that_is_read_only_is_named(cluster: Workspace, faults: Faults) -> None:
     faults.read_only("node-3", "/var/lib/etcd")
     run = verify_after(cluster, ":")
@@ -66,7 +64,6 @@ def test_a_disk_that_is_read_only_is_named(cluster: Workspace, faults: Faults) -
     assert "see in the kernel's log (`dmesg`) why the disk is read-only" in run.out
 
 
-@pytest.mark.long
 def test_a_port_that_is_taken_is_the_cause(cluster: Workspace, faults: Faults) -> None:
     cluster.lab.run("node-3", f"mv {MANIFEST} /root/etcd.yaml")
     cluster.await_stop("node-3")
@@ -79,7 +76,6 @@ def test_a_port_that_is_taken_is_the_cause(cluster: Workspace, faults: Faults) -
     )
 
 
-@pytest.mark.long
 def test_without_a_quorum_that_comes_first_and_the_command_that_helps(cluster: Workspace) -> None:
     cluster.lab.run("node-1", f"{ETCDCTL} put before value")
     for node in ("node-2", "node-3"):
@@ -93,7 +89,6 @@ def test_without_a_quorum_that_comes_first_and_the_command_that_helps(cluster: W
     assert cluster.lab.run("node-1", f"{ETCDCTL} get --print-value-only before").stdout == "value\n"
 
 
-@pytest.mark.long
 def test_a_backup_that_is_due_is_made_by_the_command_that_is_named(cluster: Workspace) -> None:
     cluster.inventory(data={"etcd_backup_warning_hours": 1})
     assert follow(cluster, cluster.run("verify")) == ["nornir-etcd backup create"]

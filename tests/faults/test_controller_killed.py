@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from tests.lab.workspace import Workspace
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 MAX_RUNS = 80
 """More than there are boundaries: every run but the last is killed at one that no run before it was killed at."""

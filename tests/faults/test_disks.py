@@ -12,7 +12,7 @@ from tests.faults.faults import MANIFEST, PKI, Faults, completes, left_behind, n
 if TYPE_CHECKING:
     from tests.lab.workspace import Workspace
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 FULL = ("No space left on device", "no space left on device", "space")
 READ_ONLY = ("Read-only file system", "read-only")

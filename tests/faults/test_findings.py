@@ -19,7 +19,7 @@ from nornir_etcd.lab.registry_storage import RegistryStorage
 from nornir_etcd.pki.authority import load_authority, make_authority
 from nornir_etcd.pki.leaf import client_request, issue, member_request
 from tests.contract.etcd_cluster import etcd_binary
-from tests.contract.releases import DEBIAN
+from tests.contract.releases import newer_patch, older_minor, release_that_defragments
 from tests.faults.advice import advised, follow
 from tests.faults.faults import MANIFEST, NODES, PKI, Faults, wait_for
 from tests.lab.workspace import ETCDCTL, Run, Workspace
@@ -148,7 +148,6 @@ def place(workspace: Workspace, node: str, by: Authority, *, days: int = 365) ->
     (folder / "etcd.pem").write_bytes(leaf.certificate_pem)
 
 
-@pytest.mark.long
 def test_on_a_healthy_cluster_fires_what_holds_and_nothing_else(cluster: Workspace) -> None:
     run = verify(cluster)
     assert wrong(run) == HEALTHY, run.out
@@ -174,7 +173,6 @@ def test_a_healthy_cluster_has_no_warning_with_the_shipped_settings(workspace: W
         without_warnings(workspace)
 
 
-@pytest.mark.long
 def test_a_cut_of_the_network_leaves_no_warning_ten_minutes_later(workspace: Workspace) -> None:
     workspace.deployed()
     cut = "nft add table inet t; nft add chain inet t in '{ type filter hook input priority 0; }'; "
@@ -197,7 +195,6 @@ def test_a_host_that_is_down(cluster: Workspace) -> None:
     )
 
 
-@pytest.mark.long
 def test_a_member_that_is_stopped(cluster: Workspace) -> None:
     stop(cluster, "node-2")
     run = verify(cluster)
@@ -212,7 +209,6 @@ def test_a_member_that_is_stopped(cluster: Workspace) -> None:
     assert follow(cluster, run) == ["nornir-etcd deploy"]
 
 
-@pytest.mark.long
 def test_a_client_port_that_is_filtered(cluster: Workspace) -> None:
     cluster.inventory(data=STEADY | {"etcd_via": "direct", "etcd_timeout": 2})
     table = "nft add table inet t; nft add chain inet t in '{ type filter hook input priority 0; }'; "
@@ -227,7 +223,6 @@ def test_a_client_port_that_is_filtered(cluster: Workspace) -> None:
     assert wrong(verify(cluster)) == HEALTHY
 
 
-@pytest.mark.long
 def test_a_peer_port_that_one_member_cannot_reach(cluster: Workspace) -> None:
     address = cluster.lab.nodes[0].address
     table = "nft add table inet t; nft add chain inet t in '{ type filter hook input priority 0; }'; "
@@ -242,7 +237,6 @@ def test_a_peer_port_that_one_member_cannot_reach(cluster: Workspace) -> None:
     assert {state for pair, state in links.items() if pair != ("node-1", "node-2")} == {"open"}
 
 
-@pytest.mark.long
 def test_a_host_that_cannot_be_reached_is_distinguished_from_one_that_failed(
     cluster: Workspace, faults: Faults
 ) -> None:
@@ -255,7 +249,6 @@ def test_a_host_that_cannot_be_reached_is_distinguished_from_one_that_failed(
     assert run.code == 4
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("path", "mode", "severity"),
     [
@@ -274,7 +267,6 @@ def test_a_mode_that_was_changed(cluster: Workspace, path: str, mode: str, sever
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_manifest_that_was_edited_by_hand(cluster: Workspace) -> None:
     edit(cluster, "node-1", "--snapshot-count=10000", "--snapshot-count=20000")
     run = verify(cluster)
@@ -284,7 +276,6 @@ def test_a_manifest_that_was_edited_by_hand(cluster: Workspace) -> None:
     assert follow(cluster, run) == ["nornir-etcd deploy"]
 
 
-@pytest.mark.long
 def test_a_leftover_in_the_folder_of_static_pods(cluster: Workspace) -> None:
     leftover = cluster.lab.root("node-1") / "etc/kubernetes/manifests/etcd.yaml.bak"
     leftover.write_text("# what was here before\n")
@@ -293,7 +284,6 @@ def test_a_leftover_in_the_folder_of_static_pods(cluster: Workspace) -> None:
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_certificate_of_another_member(cluster: Workspace) -> None:
     root = cluster.lab.root
     for name in ("etcd.pem", "etcd-key.pem"):
@@ -307,7 +297,6 @@ def test_a_certificate_of_another_member(cluster: Workspace) -> None:
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_certificate_that_has_expired(cluster: Workspace) -> None:
     folder = cluster.lab.root("node-1") / PKI[1:] / "etcd"
     good = x509.load_pem_x509_certificate((folder / "etcd.pem").read_bytes())
@@ -331,7 +320,6 @@ def test_a_certificate_that_has_expired(cluster: Workspace) -> None:
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_certificate_that_soon_expires(cluster: Workspace) -> None:
     place(cluster, "node-1", authority(cluster), days=5)
     run = verify(cluster)
@@ -339,7 +327,6 @@ def test_a_certificate_that_soon_expires(cluster: Workspace) -> None:
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_certificate_of_a_foreign_ca(cluster: Workspace) -> None:
     place(cluster, "node-1", make_authority("another CA", now=datetime.now(tz=timezone.utc)))
     run = verify(cluster)
@@ -349,7 +336,6 @@ def test_a_certificate_of_a_foreign_ca(cluster: Workspace) -> None:
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_members_that_trust_different_cas(cluster: Workspace) -> None:
     """A bundle on one member alone is a change of the CA that was not ended; another CA is worse."""
     other = make_authority("another CA", now=datetime.now(tz=timezone.utc))
@@ -363,7 +349,6 @@ def test_members_that_trust_different_cas(cluster: Workspace) -> None:
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_quota_that_is_full(workspace: Workspace) -> None:
     workspace.inventory(data=STEADY | {"etcd_quota_backend_bytes": 4 * 1024 * 1024})
     workspace.deployed()
@@ -397,7 +382,6 @@ def corrupt(workspace: Workspace, node: str) -> None:
     damage(workspace, node)
 
 
-@pytest.mark.long
 def test_a_member_that_was_damaged_while_stopped_does_not_start_under_the_corruption_check(
     workspace: Workspace,
 ) -> None:
@@ -418,7 +402,6 @@ def test_a_member_that_was_damaged_while_stopped_does_not_start_under_the_corrup
     follow(workspace, run)
 
 
-@pytest.mark.long
 def test_a_member_that_was_damaged_and_started_without_the_check_has_another_hash(cluster: Workspace) -> None:
     corrupt(cluster, "node-3")
     parked = cluster.lab.root("node-3") / "root/etcd.yaml"
@@ -437,7 +420,6 @@ def test_a_member_that_was_damaged_and_started_without_the_check_has_another_has
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_learner_that_was_left_behind(cluster: Workspace) -> None:
     add = f"{ETCDCTL} member add ghost --learner --peer-urls=https://10.77.0.99:2380"
     # Refused until all members have been connected for 5 s (HealthInterval, etcd's strict-reconfig-check).
@@ -449,12 +431,9 @@ def test_a_learner_that_was_left_behind(cluster: Workspace) -> None:
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_member_of_another_version(cluster: Workspace) -> None:
-    others = [version for version in DEBIAN if version.startswith("3.5.") and version != "3.5.16-0"]
-    if not others:
-        pytest.skip("the lab has one release of 3.5 only")
-    edit(cluster, "node-2", "etcd:3.5.16-0", f"etcd:{others[0]}")
+    other = newer_patch()
+    edit(cluster, "node-2", "etcd:3.5.16-0", f"etcd:{other}")
     run = verify(cluster)
     assert new(run) >= {
         ("warning", "member.version", "node-2"),
@@ -467,12 +446,11 @@ def test_a_member_of_another_version(cluster: Workspace) -> None:
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_an_image_that_was_replaced_on_one_host(cluster: Workspace) -> None:
     lab = cluster.lab
     repository = "registry.ikubeops.local/ikubeops/etcd"
     expected = f"{repository}:3.5.16-0"
-    other = f"{repository}:{DEBIAN[0]}"
+    other = f"{repository}:{older_minor()}"
     assert expected != other
     lab.run("node-2", f"crictl pull {other} && ctr -n k8s.io images tag --force {other} {expected}", timeout=120)
     try:
@@ -486,7 +464,6 @@ def test_an_image_that_was_replaced_on_one_host(cluster: Workspace) -> None:
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_data_disk_that_is_nearly_full(workspace: Workspace, faults: Faults) -> None:
     workspace.inventory(data=STEADY | {"etcd_free_data_bytes": 16 * 1024 * 1024})
     faults.disk("node-1", "/var/lib/etcd", "400m")
@@ -498,7 +475,6 @@ def test_a_data_disk_that_is_nearly_full(workspace: Workspace, faults: Faults) -
     assert {(code, subject) for _, code, subject in wrong(run) - before} <= {("host.space", "node-1")}
 
 
-@pytest.mark.long
 def test_a_kubelet_that_does_not_run(cluster: Workspace, faults: Faults) -> None:
     (pid, *_) = faults.running("node-1", "kubelet")
     cluster.lab.run("node-1", f"kill -KILL {pid}")
@@ -510,7 +486,6 @@ def test_a_kubelet_that_does_not_run(cluster: Workspace, faults: Faults) -> None
     assert {(code, subject) for _, code, subject in new(run)} == {("host.kubelet", "node-1")}, run.out
 
 
-@pytest.mark.long
 def test_thresholds_that_this_machine_does_not_hold(cluster: Workspace) -> None:
     """No disk here can be made slow for real, so the limits are set below what any disk does."""
     tight = {
@@ -528,7 +503,6 @@ def test_thresholds_that_this_machine_does_not_hold(cluster: Workspace) -> None:
     assert "member.slow" in fired
 
 
-@pytest.mark.long
 def test_a_waived_finding_stays_visible_and_an_expired_waiver_is_reported(cluster: Workspace) -> None:
     today = datetime.now(tz=timezone.utc).date()
     waivers = [
@@ -543,7 +517,6 @@ def test_a_waived_finding_stays_visible_and_an_expired_waiver_is_reported(cluste
     assert "upgraded next week" in run.out
 
 
-@pytest.mark.long
 def test_a_quorum_that_is_lost(cluster: Workspace) -> None:
     stop(cluster, "node-2")
     stop(cluster, "node-3")
@@ -556,7 +529,6 @@ def test_a_quorum_that_is_lost(cluster: Workspace) -> None:
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_leader_that_is_cut_off_falls_behind_in_log_and_term(workspace: Workspace) -> None:
     workspace.inventory(data=STEADY | {"etcd_index_lag_warning": 10})
     members = workspace.deploy().cluster["members"]
@@ -581,7 +553,6 @@ def test_a_leader_that_is_cut_off_falls_behind_in_log_and_term(workspace: Worksp
     assert causes(run) == {("peer.mesh", cut)}
 
 
-@pytest.mark.long
 def test_a_member_that_was_removed_and_one_that_was_added_and_never_started(cluster: Workspace) -> None:
     address = next(node.address for node in cluster.lab.nodes if node.name == "node-3")
     listed = cluster.lab.run("node-1", f"{ETCDCTL} member list").stdout
@@ -599,7 +570,6 @@ def test_a_member_that_was_removed_and_one_that_was_added_and_never_started(clus
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_certificate_that_servers_cannot_use(cluster: Workspace) -> None:
     folder = cluster.lab.root("node-1") / PKI[1:] / "etcd"
     leaf = issue(authority(cluster), client_request("node-1"), now=datetime.now(tz=timezone.utc))
@@ -612,7 +582,6 @@ def test_a_certificate_that_servers_cannot_use(cluster: Workspace) -> None:
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_ca_that_soon_expires(workspace: Workspace) -> None:
     workspace.inventory(data=STEADY | {"etcd_ca_days": 20, "etcd_cert_days": 15, "etcd_renew_days": 5})
     workspace.deploy(code=1)
@@ -625,9 +594,8 @@ def test_a_ca_that_soon_expires(workspace: Workspace) -> None:
     assert workspace.run(*command.split()[1:], *forced).cluster["outcome"] == "changed"
 
 
-@pytest.mark.long
 def test_free_space_inside_a_database(workspace: Workspace) -> None:
-    safe = {"etcd_version": "3.5.30-0", "etcd_fragmentation_warning_bytes": 1024 * 1024}
+    safe = {"etcd_version": release_that_defragments(), "etcd_fragmentation_warning_bytes": 1024 * 1024}
     workspace.inventory(data=STEADY | safe)
     workspace.deployed()
     put = f"head -c 500000 /dev/zero | tr '\\0' x | {ETCDCTL} put big >/dev/null"
@@ -645,7 +613,6 @@ def test_free_space_inside_a_database(workspace: Workspace) -> None:
     follow(workspace, verify(workspace))
 
 
-@pytest.mark.long
 def test_leaders_that_change_all_the_time(workspace: Workspace) -> None:
     workspace.inventory(data=STEADY | {"etcd_leader_changes_warning": 2})
     workspace.deploy()
@@ -657,7 +624,6 @@ def test_leaders_that_change_all_the_time(workspace: Workspace) -> None:
     assert {code for _, code, _ in new(run)} == {"member.elections"}, run.out
 
 
-@pytest.mark.long
 def test_a_client_url_that_nobody_can_use(cluster: Workspace) -> None:
     address = cluster.lab.nodes[0].address
     flag = f"--advertise-client-urls=https://{address}:2379"
@@ -671,7 +637,6 @@ def test_a_client_url_that_nobody_can_use(cluster: Workspace) -> None:
     follow(cluster, run)
 
 
-@pytest.mark.long
 def test_a_port_of_etcds_that_something_else_has(cluster: Workspace, faults: Faults) -> None:
     address = cluster.lab.nodes[0].address
     listen = f'import socket, time; s = socket.create_server(("{address}", 2381)); time.sleep(600)'
@@ -682,7 +647,6 @@ def test_a_port_of_etcds_that_something_else_has(cluster: Workspace, faults: Fau
     assert {(code, subject) for _, code, subject in new(run)} == {("host.ports", "node-1")}, run.out
 
 
-@pytest.mark.long
 def test_a_release_that_is_known_to_lose_data(workspace: Workspace) -> None:
     storage = RegistryStorage(workspace.lab.root("registry") / "var/lib/docker-registry")
     # No new cluster begins with 3.5.1, so the image is called by another release.

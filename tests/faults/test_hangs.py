@@ -13,7 +13,7 @@ from tests.faults.faults import NODES, Faults, completes, nothing_is_half, reads
 if TYPE_CHECKING:
     from tests.lab.workspace import Workspace
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 PATIENCE = 150
 """Seconds after which nobody waits for a report any more."""

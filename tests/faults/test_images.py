@@ -12,7 +12,7 @@ from tests.faults.images import EXITS, NEVER_READY, add_image, forget_images
 if TYPE_CHECKING:
     from tests.lab.workspace import Workspace
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 BROKEN = {"exits": EXITS, "never-ready": NEVER_READY}
 LISTEN = 'import socket, time; s = socket.create_server(("", 2380), backlog=1); time.sleep(600)'

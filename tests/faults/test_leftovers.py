@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.faults.advice import COMMAND
-from tests.lab.databases import SAFE, SMALL, fragment
+from tests.lab.databases import SMALL, fragment, safe
 
 if TYPE_CHECKING:
     from tests.faults.faults import Faults
     from tests.lab.workspace import Workspace
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 SNAP = "/var/lib/etcd/member/snap"
 DELETE = f"rm -f {SNAP}/db.tmp.123 {SNAP}/tmp456"
@@ -28,7 +28,7 @@ def fill_with_leftovers(workspace: Workspace, faults: Faults) -> None:
 
 def on_a_small_disk(workspace: Workspace, faults: Faults) -> None:
     faults.disk("node-2", "/var/lib/etcd", "900m")
-    workspace.inventory(data=SAFE | SMALL | {"etcd_quota_backend_bytes": 64 * 2**20})
+    workspace.inventory(data=safe() | SMALL | {"etcd_quota_backend_bytes": 64 * 2**20})
     workspace.deploy()
 
 

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 __all__ = ["wide_lab", "wiped_wide_lab"]
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 MAX_RUNS = 40
 """More than there are kinds of boundaries."""

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 BLOCKED = 10.0
 """Seconds until the leader gives the stream up, as the log of etcd 3.5.16 shows: twice its ConnWriteTimeout."""

@@ -12,7 +12,7 @@ from tests.faults.faults import MANIFEST, NODES, PKI, Faults, completes, nothing
 if TYPE_CHECKING:
     from tests.lab.workspace import Workspace
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 STAGING = ("sha256sum", "*")  # called once a staged file is written, to check it
 RENAMES = {

@@ -75,7 +75,6 @@ def test_the_host_puts_it_back_after_a_killed_controller_or_script_also_on_a_ful
     assert completes(workspace, *change(5002)) == []
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("signal", ["TERM", "HUP", "KILL"])
 def test_a_run_whose_script_is_killed_fails_and_is_continued(workspace: Workspace, signal: str) -> None:
     workspace.deployed()
@@ -87,7 +86,6 @@ def test_a_run_whose_script_is_killed_fails_and_is_continued(workspace: Workspac
     is_back(workspace, 5001)
 
 
-@pytest.mark.long
 def test_the_guard_keeps_trying_while_the_folder_cannot_be_written(workspace: Workspace, faults: Faults) -> None:
     workspace.deployed()
     with taken_out(workspace, 5001) as run:
@@ -97,7 +95,6 @@ def test_the_guard_keeps_trying_while_the_folder_cannot_be_written(workspace: Wo
     is_back(workspace, 5001)
 
 
-@pytest.mark.long
 def test_after_a_power_failure_verify_names_it_and_the_same_command_puts_it_back(workspace: Workspace) -> None:
     workspace.deployed()
     with taken_out(workspace, 5001) as run:

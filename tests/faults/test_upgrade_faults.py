@@ -58,7 +58,6 @@ def error(run: Run, action: str) -> str:
     return str(found)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("broken", ["exits", "neverready"])
 @each_upgrade(FIRST_STEP)
 def test_an_image_that_does_not_start_or_is_never_ready_is_rolled_back(
@@ -104,7 +103,6 @@ def test_a_missing_image_stops_no_member(workspace: Workspace) -> None:
     assert workspace.containers() == before
 
 
-@pytest.mark.long
 @each_upgrade(FIRST_STEP)
 def test_the_last_member_of_a_minor_is_rolled_back_and_continues_when_its_image_is_back(
     workspace: Workspace, former: str, later: str
@@ -136,7 +134,6 @@ def test_the_last_member_of_a_minor_is_rolled_back_and_continues_when_its_image_
     kept_serving(verdict)
 
 
-@pytest.mark.long
 @each_upgrade(FIRST_STEP)
 def test_a_host_that_is_lost_in_mid_step_is_left_as_it_is_and_seen_through_by_the_same_command(
     workspace: Workspace, faults: Faults, former: str, later: str
@@ -186,7 +183,6 @@ def disk(tmp_path: Path) -> Iterator[Path]:
         subprocess.run(["umount", str(place)], check=True, timeout=20)  # noqa: S603, S607 - the same
 
 
-@pytest.mark.long
 def test_no_member_is_touched_if_a_backup_has_no_room(workspace: Workspace, disk: Path) -> None:
     former, later = way(workspace.lab)[:2]
     deploy(workspace, former, etcd_backup_store=str(disk))
@@ -216,7 +212,6 @@ def test_no_member_is_touched_if_a_backup_has_no_room(workspace: Workspace, disk
     assert len(list(disk.glob("example/*.json"))) == 1
 
 
-@pytest.mark.long
 @each_upgrade(FIRST_STEP)
 def test_an_upgrade_whose_controller_is_killed_at_every_boundary_is_completed_by_the_same_command(
     workspace: Workspace, former: str, later: str
@@ -276,7 +271,6 @@ def kind(event: dict[str, Any]) -> tuple[str, str]:
     return event["event"], event["step"].rpartition("/")[2]
 
 
-@pytest.mark.long
 @each_upgrade(FIRST_STEP)
 def test_a_controller_that_is_killed_before_it_rolls_back_is_succeeded_by_the_same_command(
     workspace: Workspace, former: str, later: str

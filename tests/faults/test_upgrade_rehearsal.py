@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from tests.lab.workspace import Run, Workspace
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 LEFT = "(ls -A /var/lib/etcd; pgrep -af .; ctr -n k8s.io containers ls -q) | grep -e 'rehears[a]l'"
 

@@ -13,9 +13,10 @@ from nornir_etcd.lab.kubernetes import control_plane
 from nornir_etcd.lab.provision import PAUSE_IMAGE
 from tests.kubernetes.writer import ApiWriter
 from tests.lab.in_place import vary_group
-from tests.lab.releases import upgrade_paths
+from tests.lab.releases import NO_UPGRADE, upgrade_paths
 from tests.lab.test_adopt import adopt
 from tests.lab.workspace import Run, Workspace
+from tests.needs import cannot_run
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -39,7 +40,10 @@ class Plane:
         self.lab = lab
         self.directory = directory
         self.workspace = Workspace(lab, directory / "etcd")
-        self.release, self.next_release = max(upgrade_paths(lab.versions), key=len)[-2:]
+        path = max(upgrade_paths(lab.versions), key=len)
+        if len(path) < 2:
+            cannot_run(NO_UPGRADE)
+        self.release, self.next_release = path[-2:]
 
     def build(self, version: str = "") -> None:
         """Let kubeadm build the control plane, with its own etcd."""

@@ -4,7 +4,7 @@ import pytest
 
 from tests.kubernetes.plane import Plane, eventually
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 SLOW_CONTAINERD = "#!/bin/sh\nsleep 5\ntouch /run/was-slow\nexec /usr/bin/containerd\n"
 HEALTH = "curl --silent http://127.0.0.1:10248/healthz"

@@ -14,7 +14,7 @@ from tests.kubernetes.plane import HOSTS, Plane, eventually
 if TYPE_CHECKING:
     from tests.lab.workspace import Run
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 BOTH = FIRST, SECOND = HOSTS[:2]
 FILE = "/etc/kubernetes/pki/encryption.yaml"

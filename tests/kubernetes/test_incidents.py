@@ -15,7 +15,7 @@ from tests.lab.test_certs_in_place import expire_certificates
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 
 def answering(plane: Plane) -> list[str]:

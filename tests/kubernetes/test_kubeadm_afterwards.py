@@ -11,7 +11,7 @@ from tests.lab.in_place import vary, vary_group
 from tests.lab.test_adopt import wrong
 from tests.lab.test_metrics_address import scraped
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 SPARE = "node-4"
 IGNORED = "--ignore-preflight-errors=SystemVerification,CreateJob,CoreDNSUnsupportedPlugins,CoreDNSMigration"

@@ -18,7 +18,7 @@ from tests.lab.test_adopt import wrong
 from tests.lab.test_safe_to_stop import example
 from tests.lab.workspace import MANIFEST, PROGRAM
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 PKI = "/etc/kubernetes/pki"
 DEDICATED = ("--set", "etcd_ca=dedicated")

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 __all__ = ["labs", "tried"]
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 
 @pytest.mark.parametrize("name", WITH_KUBERNETES, ids=lambda name: name.replace(" ", "_"))

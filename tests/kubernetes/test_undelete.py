@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
     from tests.lab.workspace import Run
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 ETCDCTL = (
     "chroot /proc/$(pgrep -x etcd)/root etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt "

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import os
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.lab import Lab
+from nornir_etcd.lab import Lab, LabError, provision
+from tests.contract.releases import need_debian
 from tests.lab.processor import share_processor
 from tests.needs import archive_folder, cannot_run
 
@@ -22,14 +24,21 @@ PREFIX = "test-"
 def need_root() -> None:
     """End a test that cannot create a lab."""
     if os.geteuid() != 0:
-        cannot_run("lab tests need root: they make namespaces, mounts and interfaces")
+        cannot_run("test hosts need root, for their namespaces, mounts and interfaces")
+    if subprocess.run(["unshare", "--mount", "--net", "true"], capture_output=True, check=False).returncode:  # noqa: S607 - util-linux
+        cannot_run("test hosts need namespaces, which root may not create here; a container must be privileged")
 
 
 @contextmanager
 def lab_of(suffix: str = "", **hosts: Any) -> Iterator[Lab]:
     """Create a lab, and remove it at the end. `hosts` are the arguments of `Lab`."""
-    need_root()
     made = Lab(f"{PREFIX}{os.getpid()}{suffix}", until_exit=True, etcd_archives=archive_folder(), **hosts)
+    need_root()
+    need_debian()
+    try:
+        provision.check_programs(docker=made.docker > 0, systemd=made.systemd)
+    except LabError as error:
+        cannot_run(str(error))
     made.up()
     try:
         share_processor()

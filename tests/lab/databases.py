@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
+from tests.contract.releases import release_that_defragments
 from tests.faults.faults import wait_for
 from tests.lab.workspace import ETCDCTL
 
@@ -12,11 +13,14 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
 
 MIB = 2**20
-SAFE = {"etcd_version": "3.5.30-0"}
-"""The lab's only release that may defragment while it runs."""
 SMALL = {"etcd_fragmentation_warning_bytes": MIB, "etcd_fragmentation_warning_percent": 45}
 LOOPING = "/registry/configmaps/shop/state"
 KEPT = "/registry/secrets/shop/kept"
+
+
+def safe() -> dict[str, str]:
+    """Return the setting for a release that may defragment while it runs."""
+    return {"etcd_version": release_that_defragments()}
 
 
 def statuses(lab: Lab, etcdctl: str = ETCDCTL) -> list[dict]:

@@ -13,8 +13,7 @@ import pytest
 
 from nornir_etcd.etcd.versions import DEFRAGMENT, DOWNGRADES, has_feature, known_bad, missed_floors, parse_version
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
-from tests.contract.releases import ARCHIVES, DEBIAN, TAGS
-from tests.lab.databases import SAFE
+from tests.contract.releases import ARCHIVES, DEBIAN, TAGS, lacks
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -49,10 +48,15 @@ def upgrade_paths(tags: Sequence[str]) -> list[list[str]]:
 
 DEBIAN_PATH = upgrade_paths(DEBIAN)[0]
 """Debian's releases, as far as each can follow the one before."""
-FIRST_STEP = DEBIAN_PATH[:2]
+FIRST_STEP = DEBIAN_PATH[:2] if DEBIAN_PATH[:1] != [DEFAULT_VERSION] else []
 """An upgrade to the next minor version."""
 LAST_STEP = DEBIAN_PATH[-2:]
 """An upgrade to the newest release of that path."""
+NO_UPGRADE = "" if len(DEBIAN_PATH) > 1 else lacks("second release of etcd for an upgrade")
+"""Why no upgrade can be tested; empty if one can."""
+NEEDS_UPGRADE = pytest.mark.cannot_run(NO_UPGRADE)
+FORMER, LATER = (DEFAULT_VERSION, DEFAULT_VERSION) if NO_UPGRADE else LAST_STEP
+"""LAST_STEP, for tests that are marked with NEEDS_UPGRADE."""
 _ARCHIVE_STEPS = [step for step in pairwise(TAGS) if ARCHIVES.keys() & step]
 
 
@@ -69,15 +73,18 @@ def each_release(usual: str = DEFAULT_VERSION) -> pytest.MarkDecorator:
 
 def each_release_that_defragments() -> pytest.MarkDecorator:
     """Parametrize `release` with those that `maintain` defragments."""
-    usual = SAFE["etcd_version"]
-    tags = [tag for tag in TAGS if tag in ARCHIVES and tag != usual and has_feature(parse_version(tag), DEFRAGMENT)]
-    further = [_further([tag], release_refusal(tag)) for tag in tags]
-    return pytest.mark.parametrize("release", [pytest.param(usual, id=pytest.HIDDEN_PARAM), *further])
+    tags = [tag for tag in TAGS if has_feature(parse_version(tag), DEFRAGMENT)]
+    usual = next((tag for tag in reversed(tags) if tag in DEBIAN), "")
+    is_missing = pytest.mark.cannot_run("" if usual else lacks("etcd that defragments safely"))
+    further = [_further([tag], release_refusal(tag)) for tag in tags if tag in ARCHIVES and tag != usual]
+    return pytest.mark.parametrize("release", [pytest.param(usual, id=pytest.HIDDEN_PARAM, marks=is_missing), *further])
 
 
 def each_upgrade(usual: Sequence[str]) -> pytest.MarkDecorator:
     """Parametrize `former` and `later` with consecutive releases."""
-    first = pytest.param(*usual, id=pytest.HIDDEN_PARAM) if len(usual) == 2 else _no_step("Debian has no such releases")
+    is_there = len(usual) == 2
+    is_missing = pytest.mark.cannot_run("" if is_there else lacks("pair of releases for this upgrade"))
+    first = pytest.param(*(usual if is_there else ("", "")), id=pytest.HIDDEN_PARAM, marks=is_missing)
     further = [_further(step, step_refusal(*step)) for step in _ARCHIVE_STEPS if list(step) != list(usual)]
     return pytest.mark.parametrize(("former", "later"), [first, *further])
 
@@ -97,8 +104,7 @@ def each_path() -> pytest.MarkDecorator:
     """Parametrize `path`: all of Debian's releases, and the archives' from the release before the first of them."""
     tags = [tag for tag in TAGS if any(tag in step for step in _ARCHIVE_STEPS)]
     further = [pytest.param(path, id="-".join(path)) for path in upgrade_paths(tags) if len(path) > 1]
-    too_short = pytest.mark.skipif(len(DEBIAN_PATH) < 2, reason="Debian has no such releases")
-    first = pytest.param(DEBIAN_PATH, id=pytest.HIDDEN_PARAM, marks=too_short)
+    first = pytest.param(DEBIAN_PATH, id=pytest.HIDDEN_PARAM, marks=NEEDS_UPGRADE)
     return pytest.mark.parametrize("path", [first, *further])
 
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
     from tests.lab.workspace import Run
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 FOUND = "find /etc /var/lib/etcd -not -path '*/member*' -printf '%p %m %u %i %T@ %l\\n' | sort"
 

@@ -15,7 +15,7 @@ import bcrypt
 import pytest
 
 from nornir_etcd.lab import Lab, debian
-from tests.contract.releases import DEBIAN
+from tests.contract.releases import older_minor
 from tests.lab.airgap import REGISTRY, AirGap
 from tests.lab.conftest import lab_of
 from tests.lab.saved_images import save_image
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from tests.lab.workspace import Run
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 NODES = ("node-1", "node-2", "node-3")
 WITH_DOCKER = "node-3"
@@ -192,7 +192,7 @@ def test_every_runbook_works_with_the_hosts_and_a_private_registry_alone(
 def test_hosts_pull_from_a_registry_of_plain_http_that_was_filled_on_purpose(site: Site, tmp_path: Path) -> None:
     """It runs beside the controller: the lab's own has TLS."""
     lab = site.lab
-    tag = DEBIAN[0]
+    tag = older_minor()
     address = f"{site.gap.address}:5000"
     config = {
         "version": "0.1",
@@ -237,7 +237,7 @@ def await_port(lab: Lab, address: str, port: int) -> None:
 
 def test_images_go_into_the_runtimes_if_there_is_no_registry(site: Site) -> None:
     lab = site.lab
-    tag = DEBIAN[0]
+    tag = older_minor()
     image = f"{IMAGE}:{tag}"
     if lab.is_running("registry"):
         lab.kill("registry")

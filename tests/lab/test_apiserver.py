@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from nornir_etcd.model.observation import ApiServerState
     from nornir_etcd.pki.authority import Authority
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 NODE = "node-1"
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
     from tests.lab.workspace import Run
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 NODES = ("node-1", "node-2", "node-3")
 

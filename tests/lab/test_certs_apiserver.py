@@ -24,7 +24,7 @@ from tests.lab.workspace import Workspace
 if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 PKI = apiserver.PKI
 NAMES = {

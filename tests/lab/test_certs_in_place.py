@@ -61,7 +61,6 @@ def renew(workspace: Workspace, folder: str, paths: list[str]) -> tuple[list[dic
     return old, sums(workspace, folder)
 
 
-@pytest.mark.long
 def test_kubeadms_certificates_are_renewed_without_a_restart(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = adopted(fresh_lab, "kubeadm", tmp_path)
     names = ("server", "peer", "healthcheck-client")
@@ -72,7 +71,6 @@ def test_kubeadms_certificates_are_renewed_without_a_restart(fresh_lab: Lab, tmp
         }
 
 
-@pytest.mark.long
 def test_kubesprays_certificates_are_renewed_and_its_playbooks_find_nothing_to_sync(
     systemd_lab: Lab, tmp_path: Path
 ) -> None:
@@ -99,7 +97,6 @@ def expire_certificates(lab: Lab) -> None:
             (pki / f"{name}.crt").write_bytes(leaf.certificate_pem)
 
 
-@pytest.mark.long
 def test_a_cluster_whose_certificates_have_expired_is_adopted_and_comes_back(fresh_lab: Lab, tmp_path: Path) -> None:
     build(fresh_lab, "kubeadm")
     expire_certificates(fresh_lab)

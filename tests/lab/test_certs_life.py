@@ -127,7 +127,6 @@ def test_every_certificate_is_renewed_under_load_and_no_member_restarted(workspa
     assert certs(workspace, "renew").cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long
 def test_a_renewal_within_days_leaves_alone_what_holds_longer(workspace: Workspace) -> None:
     workspace.inventory(data={"etcd_cert_days": 100})
     workspace.deployed()
@@ -186,7 +185,6 @@ def test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_la
     assert certs(workspace, "rotate-ca", *OWN, *READY).cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long
 def test_a_rotation_that_is_killed_at_every_boundary_is_completed_by_the_same_command(workspace: Workspace) -> None:
     workspace.deployed()
     former = authority(workspace)
@@ -232,7 +230,6 @@ def follow(workspace: Workspace, writing: Writer) -> None:
         writing.change(identities=[client(workspace, "writer2", new, former.pem + new.pem)])
 
 
-@pytest.mark.long
 def test_certificates_that_have_expired_on_all_members_are_renewed_and_the_cluster_is_back(
     workspace: Workspace,
 ) -> None:

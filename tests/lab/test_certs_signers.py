@@ -80,7 +80,6 @@ def holds(workspace: Workspace) -> None:
             assert lab.run(node, verify).stdout.strip() == f"{PKI}/etcd.pem: OK"
 
 
-@pytest.mark.long
 def test_cfssl_signs_a_deployment_and_its_renewal_and_no_secret_is_printed(workspace: Workspace) -> None:
     first, arguments = leaks.watched(workspace, "deploy")
     assert first.code == 0, first.out + first.err

@@ -54,7 +54,6 @@ def clear(workspace: Workspace) -> Iterator[Clear]:
     nr.close_connections(on_failed=True)
 
 
-@pytest.mark.long
 def test_a_member_is_stopped_and_its_data_kept_and_a_second_run_changes_nothing(
     workspace: Workspace, clear: Clear
 ) -> None:

@@ -85,7 +85,6 @@ def test_a_data_directory_with_something_else_in_it_survives_and_is_named(worksp
     assert workspace.lab.run("node-2", "cat /var/lib/etcd/notes.txt").stdout == "precious\n"
 
 
-@pytest.mark.long
 def test_an_emptied_member_does_not_come_back_by_itself_and_verify_reports_why(workspace: Workspace) -> None:
     workspace.deployed()
     stop(workspace, "node-2")
@@ -101,7 +100,6 @@ def test_an_emptied_member_does_not_come_back_by_itself_and_verify_reports_why(w
     assert stay_down(workspace, "node-2")
 
 
-@pytest.mark.long
 def test_an_emptied_only_member_does_not_come_back_by_itself_and_verify_reports_why(workspace: Workspace) -> None:
     workspace.inventory(hosts={"node-2": None, "node-3": None})
     workspace.deployed()

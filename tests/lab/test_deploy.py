@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.contract.releases import DEBIAN
+from nornir_etcd.lab.clusters import DEFAULT_VERSION
+from tests.contract.releases import newer_release, older_minor
 from tests.lab import leaks
 from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, Workspace
 
@@ -87,7 +88,6 @@ def test_files_on_hosts_and_controller_have_the_modes_that_keep_keys_secret(work
             assert oct(path.stat().st_mode & 0o777) == ("0o700" if path.is_dir() else "0o600"), path
 
 
-@pytest.mark.long
 def test_a_changed_setting_restarts_one_member_at_a_time_the_leader_last(workspace: Workspace) -> None:
     workspace.inventory(data=ONE_LEADER)
     first = workspace.deploy()
@@ -109,7 +109,6 @@ def test_a_changed_setting_restarts_one_member_at_a_time_the_leader_last(workspa
     assert workspace.deploy("--set", "etcd_quota_backend_bytes=3221225472").cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long
 def test_a_flag_that_etcd_refuses_stops_the_roll_at_the_first_follower_and_shows_its_log(workspace: Workspace) -> None:
     workspace.inventory(data=ONE_LEADER)
     first = workspace.deploy()
@@ -127,7 +126,6 @@ def test_a_flag_that_etcd_refuses_stops_the_roll_at_the_first_follower_and_shows
     assert workspace.verify().code == 0
 
 
-@pytest.mark.long
 def test_a_host_that_only_one_member_may_change_changes_alone(workspace: Workspace) -> None:
     refused = workspace.deploy("--hosts", "node-1", code=3)
     assert "a new cluster starts on all its hosts" in refused.cluster["refusals"][0]
@@ -144,8 +142,8 @@ def test_a_host_that_only_one_member_may_change_changes_alone(workspace: Workspa
     "struck",
     [
         "task 'write_manifest'",
-        pytest.param("task 'prepare-member'", marks=pytest.mark.long),
-        pytest.param("task 'await_member'", marks=pytest.mark.long),
+        "task 'prepare-member'",
+        "task 'await_member'",
     ],
 )
 def test_a_killed_bootstrap_is_completed_by_the_same_command(workspace: Workspace, struck: str) -> None:
@@ -164,7 +162,6 @@ def test_a_killed_bootstrap_is_completed_by_the_same_command(workspace: Workspac
     assert workspace.deploy().cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long
 def test_deploy_works_with_the_pace_of_a_real_kubelet(workspace: Workspace) -> None:
     workspace.lab.set_delay("7-17")
     try:
@@ -176,15 +173,15 @@ def test_deploy_works_with_the_pace_of_a_real_kubelet(workspace: Workspace) -> N
         workspace.lab.set_delay("0.2")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("which", [0, pytest.param(-1)])
 def test_the_oldest_and_the_newest_version_of_the_lab_are_deployed(workspace: Workspace, which: int) -> None:
-    tag = DEBIAN[which]
+    releases = [older_minor(), newer_release()]
+    tag = releases[which]
     workspace.inventory(data={"etcd_version": tag})
     run = workspace.deploy()
     assert {member["version"] for member in run.cluster["members"]} == {tag.partition("-")[0]}
     assert workspace.deploy().cluster["outcome"] == "unchanged"
-    other = next(one for one in DEBIAN if one != tag)
+    other = DEFAULT_VERSION if which == 0 else releases[0]
     refusals = workspace.deploy("--set", f"etcd_version={other}", code=3).cluster["refusals"]
     if which == 0:
         assert [f"etcd_version is {other}, but the member has " in line for line in refusals] == [True] * 3
@@ -192,7 +189,6 @@ def test_the_oldest_and_the_newest_version_of_the_lab_are_deployed(workspace: Wo
         assert [f"set etcd_version to {tag}" in line for line in refusals] == [True]
 
 
-@pytest.mark.long
 def test_ipv6_addresses_work_in_urls_and_certificates(workspace: Workspace) -> None:
     if not workspace.lab.nodes[0].address6:
         pytest.skip("the kernel has no IPv6")
@@ -203,7 +199,6 @@ def test_ipv6_addresses_work_in_urls_and_certificates(workspace: Workspace) -> N
     assert workspace.lab.run("node-1", f"{ETCDCTL} member list -w table").stdout.count("started") == 3
 
 
-@pytest.mark.long
 def test_the_runbook_scripts_do_what_the_commands_do(workspace: Workspace) -> None:
     repository = Path(__file__).parents[2]
     for name, outcome in (("certs", "changed"), ("deploy", "changed"), ("verify", "checked")):
@@ -226,7 +221,6 @@ def test_an_image_that_the_registry_does_not_have_is_found_before_anything_is_to
         assert not (workspace.directory / "certs").exists()
 
 
-@pytest.mark.long
 def test_an_image_that_cannot_be_pulled_fails_with_its_reason_and_leaves_no_manifest(workspace: Workspace) -> None:
     run = workspace.deploy("--set", "registry=registry.ikubeops.local:5", code=3)  # nothing answers there
     failed = [step for step in run.cluster["plan"] if step["status"] == "failed"]
@@ -236,7 +230,6 @@ def test_an_image_that_cannot_be_pulled_fails_with_its_reason_and_leaves_no_mani
     assert workspace.deploy().cluster["outcome"] == "changed"
 
 
-@pytest.mark.long
 def test_new_certificates_are_served_without_a_restart(workspace: Workspace) -> None:
     workspace.deployed()
     containers = workspace.containers()
@@ -252,7 +245,6 @@ def test_new_certificates_are_served_without_a_restart(workspace: Workspace) -> 
     assert "DNS:etcd.example.org" in openssl("x509", "-noout", "-text", text=pem[0])
 
 
-@pytest.mark.long
 def test_a_ca_as_kubeadm_wrote_it_signs_what_is_deployed_and_stays_as_it_is(workspace: Workspace) -> None:
     certs = workspace.directory / "certs/example"
     certs.mkdir(mode=0o700, parents=True)

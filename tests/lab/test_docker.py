@@ -54,7 +54,6 @@ def state(workspace: Workspace) -> dict[str, str]:
     return {node: workspace.fingerprint(node) for node in NODES} | workspace.containers()
 
 
-@pytest.mark.long
 def test_a_cluster_on_both_runtimes_is_deployed_renewed_and_upgraded(workspace: Workspace) -> None:
     former, later = way(workspace.lab)[-2:]
     workspace.inventory(data={"etcd_timeout": 5, "etcd_version": former})
@@ -112,7 +111,6 @@ def test_a_runtime_other_than_the_inventorys_is_reported_in_both_directions_and_
     assert {node: workspace.fingerprint(node) for node in NODES} == before
 
 
-@pytest.mark.long
 def test_a_docker_that_does_not_answer_is_reported_and_nothing_is_touched(workspace: Workspace) -> None:
     lab = workspace.lab
     lab.run("node-2", "pkill -KILL -x dockerd && while pgrep -x dockerd; do sleep 0.05; done")
@@ -127,7 +125,6 @@ def test_a_docker_that_does_not_answer_is_reported_and_nothing_is_touched(worksp
     assert workspace.deploy().cluster["outcome"] == "changed"
 
 
-@pytest.mark.long
 def test_a_container_that_fails_on_docker_is_explained_from_its_log_and_an_image_from_its_registry(
     workspace: Workspace,
 ) -> None:
@@ -154,7 +151,6 @@ def test_a_container_that_fails_on_docker_is_explained_from_its_log_and_an_image
     assert workspace.verify().amiss == []
 
 
-@pytest.mark.long
 def test_the_kubelet_restarts_what_ends_or_fails_its_probe_and_comes_back_after_a_power_cycle(
     workspace: Workspace,
 ) -> None:
@@ -188,7 +184,6 @@ def test_the_kubelet_restarts_what_ends_or_fails_its_probe_and_comes_back_after_
     assert workspace.verify().amiss == []
 
 
-@pytest.mark.long
 def test_a_member_on_docker_leaves_and_another_joins(workspace: Workspace) -> None:
     workspace.deploy()
     lab = workspace.lab

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import re
 import shutil
 import sys
-import textwrap
 from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.contributing import examples
 from tests.lab.workspace import Workspace
 from tests.unit.program import ROOT
 
@@ -18,14 +17,13 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
+
+DATABASE = "/var/lib/etcd/member/snap/db"
 
 
 def test_three_files_add_a_command_that_changes_hosts(fresh_lab: Lab, tmp_path: Path) -> None:
-    section = (
-        (ROOT / "CONTRIBUTING.md").read_text(encoding="utf-8").partition("## Add a command")[2].partition("\n## ")[0]
-    )
-    command, row, function = map(textwrap.dedent, re.findall(r"```python\n(.*?) *```", section, re.DOTALL))
+    command, row, function = examples("Add a command")
     package = tmp_path / "copy" / "nornir_etcd"
     shutil.copytree(ROOT / "nornir_etcd", package)
     shutil.copytree(ROOT / "templates", package.parent / "templates")
@@ -39,7 +37,10 @@ def test_three_files_add_a_command_that_changes_hosts(fresh_lab: Lab, tmp_path: 
     workspace.inventory()
     workspace.deployed()
     program = ("env", f"PYTHONPATH={package.parent}", sys.executable, "-m", "nornir_etcd.cli", "warm")
+    fresh_lab.each(lambda node: node.run(f"touch -a --date=@0 {DATABASE}"))
     for words, outcome, status in ((("--dry-run",), "planned", "planned"), ((), "changed", "done")):
         run = workspace.finish(workspace.launch(*program, *words, "--output", "report.json"))
         assert (run.code, run.cluster["outcome"]) == (0, outcome), run.out + run.err
         assert [step["status"] for step in run.steps("warm")] == [status] * 3
+        was_read = [node.run(f"stat --format=%X {DATABASE}").stdout != "0\n" for node in fresh_lab.nodes]
+        assert was_read == [status == "done"] * 3

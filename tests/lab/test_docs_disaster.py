@@ -16,7 +16,7 @@ from tests.lab.workspace import ETCDCTL, Workspace
 if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.costly]
+pytestmark = pytest.mark.lab
 
 PAGE = "incidents/disaster.md"
 
@@ -60,7 +60,6 @@ def lose(workspace: Workspace, *nodes: str) -> None:
         workspace.lab.run("node-1", NO_LEADER, timeout=60)
 
 
-@pytest.mark.long
 def test_every_disaster_ends_with_the_data(workspace: Workspace) -> None:
     """The sections in order: each begins with the cluster that the one before has left."""
     for name in "ac":

@@ -12,7 +12,7 @@ from tests.contract.registries import registry
 from tests.lab import pages
 from tests.lab.conftest import fresh
 from tests.lab.databases import fill, is_repaired
-from tests.lab.releases import LAST_STEP
+from tests.lab.releases import FORMER, LATER, NEEDS_UPGRADE
 from tests.lab.saved_images import save_image
 from tests.lab.workspace import OF_ANY_LAB, Workspace
 
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-FORMER, LATER = LAST_STEP
 IN_THE_LAB = {
     "master-": "node-",
     "3.5.34-0": LATER,
@@ -120,7 +119,7 @@ def test_every_section_with_commands_is_typed_or_has_its_reason() -> None:
     assert with_commands == {*ON_A_HEALTHY_CLUSTER, CREATE, PUSH, FULL, *ELSEWHERE, *NOT_TYPED}
 
 
-@pytest.mark.long
+@NEEDS_UPGRADE
 def test_the_pages_work_one_after_the_other(workspace: Workspace) -> None:
     for section in ON_A_HEALTHY_CLUSTER:
         play(section, workspace.directory)
@@ -132,7 +131,6 @@ def test_the_pages_work_one_after_the_other(workspace: Workspace) -> None:
     assert is_repaired(workspace.lab)
 
 
-@pytest.mark.long
 def test_the_runbook_that_writes_a_file_shows_its_diff_and_changes_it_once(workspace: Workspace) -> None:
     (example,) = pages.sections("python/runbooks.md")["Write a file"]
     (workspace.directory / "motd.py").write_text(example.text)
@@ -147,7 +145,6 @@ def test_the_runbook_that_writes_a_file_shows_its_diff_and_changes_it_once(works
     assert len(re.findall(r"unchanged(?: [\d.]+ s)? +task", run())) == 3  # a step that is slow shows its time
 
 
-@pytest.mark.long
 def test_the_start_page_alone_leads_to_a_running_cluster(
     systemd_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.costly]
+pytestmark = pytest.mark.lab
 
 PAGE = "\n".join(
     (ROOT / "docs" / "python" / name).read_text(encoding="utf-8")
@@ -103,26 +103,22 @@ def test_every_example_is_run() -> None:
     assert PAGE.count("```python\n") == len(SAID)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("title", [title for title, (_, said) in SAID.items() if said])
 def test_an_example_prints_what_it_promises(workspace: Workspace, title: str) -> None:
     run(workspace, title)
 
 
-@pytest.mark.long
 def test_the_chat_gets_what_is_critical(workspace: Workspace, posted: list[str]) -> None:
     run(workspace, "Send a summary to a chat")
     (text,) = posted
     assert text.startswith("etcd CRITICAL example: all members: its certificate expires on ")
 
 
-@pytest.mark.long
 def test_the_own_format_has_every_finding(workspace: Workspace) -> None:
     run(workspace, "Add your own output format")
     assert "critical,node-1,cert.expiring," in (workspace.directory / "findings.csv").read_text(encoding="utf-8")
 
 
-@pytest.mark.long
 def test_the_second_report_is_compared_with_the_first(workspace: Workspace) -> None:
     assert run(workspace, "Report only what has changed").startswith("CRITICAL example: all members: its certificate ")
     assert "cert.expiring" not in run(workspace, "Report only what has changed")

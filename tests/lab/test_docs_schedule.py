@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 import yaml
 
-from tests.contract.releases import DEBIAN
+from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from tests.lab.workspace import OF_ANY_LAB
 from tests.unit.program import ROOT
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 PAGE = (ROOT / "docs" / "how-to" / "schedule.md").read_text(encoding="utf-8")
 BLOCKS = {
@@ -52,7 +52,7 @@ class Operator:
         self.write("~/.ssh/id_ed25519", lab.key_file.read_text())
         self.write("known_hosts", lab.known_hosts.read_text())
         self.write("inventory/hosts.yaml", f"{MEMBER}: {{hostname: {lab.node(MEMBER).address}, groups: [etcd]}}")
-        self.type(f"sed -i 's/etcd_version: .*/etcd_version: {DEBIAN[1]}/' inventory/groups.yaml")
+        self.type(f"sed -i 's/etcd_version: .*/etcd_version: {DEFAULT_VERSION}/' inventory/groups.yaml")
         self.set()
         self.type("nornir-etcd deploy")
 

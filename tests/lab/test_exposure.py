@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 ADDED = {

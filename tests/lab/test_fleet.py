@@ -37,7 +37,6 @@ def nornir(workspace: Workspace) -> Nornir:
     return InitNornir(config_file=str(workspace.directory / "config.yaml"), logging={"enabled": False})
 
 
-@pytest.mark.long
 def test_a_dead_host_stops_its_own_cluster_alone(workspace: Workspace) -> None:
     workspace.inventory(
         hosts={"node-1": {"deploy_name": "alive"}, "node-2": {"deploy_name": "dead"}, "node-3": {"deploy_name": "dead"}}
@@ -59,7 +58,6 @@ def test_a_dead_host_stops_its_own_cluster_alone(workspace: Workspace) -> None:
     assert workspace.deploy().cluster_named("dead")["outcome"] == "changed"
 
 
-@pytest.mark.long
 def test_verify_distinguishes_a_stopped_member_from_a_dead_host(workspace: Workspace) -> None:
     workspace.deployed()
     workspace.lab.run("node-1", f"mv {MANIFEST} /root/")
@@ -87,7 +85,6 @@ def test_what_needs_ssh_is_unknown_without_it_and_the_exit_code_shows_that(works
     assert all("refused" in one["message"] for one in run.findings("container.down", "unknown")), run.report
 
 
-@pytest.mark.long
 def test_a_host_joins_a_live_cluster_only_with_confirmation_and_none_leaves_by_deploy(workspace: Workspace) -> None:
     workspace.inventory(hosts={"node-3": None})
     workspace.deployed()
@@ -107,7 +104,6 @@ def test_a_filtered_nornir_never_makes_a_cluster_of_one(workspace: Workspace) ->
     assert [member.name for member in report.clusters[0].members] == ["node-1", "node-2", "node-3"]
 
 
-@pytest.mark.long
 def test_deploy_leaves_no_connection_and_no_failed_host_behind(workspace: Workspace) -> None:
     nr = nornir(workspace)
     nr.data.failed_hosts.add("node-1")  # what an earlier task of the user's left
@@ -117,7 +113,6 @@ def test_deploy_leaves_no_connection_and_no_failed_host_behind(workspace: Worksp
     assert all(not host.connections for host in nr.inventory.hosts.values())
 
 
-@pytest.mark.long
 def test_one_ssh_session_serves_a_whole_run(workspace: Workspace) -> None:
     workspace.deploy()
     log = (workspace.directory / "nornir.log").read_text()
@@ -125,7 +120,6 @@ def test_one_ssh_session_serves_a_whole_run(workspace: Workspace) -> None:
     assert len(opened) == 3
 
 
-@pytest.mark.long
 def test_tasks_work_alone_and_honour_dry_run(workspace: Workspace) -> None:
     nr = nornir(workspace)
     clusters, _ = clusters_in(nr.inventory)
@@ -169,7 +163,6 @@ def test_an_unknown_and_a_changed_host_key_are_refused_by_name(workspace: Worksp
     assert line.count("SHA256:") == 2
 
 
-@pytest.mark.long
 def test_a_new_controller_without_a_client_certificate_rolls_a_live_cluster_one_by_one(workspace: Workspace) -> None:
     workspace.inventory(data=ONE_LEADER)
     workspace.deployed()
@@ -184,7 +177,6 @@ def test_a_new_controller_without_a_client_certificate_rolls_a_live_cluster_one_
     assert all(member["healthy"] for member in run.cluster["members"])
 
 
-@pytest.mark.long
 def test_members_get_the_text_that_the_plan_showed_though_the_template_is_edited_meanwhile(
     workspace: Workspace,
 ) -> None:
@@ -208,7 +200,6 @@ def test_members_get_the_text_that_the_plan_showed_though_the_template_is_edited
     assert workspace.deploy("--set", "etcd_snapshot_count=20000").cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long
 def test_a_manifest_that_only_looks_different_stops_nothing(workspace: Workspace) -> None:
     """Its file is newer than the container, and the kubelet restarts nothing for it."""
     workspace.deployed()

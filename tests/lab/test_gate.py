@@ -53,7 +53,7 @@ def code_of(workspace: Workspace, *words: str) -> int:
     [
         ("", "node-1 does not reach the peer port of node-2"),
         # Connections open, and TLS fails, as with a wrong MTU: no probe sees that.
-        pytest.param("meta length 100-65535", "node-1 and node-2 are not connected", marks=pytest.mark.long),
+        ("meta length 100-65535", "node-1 and node-2 are not connected"),
     ],
 )
 def test_the_leader_stays_while_its_followers_do_not_reach_each_other(
@@ -73,7 +73,6 @@ def test_the_leader_stays_while_its_followers_do_not_reach_each_other(
     wait_for(lambda: code_of(workspace, "node-3") == 0, "they are connected again", seconds=60)
 
 
-@pytest.mark.long
 def test_a_service_that_does_not_start_at_boot(systemd_lab: Lab, tmp_path: Path) -> None:
     """The same hosts also carry kubespray's etcd for events, which is not in the inventory."""
     lab = systemd_lab
@@ -96,7 +95,6 @@ def test_a_service_that_does_not_start_at_boot(systemd_lab: Lab, tmp_path: Path)
     assert "other etcds and API servers were not checked" in ask(workspace, "node-1", "--no-ssh", code=0)
 
 
-@pytest.mark.long
 def test_a_static_pod_needs_its_kubelet_and_its_runtime_at_boot(systemd_lab: Lab, tmp_path: Path) -> None:
     workspace = deployed(systemd_lab, tmp_path)
     assert len(workspace.verify().findings("host.boot", "ok")) == 3
@@ -111,7 +109,6 @@ def test_a_static_pod_needs_its_kubelet_and_its_runtime_at_boot(systemd_lab: Lab
     assert "not checked" not in ask(workspace, "node-1", code=0)
 
 
-@pytest.mark.long
 def test_answer_and_hold_are_about_the_machine(systemd_lab: Lab, tmp_path: Path) -> None:
     with two_clusters(systemd_lab, tmp_path) as workspace:
         wait_for(lambda: code_of(workspace, "node-1") == 0, "both clusters are healthy", seconds=60)
@@ -130,7 +127,6 @@ def test_answer_and_hold_are_about_the_machine(systemd_lab: Lab, tmp_path: Path)
         assert "held by" not in ask(workspace, "node-2", code=0)
 
 
-@pytest.mark.long
 def test_an_etcd_without_tls_under_another_name_is_found_and_its_script_is_not(
     systemd_lab: Lab, tmp_path: Path
 ) -> None:

@@ -17,14 +17,15 @@ from tests.lab import pages
 from tests.lab.airgap import REGISTRY, AirGap
 from tests.lab.conftest import PREFIX, fresh, need_root
 from tests.lab.controller_user import INSTALL_WHEELS, User, collect_wheels, without_routes
+from tests.lab.releases import LATER
 from tests.lab.saved_images import save_image
-from tests.lab.test_docs_how_to import LATER, WAIVERS
+from tests.lab.test_docs_how_to import WAIVERS
 from tests.unit.repository import git, publish
 
 if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 START = pages.sections("start.md")
 LOAD_IMAGES = pages.sections("how-to/airgap.md")["Or load them into the hosts"]

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.costly]
+pytestmark = pytest.mark.lab
 
 
 def test_an_interrupt_leaves_the_other_members_alone(lab: Lab, tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from nornir_etcd.lab import Lab, LabError
 from nornir_etcd.lab.clusters import KINDS, build
-from tests.contract.releases import DEBIAN
+from tests.contract.releases import newer_patch
 from tests.lab.conftest import fresh, lab_of
 
 if TYPE_CHECKING:
@@ -110,7 +110,6 @@ def holds(lab: Lab, kind: str) -> None:
         assert dict(line.split(" ", 1) for line in found) == files
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("hosts", [0], indirect=True, ids=["containerd"])
 def test_a_cluster_of_kubespray_has_its_names_files_and_owners(hosts: Lab) -> None:
     holds(hosts, "kubespray")
@@ -120,7 +119,6 @@ def test_a_cluster_of_kubespray_has_its_names_files_and_owners(hosts: Lab) -> No
         build(hosts, "kubespray-docker")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("hosts", [0], indirect=True, ids=["containerd"])
 def test_kubesprays_next_run_renews_certificates_and_restarts_only_what_its_variables_change(hosts: Lab) -> None:
     kept = "pgrep -x etcd; sha1sum /etc/etcd.env /etc/systemd/system/etcd.service /etc/ssl/etcd/ssl/ca*"
@@ -131,13 +129,12 @@ def test_kubesprays_next_run_renews_certificates_and_restarts_only_what_its_vari
     after, new = ([hosts.run(node, ask).stdout for node in HOSTS] for ask in (kept, leaf))
     assert after == before
     assert new[0] == new[1] == new[2] != old[0]
-    build(hosts, "kubespray", version=DEBIAN[-1])
+    build(hosts, "kubespray", version=newer_patch())
     for node, text in zip(HOSTS, before, strict=True):
         assert hosts.run(node, kept).stdout.split()[0] != text.split()[0]
-        assert DEBIAN[-1].partition("-")[0] in hosts.run(node, leaf).stdout
+        assert newer_patch().partition("-")[0] in hosts.run(node, leaf).stdout
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("hosts", "kind"),
     [(3 if KINDS[kind].docker else 0, kind) for kind in KINDS if kind != "kubespray"],

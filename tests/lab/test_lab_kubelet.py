@@ -115,7 +115,6 @@ def test_a_changed_manifest_replaces_the_container(host: Host) -> None:
     assert "received signal; shutting down" in host.lab.run(NODE, f"crictl logs {old['id']} 2>&1").stdout
 
 
-@pytest.mark.long
 def test_the_same_content_written_again_restarts_nothing(host: Host) -> None:
     host.write(host.pod())
     old = host.running()
@@ -126,7 +125,6 @@ def test_the_same_content_written_again_restarts_nothing(host: Host) -> None:
     assert [one["id"] for one in host.containers("-a")] == [old["id"]]
 
 
-@pytest.mark.long
 def test_a_changed_manifest_takes_the_delay_that_is_set(host: Host) -> None:
     host.lab.set_delay("4-4.5")
     host.write(host.pod())
@@ -147,7 +145,6 @@ def test_a_removed_manifest_stops_the_pod(host: Host) -> None:
     host.until(lambda: [one["state"] for one in host.sandboxes()] == ["SANDBOX_NOTREADY"])
 
 
-@pytest.mark.long
 def test_every_file_but_dot_files_is_a_pod(host: Host) -> None:
     host.write(host.pod(), name=".etcd.yaml")
     time.sleep(1.5)
@@ -156,7 +153,6 @@ def test_every_file_but_dot_files_is_a_pod(host: Host) -> None:
     assert host.running()
 
 
-@pytest.mark.long
 def test_a_crash_is_restarted_once_at_once_and_then_with_back_off(host: Host) -> None:
     host.write(host.pod(["etcd", "--no-such-flag"]))
     host.until(lambda: [one for one in host.containers("-a") if one["metadata"]["attempt"] == 1])
@@ -171,7 +167,6 @@ def test_a_crash_is_restarted_once_at_once_and_then_with_back_off(host: Host) ->
     host.until(lambda: "flag provided but not defined: -no-such-flag" in host.lab.run(NODE, log, check=False).stdout)
 
 
-@pytest.mark.long
 def test_a_missing_directory_keeps_the_pod_from_starting_until_it_is_there(host: Host) -> None:
     host.write(host.pod(kind="Directory"))
     complaint = "hostPath type check failed: /var/lib/etcd is not a directory"
@@ -181,7 +176,6 @@ def test_a_missing_directory_keeps_the_pod_from_starting_until_it_is_there(host:
     assert host.running()
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("kind", ["livenessProbe", "startupProbe"])
 def test_a_container_that_fails_its_probe_is_restarted(host: Host, kind: str) -> None:
     probe = {"httpGet": {"host": "127.0.0.1", "port": 2399, "path": "/"}, "periodSeconds": 1, "failureThreshold": 2}
@@ -193,7 +187,6 @@ def test_a_container_that_fails_its_probe_is_restarted(host: Host, kind: str) ->
     assert f"Container etcd failed {word} probe, will be restarted" in host.log()
 
 
-@pytest.mark.long
 def test_liveness_waits_for_startup_and_a_live_container_is_left_alone(host: Host) -> None:
     alive = {"httpGet": {"host": "127.0.0.1", "port": 2381, "path": "/health"}, "periodSeconds": 1}
     probes = {"startupProbe": alive | {"failureThreshold": 30}, "livenessProbe": alive, "readinessProbe": alive}
@@ -203,7 +196,6 @@ def test_liveness_waits_for_startup_and_a_live_container_is_left_alone(host: Hos
     assert [one["id"] for one in host.containers("-a")] == [old["id"]]
 
 
-@pytest.mark.long
 def test_an_image_that_cannot_be_pulled_leaves_a_sandbox_without_a_container(host: Host) -> None:
     host.write(host.pod(container={"image": "registry.ikubeops.local/ikubeops/etcd:9.9.9-0"}))
     host.until(lambda: "ErrImagePull" in host.log())
@@ -211,7 +203,6 @@ def test_an_image_that_cannot_be_pulled_leaves_a_sandbox_without_a_container(hos
     assert host.containers("-a") == []
 
 
-@pytest.mark.long
 def test_a_pod_is_back_when_only_its_kubelet_was_away(host: Host) -> None:
     host.write(host.pod())
     old = host.running()
@@ -228,13 +219,11 @@ def test_a_pod_is_back_when_only_its_kubelet_was_away(host: Host) -> None:
     host.until(lambda: not host.containers())
 
 
-@pytest.mark.long
 def test_the_kubelet_shows_its_static_pod_path(host: Host) -> None:
     command = "tr '\\0' '\\n' < /proc/$(pgrep -x kubelet)/cmdline | sed -n 's/^--config=//p' | xargs cat"
     assert yaml.safe_load(host.lab.run(NODE, command).stdout)["staticPodPath"] == "/etc/kubernetes/manifests"
 
 
-@pytest.mark.long
 def test_a_file_that_is_no_pod_is_logged_once_and_harms_no_other(host: Host) -> None:
     (host.manifests / "notes.txt").write_text("kind: [", encoding="utf-8")
     pod = host.pod() | {"metadata": {"name": "other"}}

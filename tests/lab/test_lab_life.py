@@ -116,7 +116,6 @@ def test_down_of_what_is_not_there_is_no_error(other: Lab) -> None:
     other.down()
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("after", [0.0, 0.3, 0.6])
 def test_an_up_that_was_killed_is_cleaned_by_the_next_up_and_by_down(other: Lab, after: float) -> None:
     program = f"from nornir_etcd.lab import Lab; Lab({other.name!r}).up()"
@@ -138,7 +137,6 @@ def test_an_up_that_was_killed_is_cleaned_by_the_next_up_and_by_down(other: Lab,
             assert traces(other.name, index) == []
 
 
-@pytest.mark.long
 def test_a_lab_that_goes_with_its_process_goes_when_that_is_killed(other: Lab) -> None:
     program = f"from nornir_etcd.lab import Lab; Lab({other.name!r}, hosts=1, until_exit=True).up(); print(flush=True)"
     process = subprocess.Popen(  # noqa: S603 - ourselves
@@ -167,7 +165,6 @@ def test_the_backups_of_a_host_are_its_own(fresh_lab: Lab) -> None:
     assert fresh_lab.run("node-1", f"ls -d {folder}").stdout == f"{folder}\n"
 
 
-@pytest.mark.long
 def test_a_directory_that_the_machine_does_not_have_is_the_hosts_own(fresh_lab: Lab) -> None:
     one, two, _ = (node.name for node in fresh_lab.nodes)
     place = f"/data-of-{fresh_lab.name}"
@@ -178,7 +175,6 @@ def test_a_directory_that_the_machine_does_not_have_is_the_hosts_own(fresh_lab: 
     assert fresh_lab.run(one, f"ls {place}").stdout == ""
 
 
-@pytest.mark.long
 def test_two_labs_are_up_at_once_and_apart(lab: Lab, other: Lab) -> None:
     other.up()
     assert {node.address for node in lab.nodes}.isdisjoint(node.address for node in other.nodes)
@@ -202,7 +198,6 @@ def ssh(lab: Lab, known_hosts: Path, command: str, address: str) -> subprocess.C
     )
 
 
-@pytest.mark.long
 def test_ssh_with_strict_host_keys_works_over_every_address(lab: Lab) -> None:
     for node in lab.nodes:
         for address in filter(None, (node.address, node.address6)):
@@ -212,7 +207,6 @@ def test_ssh_with_strict_host_keys_works_over_every_address(lab: Lab) -> None:
             )
 
 
-@pytest.mark.long
 def test_ssh_refuses_a_host_whose_key_is_another(lab: Lab, tmp_path: Path) -> None:
     first = lab.nodes[0].address
     second = lab.nodes[1].address
@@ -221,7 +215,6 @@ def test_ssh_refuses_a_host_whose_key_is_another(lab: Lab, tmp_path: Path) -> No
     assert "Host key verification failed" in ssh(lab, tmp_path / "known_hosts", "true", first).stderr
 
 
-@pytest.mark.long
 def test_hosts_know_each_other_by_name(lab: Lab) -> None:
     for node in lab.nodes:
         for peer in lab.nodes:
@@ -244,7 +237,6 @@ def test_nothing_of_a_lab_listens_outside_its_own_network(lab: Lab) -> None:
     assert set(proc.read_each(place, folders)) == {"inside", "power"}
 
 
-@pytest.mark.long
 def test_a_host_pulls_from_the_registry_over_tls(fresh_lab: Lab) -> None:
     image = f"registry.ikubeops.local/ikubeops/etcd:{DEBIAN[0]}"
     assert "Image is up to date for sha256:" in fresh_lab.run("node-2", f"crictl pull {image}", timeout=120).stdout
@@ -257,7 +249,6 @@ def test_a_host_pulls_from_the_registry_over_tls(fresh_lab: Lab) -> None:
         fresh_lab.run("node-2", "mv /etc/containerd/certs.off /etc/containerd/certs.d")
 
 
-@pytest.mark.long
 def test_the_registry_can_be_switched_off(fresh_lab: Lab) -> None:
     fresh_lab.kill("registry")
     try:
@@ -268,7 +259,6 @@ def test_the_registry_can_be_switched_off(fresh_lab: Lab) -> None:
         fresh_lab.start("registry")
 
 
-@pytest.mark.long
 def test_a_killed_host_is_gone_and_comes_back_with_its_disk(fresh_lab: Lab) -> None:
     start_pod(fresh_lab, "node-3")
     fresh_lab.run("node-3", "echo kept > /etc/kubernetes/kept; touch /run/lost")
@@ -293,7 +283,6 @@ def test_what_a_host_writes_stays_in_the_host(lab: Lab) -> None:
     assert "Read-only file system" in lab.run("node-1", "touch /usr/bin/ctr", check=False).stderr
 
 
-@pytest.mark.long
 def test_a_wiped_host_is_as_new(fresh_lab: Lab) -> None:
     start_pod(fresh_lab, "node-1")
     fresh_lab.run(
@@ -311,7 +300,6 @@ def test_a_wiped_host_is_as_new(fresh_lab: Lab) -> None:
     assert fresh_lab.run("node-1", "crictl ps -aq; crictl pods -q; ls -d /var/lib/etcd", check=False).stdout == ""
 
 
-@pytest.mark.long
 def test_a_command_that_hangs_is_ended_in_the_host(lab: Lab) -> None:
     assert lab.run("node-1", "sleep 987", check=False, timeout=1).returncode == 124
     assert lab.run("node-1", "pgrep -f '[s]leep 987'", check=False).stdout == ""
@@ -328,7 +316,6 @@ def test_every_error_is_one_line_that_names_the_lab(lab: Lab) -> None:
         Lab("A b")
 
 
-@pytest.mark.long
 def test_preload_puts_every_image_on_the_hosts(lab: Lab, other: Lab) -> None:
     preloaded = Lab(other.name, hosts=1, preload=True, etcd_archives=lab.etcd_archives)
     preloaded.up()
@@ -345,7 +332,6 @@ def cli(*words: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.long
 def test_the_commands_work_and_leave_no_pipe_open(other: Lab) -> None:
     # That this returns at all shows that the hosts hold neither stdout nor stderr.
     made = cli("up", "--name", other.name, "--hosts", "1", "--delay", "7-17")

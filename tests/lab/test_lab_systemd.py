@@ -91,7 +91,6 @@ def machines() -> Iterator[Lab]:
     assert traces(made.name, index) == []
 
 
-@pytest.mark.long
 def test_a_unit_is_confined_and_comes_back_beside_a_static_pod_until_the_host_is_wiped(machines: Lab) -> None:
     root = machines.root("node-1")
     (root / "usr/local/bin/probe").write_text(PROBE)

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
     from tests.lab.verdict import Verdict
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 LONGEST_GAP = 15.0  # seconds without a write: longer than an election of kubespray's members, which take 5 to 10 s
 PRIVATE = "cd /etc/kubernetes; chmod 0600 pki/etcd-key.pem manifests/etcd.yaml; chmod 0700 /var/lib/etcd"

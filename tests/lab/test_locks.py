@@ -133,7 +133,6 @@ def test_a_second_run_sees_who_holds_the_lock_and_that_of_a_killed_run_is_taken_
     assert workspace.lab.run("node-1", f"{ETCDCTL} get nornir-etcd/lock").stdout == ""
 
 
-@pytest.mark.long
 def test_two_that_race_for_three_hosts_never_both_have_them(workspace: Workspace) -> None:
     won = 0
     with ExitStack() as stack:
@@ -201,7 +200,6 @@ def test_a_session_that_is_killed_is_a_lost_lock(workspace: Workspace) -> None:
     assert nothing_is_left(workspace.lab)
 
 
-@pytest.mark.long
 def test_a_lock_is_held_by_sudo_with_a_password(users: Users, by_sudo: tuple[Host, Config]) -> None:
     host, config = by_sudo
     seconds = 6

@@ -13,7 +13,7 @@ from tests.contract.releases import programs
 from tests.faults.boundaries import Watched
 from tests.faults.test_controller_killed import kill_at_every_boundary, place
 from tests.lab import in_place
-from tests.lab.databases import KEPT, LOOPING, MIB, SAFE, SMALL, fill, fragment, is_repaired, sizes, statuses
+from tests.lab.databases import KEPT, LOOPING, MIB, SMALL, fill, fragment, is_repaired, safe, sizes, statuses
 from tests.lab.releases import each_release_that_defragments
 from tests.lab.shared_hosts import two_clusters
 from tests.lab.upgrades import leader, paused, writer
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
     from tests.lab.workspace import Run
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 NODES = ("node-1", "node-2", "node-3")
 QUOTA = {"etcd_quota_backend_bytes": 16 * MIB}
@@ -34,7 +34,7 @@ WAIVED = {"etcd_waivers": [{"code": code, "reason": "a lab"} for code in sorted(
 
 def deployed(lab: Lab, directory: Path, **data: object) -> Workspace:
     workspace = Workspace(lab, directory)
-    workspace.inventory(data=SAFE | SMALL | ONE_LEADER | WAIVED | data)
+    workspace.inventory(data=safe() | SMALL | ONE_LEADER | WAIVED | data)
     if data.get("etcd_deploy_mode") == "systemd":  # only static Pods are saved
         workspace.deploy()
     else:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import KINDS, hand_made
-from tests.contract.releases import programs
+from tests.contract.releases import older_minor, programs
 from tests.faults.boundaries import Watched
 from tests.faults.faults import wait_for
 from tests.faults.test_controller_killed import kill_at_every_boundary, place
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
     from tests.lab.workspace import Run, Workspace
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 OLD = "3.5.16-0"
 STOP = "defragment-offline"
@@ -161,8 +161,9 @@ def test_a_full_database_of_our_own_services_is_repaired(systemd_lab: Lab, tmp_p
     assert files(systemd_lab) == before
 
 
-@pytest.mark.parametrize(("kind", "release"), [("kubespray", OLD), ("systemd", "3.4.23-0")])
-def test_services_of_others(kind: str, release: str, systemd_lab: Lab, tmp_path: Path) -> None:
+@pytest.mark.parametrize("kind", ["kubespray", "systemd"])
+def test_services_of_others(kind: str, systemd_lab: Lab, tmp_path: Path) -> None:
+    release = OLD if kind == "kubespray" else older_minor()
     workspace = in_place.adopted(systemd_lab, kind, tmp_path, version=release)
     systemd_lab.run("node-1", "systemd-run --unit=client --property=Requires=etcd.service sleep 3600")
     is_defragmented_under_a_writer(workspace, KINDS[kind].client("node-1").etcdctl)

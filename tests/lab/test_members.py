@@ -43,7 +43,6 @@ def state(workspace: Workspace) -> dict[str, str]:
     return {name: workspace.fingerprint(name) for name in FIRST} | workspace.containers()
 
 
-@pytest.mark.long
 def test_a_host_more_in_the_inventory_is_missing_and_no_drift_of_the_others(workspace: Workspace) -> None:
     before = state(workspace)
     path = workspace.directory / "hosts.yaml"
@@ -67,7 +66,6 @@ def test_a_host_more_in_the_inventory_is_missing_and_no_drift_of_the_others(work
     assert state(workspace) == before
 
 
-@pytest.mark.long
 def test_the_plan_grows_first_and_shrinks_at_the_end(workspace: Workspace) -> None:
     before = state(workspace)
     workspace.inventory(hosts={"node-3": {"etcd_member": "absent"}})

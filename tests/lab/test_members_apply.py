@@ -52,7 +52,6 @@ def workspace(wiped_wide_lab: Lab, tmp_path: Path) -> Workspace:
     return Workspace(wiped_wide_lab, tmp_path)
 
 
-@pytest.mark.long
 def test_one_grows_to_three_and_five_and_shrinks_to_three(workspace: Workspace) -> None:
     want(workspace, 1)
     workspace.deployed()
@@ -107,7 +106,6 @@ def at_rest(workspace: Workspace, node: str) -> tuple[list[str], str]:
     return [line for line in files if not line.startswith(f"{DATA} ")], names
 
 
-@pytest.mark.long  # tests/lab/test_docs_disaster.py has the usual case
 def test_a_killed_member_is_replaced_and_neither_its_data_nor_those_of_another_cluster_ever_join(
     workspace: Workspace,
 ) -> None:
@@ -152,7 +150,6 @@ def test_a_killed_member_is_replaced_and_neither_its_data_nor_those_of_another_c
     assert workspace.deploy().cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long
 def test_a_leader_is_removed_and_its_host_cleared_only_if_the_inventory_names_it_as_absent(
     workspace: Workspace,
 ) -> None:
@@ -204,7 +201,6 @@ def add_learner(workspace: Workspace, url: str) -> None:
         time.sleep(0.5)
 
 
-@pytest.mark.long
 def test_lost_and_damaged_data_are_repaired_and_a_foreign_learner_is_left_alone(workspace: Workspace) -> None:
     lab = workspace.lab
     want(workspace, 1, 2, 3)
@@ -271,7 +267,6 @@ def readdress(workspace: Workspace, node: str, address: str) -> None:
     known.write_text("\n".join([*lines, f"{address} {own.partition(' ')[2]}"]) + "\n")
 
 
-@pytest.mark.long
 def test_an_api_server_follows_a_replacement_and_a_host_that_moves_keeps_its_member(workspace: Workspace) -> None:
     lab = workspace.lab
     want(workspace, 1, 2, 3)

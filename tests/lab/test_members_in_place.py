@@ -52,7 +52,6 @@ def replace(workspace: Workspace, kind: str, *words: str) -> None:
     assert (again.code, again.cluster["plan"]) == (0, []), again.out
 
 
-@pytest.mark.long
 def test_a_member_of_kubeadms_is_replaced_and_kubeadm_still_finds_it(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = adopted(fresh_lab, "kubeadm", tmp_path)
     replace(workspace, "kubeadm")
@@ -61,7 +60,6 @@ def test_a_member_of_kubeadms_is_replaced_and_kubeadm_still_finds_it(fresh_lab: 
         assert KUBEADMS.format(node.address) in text
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("kind", ["kubespray", "systemd"])
 def test_a_member_of_a_service_is_replaced(systemd_lab: Lab, tmp_path: Path, kind: str) -> None:
     workspace = adopted(systemd_lab, kind, tmp_path)

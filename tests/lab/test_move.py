@@ -56,7 +56,6 @@ def moved(workspace: Workspace) -> Run:
     return run
 
 
-@pytest.mark.long
 def test_services_of_kubespray_become_static_pods_and_go_back_to_their_own_units(kubespray: Workspace) -> None:
     before = files(kubespray)
     deploy_as(kubespray, "manifest")
@@ -68,7 +67,6 @@ def test_services_of_kubespray_become_static_pods_and_go_back_to_their_own_units
     assert files(kubespray) == before
 
 
-@pytest.mark.long
 def test_a_member_that_does_not_come_up_in_its_new_form_is_moved_back(kubespray: Workspace) -> None:
     before = files(kubespray)
     deploy_as(kubespray, "manifest", etcd_extra_args={"no-such-flag": "x"})
@@ -84,7 +82,6 @@ def test_a_member_that_does_not_come_up_in_its_new_form_is_moved_back(kubespray:
     moved(kubespray)
 
 
-@pytest.mark.long
 def test_a_move_that_was_killed_is_finished_by_the_same_command(kubespray: Workspace) -> None:
     deploy_as(kubespray, "manifest")
     with Watched(kubespray, "deploy") as run:
@@ -96,7 +93,6 @@ def test_a_move_that_was_killed_is_finished_by_the_same_command(kubespray: Works
     assert kubespray.deploy().cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("seconds", [0.4, 0.8, 1.2])
 def test_a_host_that_loses_power_during_a_move_starts_etcd_once(kubespray: Workspace, seconds: float) -> None:
     lab = kubespray.lab
@@ -116,7 +112,6 @@ def test_a_host_that_loses_power_during_a_move_starts_etcd_once(kubespray: Works
         assert kubespray.deploy().cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long
 def test_a_move_is_finished_after_a_power_failure_that_left_both_files(kubespray: Workspace) -> None:
     lab = kubespray.lab
     host = "node-1"

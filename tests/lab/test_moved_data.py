@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION, KINDS, build
-from tests.contract.releases import programs
+from tests.contract.releases import newer_patch, programs
 from tests.lab.in_place import vary
 from tests.lab.test_adopt import adopt, wrong
 from tests.lab.test_move import deploy_as
@@ -71,7 +71,6 @@ def workspace(fresh_lab: Lab, tmp_path: Path) -> Workspace:
     return moved_and_adopted(fresh_lab, tmp_path)
 
 
-@pytest.mark.long
 def test_data_on_another_disk_is_backed_up_restored_and_repaired(workspace: Workspace) -> None:
     lab = workspace.lab
     hosts = yaml.safe_load((workspace.directory / "inventory/hosts.yaml").read_text())
@@ -85,7 +84,7 @@ def test_data_on_another_disk_is_backed_up_restored_and_repaired(workspace: Work
     done(workspace.run("restore", "--confirm", "etcd"))
     assert lab.run("node-1", f"{ETCDCTL} get --prefix '' --keys-only").stdout.split() == ["old"]
     done(workspace.run("certs", "renew"))
-    done(workspace.run("upgrade", "--to", "3.5.30-0"))
+    done(workspace.run("upgrade", "--to", newer_patch()))
 
     lab.run("node-3", f"mv {MANIFEST} /root/ && rm -rf {FOLDERS['node-3']}/member")
     workspace.await_stop("node-3")
@@ -97,7 +96,6 @@ def test_data_on_another_disk_is_backed_up_restored_and_repaired(workspace: Work
     assert stale(workspace) == before
 
 
-@pytest.mark.long
 def test_a_lost_quorum_is_rebuilt_from_the_data_that_was_in_use(workspace: Workspace) -> None:
     lab = workspace.lab
     before = stale(workspace)
@@ -114,7 +112,6 @@ def test_a_lost_quorum_is_rebuilt_from_the_data_that_was_in_use(workspace: Works
         lab.run(node, f"test -d {folder}/member/wal")
 
 
-@pytest.mark.long
 def test_data_that_was_moved_after_adopt_is_not_looked_for_at_its_former_path(workspace: Workspace) -> None:
     for node in FOLDERS:
         vary(workspace, node, etcd_data_dir=None)
@@ -127,7 +124,6 @@ def test_data_that_was_moved_after_adopt_is_not_looked_for_at_its_former_path(wo
     assert workspace.containers() == running
 
 
-@pytest.mark.long
 def test_moved_data_stays_at_its_path_when_a_service_starts_etcd(systemd_lab: Lab, tmp_path: Path) -> None:
     workspace = moved_and_adopted(systemd_lab, tmp_path)
     manifests = [systemd_lab.run(node, f"cat {MANIFEST}").stdout for node in FOLDERS]

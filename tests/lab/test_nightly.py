@@ -10,7 +10,7 @@ import pytest
 from nornir_etcd.lab.clusters import KINDS
 from tests.faults.test_controller_killed import kill_at_every_boundary, place
 from tests.lab import in_place
-from tests.lab.databases import MIB, SAFE, fill, fragment, is_repaired, sizes
+from tests.lab.databases import MIB, fill, fragment, is_repaired, safe, sizes
 from tests.lab.test_maintain import WAIVED, actions, deployed
 from tests.lab.upgrades import leader, writer
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
     from tests.lab.workspace import Run
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 MAIL = ("--only-changes", "last.json")
 DUE = ("--set", "etcd_cert_days=800", "--set", "etcd_renew_days=400")
@@ -110,7 +110,7 @@ def test_it_is_completed_under_a_writer_if_it_is_killed_at_every_boundary(fresh_
 
 @pytest.mark.parametrize("kind", ["kubeadm", "kubespray", "systemd"])
 def test_it_works_on_clusters_that_others_built(kind: str, systemd_lab: Lab, tmp_path: Path) -> None:
-    workspace = in_place.adopted(systemd_lab, kind, tmp_path, version=SAFE["etcd_version"])
+    workspace = in_place.adopted(systemd_lab, kind, tmp_path, version=safe()["etcd_version"])
     etcdctl = KINDS[kind].client("node-1").etcdctl
     fragment(systemd_lab, etcdctl)
     options = (

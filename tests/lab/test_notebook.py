@@ -59,7 +59,6 @@ def shown_by(**values: str) -> tuple[dict[str, str], list[str]]:
     return {name: outputs(cell) for name, cell in cells.items()}, drawn
 
 
-@pytest.mark.long
 @pytest.mark.lab
 def test_the_notebook_plans_a_change_and_makes_it_only_if_sure(workspace: Workspace) -> None:
     workspace.inventory(data=ONE_LEADER)
@@ -89,7 +88,6 @@ def test_the_notebook_plans_a_change_and_makes_it_only_if_sure(workspace: Worksp
     assert (workspace.directory / "report.html").read_text(encoding="utf-8").startswith("<!doctype html>")
 
 
-@pytest.mark.long
 @pytest.mark.lab
 def test_in_an_incident_it_shows_the_causes_since_when_what_to_do_and_the_log(workspace: Workspace) -> None:
     workspace.inventory(data=ONE_LEADER | {"etcd_quota_backend_bytes": 4 * 2**20})

@@ -8,7 +8,7 @@ import pytest
 
 from tests.faults.boundaries import Watched
 from tests.faults.faults import NODES, completes, nothing_is_half
-from tests.lab.databases import MIB, SAFE, SMALL, fragment, sizes
+from tests.lab.databases import MIB, SMALL, fragment, safe, sizes
 from tests.lab.saved_images import save_image
 from tests.lab.test_maintain import WAIVED
 from tests.lab.upgrades import leader, writer
@@ -21,14 +21,14 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-SETTINGS = SAFE | SMALL | ONE_LEADER | WAIVED
+SETTINGS = SMALL | ONE_LEADER | WAIVED
 CHANGED = SETTINGS | {"etcd_snapshot_count": 20000}
 NAME = "etcd.example.com"
 
 
 def test_every_change_of_a_running_cluster_keeps_every_write(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = Workspace(fresh_lab, tmp_path)
-    workspace.inventory(data=SETTINGS)
+    workspace.inventory(data=safe() | SETTINGS)
     assert workspace.deploy().cluster["outcome"] == "changed"
     with writer(workspace) as writes:
         change_a_flag_and_get_killed(workspace)
@@ -55,7 +55,7 @@ def actions(run: Run) -> list[str]:
 def change_a_flag_and_get_killed(workspace: Workspace) -> None:
     before = workspace.containers()
     last = leader(workspace)
-    workspace.inventory(data=CHANGED)
+    workspace.inventory(data=safe() | CHANGED)
     planned = workspace.deploy("--dry-run")
     assert [step["host"] for step in planned.steps("replace-manifest")][-1] == last
     assert workspace.containers() == before
@@ -72,7 +72,7 @@ def change_a_flag_and_get_killed(workspace: Workspace) -> None:
 
 
 def add_a_name(workspace: Workspace) -> None:
-    workspace.inventory(data=CHANGED | {"etcd_extra_sans": [NAME]})
+    workspace.inventory(data=safe() | CHANGED | {"etcd_extra_sans": [NAME]})
     assert actions(succeeds(workspace, "certs")).count("issue-certificate") == len(NODES)
     served = "openssl s_client -connect 127.0.0.1:2379 </dev/null | openssl x509 -noout -ext subjectAltName"
     assert all(NAME in workspace.lab.run(node, served).stdout for node in NODES)

@@ -17,7 +17,7 @@ from nornir_etcd import Outcome, Run, runbook
 from nornir_etcd.checks.members.consensus import ROUND_TRIP_DUE
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.tasks import etcd_status, shell
-from tests.contract.releases import programs
+from tests.contract.releases import newer_patch, programs
 from tests.faults.faults import NODES, wait_for
 from tests.lab import in_place
 from tests.lab import workspace as labs
@@ -114,7 +114,6 @@ def test_hosts_are_patched_and_rebooted_under_a_writer_and_a_failed_update_is_co
     assert continued.findings("cluster.quorum", "ok")
 
 
-@pytest.mark.long
 def test_services_are_patched_and_a_dry_run_and_a_second_run_change_nothing(systemd_lab: Lab, tmp_path: Path) -> None:
     lab = systemd_lab
     workspace = services(lab, tmp_path)
@@ -140,7 +139,6 @@ def test_services_are_patched_and_a_dry_run_and_a_second_run_change_nothing(syst
     assert (again.cluster["outcome"], rebooted(again)) == ("unchanged", [])
 
 
-@pytest.mark.long
 def test_a_member_that_does_not_come_back_ends_the_run_and_keeps_the_others_from_their_turn(
     systemd_lab: Lab, tmp_path: Path
 ) -> None:
@@ -162,7 +160,6 @@ def test_a_member_that_does_not_come_back_ends_the_run_and_keeps_the_others_from
         systemd_lab.run("node-1", f"rm -rf {folder}; systemctl daemon-reload")
 
 
-@pytest.mark.long
 def test_it_respects_a_hold_keeps_others_away_and_ends_at_an_interrupt(
     systemd_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -195,7 +192,6 @@ def test_it_respects_a_hold_keeps_others_away_and_ends_at_an_interrupt(
     assert rebooted(patch(workspace)) == list(NODES), "the host that was updated still gets its reboot"
 
 
-@pytest.mark.long
 def test_a_single_member_needs_the_confirmation(systemd_lab: Lab, tmp_path: Path) -> None:
     workspace = deployed(systemd_lab, tmp_path, hosts={"node-2": None, "node-3": None})
     assert "--accept-downtime" in patch(workspace, code=3).cluster["refusals"][0]
@@ -210,7 +206,6 @@ def drained(run: Run, fail_on: str = "") -> None:
         member.read(task=shell, name="look", command="true")
 
 
-@pytest.mark.long
 def test_own_tasks_run_around_each_restart_of_a_plan_and_a_failed_one_ends_it(
     systemd_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -245,10 +240,9 @@ def test_own_tasks_run_around_each_restart_of_a_plan_and_a_failed_one_ends_it(
     assert [step.host for step in continued.plan if step.action == "replace-manifest"] == ["node-2", "node-3"]
 
 
-@pytest.mark.long
 def test_the_shipped_scripts_report_what_their_commands_do(systemd_lab: Lab, tmp_path: Path) -> None:
     workspace = deployed(systemd_lab, tmp_path)
-    newer = systemd_lab.versions[systemd_lab.versions.index(DEFAULT_VERSION) + 1]
+    newer = newer_patch()
 
     def essence(run: labs.Run) -> object:
         cluster = run.cluster
@@ -279,7 +273,6 @@ def test_the_shipped_scripts_report_what_their_commands_do(systemd_lab: Lab, tmp
     assert {member["version"] for member in upgraded.cluster["members"]} == {newer.removesuffix("-0")}
 
 
-@pytest.mark.long
 def test_a_runbook_that_only_reads_has_its_results_beside_the_checks_also_without_a_host(
     systemd_lab: Lab, tmp_path: Path
 ) -> None:
@@ -296,7 +289,6 @@ def test_a_runbook_that_only_reads_has_its_results_beside_the_checks_also_withou
     assert [finding["subject"] for finding in lost.findings("host.unreachable", "critical")] == ["node-2"]
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("tool", ["kubeadm", "kubespray", "systemd"])
 def test_a_cluster_of_another_tool_is_patched(
     systemd_lab: Lab, tmp_path: Path, tool: str, monkeypatch: pytest.MonkeyPatch
@@ -309,7 +301,6 @@ def test_a_cluster_of_another_tool_is_patched(
     assert sorted(rebooted(patch(workspace))) == list(NODES)
 
 
-@pytest.mark.long
 def test_the_other_cluster_on_a_machine_is_asked_locked_and_awaited(
     systemd_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -337,7 +328,6 @@ def test_the_other_cluster_on_a_machine_is_asked_locked_and_awaited(
     assert answers == [Outcome.REFUSED]
 
 
-@pytest.mark.long
 def test_tasks_of_other_plugins_work_and_one_that_heeds_a_dry_run_shows_its_diff(
     systemd_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

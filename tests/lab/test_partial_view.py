@@ -49,7 +49,6 @@ def rejected(lab: Lab) -> Iterator[None]:
             lab.run(node, "nft delete table ip refusal", check=False)
 
 
-@pytest.mark.long
 def test_a_port_that_refuses_the_controller_alone_is_no_member_that_is_down(workspace: Workspace) -> None:
     workspace.deployed()
     before = workspace.containers()
@@ -66,7 +65,6 @@ def test_a_port_that_refuses_the_controller_alone_is_no_member_that_is_down(work
     assert any(note.startswith("to go back: ") for note in rolled.cluster["notes"])
 
 
-@pytest.mark.long
 def test_new_addresses_for_all_hosts_move_one_member_at_a_time(workspace: Workspace) -> None:
     workspace.deployed()
     lab = workspace.lab
@@ -125,7 +123,6 @@ def test_members_are_asked_again_if_their_hosts_show_other_addresses(workspace: 
     assert len(set(ids.values())) == len(NODES)
 
 
-@pytest.mark.long
 def test_data_of_a_user_of_its_own_are_served_after_a_restart(workspace: Workspace) -> None:
     """Hardening guides give the data directory to the user etcd."""
     workspace.deployed()
@@ -137,7 +134,6 @@ def test_data_of_a_user_of_its_own_are_served_after_a_restart(workspace: Workspa
     assert workspace.lab.run("node-1", "stat -c %u /var/lib/etcd").stdout.strip() == "999"
 
 
-@pytest.mark.long
 def test_a_member_that_does_not_come_up_gets_its_manifest_back_and_the_others_are_left_alone(
     workspace: Workspace,
 ) -> None:

@@ -76,7 +76,6 @@ def test_the_address_that_a_host_uses_toward_its_peers_stands_in_its_certificate
     assert workspace.deploy().cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long
 def test_nat_between_members_is_named_with_the_line_to_add(workspace: Workspace, seconds: dict[str, str]) -> None:
     for name, second in seconds.items():
         disguise(workspace.lab, name, second)
@@ -87,7 +86,6 @@ def test_nat_between_members_is_named_with_the_line_to_add(workspace: Workspace,
     assert workspace.deploy().amiss == []
 
 
-@pytest.mark.long
 def test_nat_that_comes_later_is_seen_on_a_live_cluster(workspace: Workspace, seconds: dict[str, str]) -> None:
     workspace.deployed()
     assert workspace.verify().findings("peer.mesh", "critical") == []

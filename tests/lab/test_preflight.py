@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.contract.releases import DEBIAN
+from tests.contract.releases import older_minor
 from tests.lab.workspace import MANIFEST, Workspace
 
 if TYPE_CHECKING:
@@ -105,7 +105,6 @@ def test_every_fault_of_every_host_is_reported_in_one_run_that_touches_nothing(
     assert workspace.deploy().cluster["outcome"] == "changed"
 
 
-@pytest.mark.long
 def test_a_fault_in_one_cluster_does_not_stop_another(workspace: Workspace) -> None:
     lab = workspace.lab
     workspace.inventory(
@@ -121,7 +120,6 @@ def test_a_fault_in_one_cluster_does_not_stop_another(workspace: Workspace) -> N
     assert workspace.deploy().cluster_named("sick")["outcome"] == "changed"
 
 
-@pytest.mark.long
 def test_a_healthy_cluster_is_asked_only_for_what_its_steps_need(
     workspace: Workspace, undo_faults: Callable[[], None]
 ) -> None:
@@ -143,12 +141,11 @@ def test_a_healthy_cluster_is_asked_only_for_what_its_steps_need(
     undo_faults()
 
 
-@pytest.mark.long
 def test_a_tag_that_is_another_image_on_one_host_is_never_started(workspace: Workspace) -> None:
     """First the others have to pull it, and the images are compared then; the next run sees it before all else."""
     lab = workspace.lab
     expected = f"{REPOSITORY}:3.5.16-0"
-    other = f"{REPOSITORY}:{DEBIAN[0]}"
+    other = f"{REPOSITORY}:{older_minor()}"
     for node in NODES:
         lab.run(node, f"crictl rmi {expected} || ctr -n k8s.io images rm {expected}", check=False)
     lab.run("node-2", f"crictl pull {other} && ctr -n k8s.io images tag --force {other} {expected}", timeout=120)

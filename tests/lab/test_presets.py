@@ -45,7 +45,6 @@ def workspace(fresh_lab: Lab, tmp_path: Path) -> Workspace:
     return made
 
 
-@pytest.mark.long  # tests/matrix has the usual case
 def test_a_cluster_with_kubeadms_files_is_verified_and_stays_as_it_is(workspace: Workspace) -> None:
     workspace.deployed()
     before = workspace.containers()

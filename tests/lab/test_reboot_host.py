@@ -11,7 +11,7 @@ from tests.lab.conftest import lab_of
 from tests.lab.reboots import require_own_pid_namespaces
 from tests.lab.test_lab_life import index_of, traces
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 
 @pytest.mark.parametrize("systemd", [True, False])

@@ -74,7 +74,6 @@ def test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing(workspace
     assert sorted(step["host"] for step in run.steps("start-apiserver")) == list(NODES)
 
 
-@pytest.mark.long
 def test_a_cluster_that_was_full_accepts_writes_after_a_restore_and_after_a_recovery(
     workspace: Workspace, release: str
 ) -> None:
@@ -101,7 +100,6 @@ def test_a_cluster_that_was_full_accepts_writes_after_a_restore_and_after_a_reco
     assert lab.run(NODES[0], put).stdout == "OK\n"
 
 
-@pytest.mark.long
 def test_a_power_cut_that_has_damaged_all_logs_leaves_the_databases(workspace: Workspace) -> None:
     """etcd refuses such a log. What was written some time before is in the database."""
     lab = workspace.lab

@@ -18,7 +18,6 @@ __all__ = ["machines", "workspace"]
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.long
 @each_upgrade(LAST_STEP)
 def test_the_present_programs_show_that_the_log_is_at_fault(workspace: Workspace, former: str, later: str) -> None:
     write_inventory(workspace, former)

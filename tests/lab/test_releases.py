@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 RESTORE = {"927b9dc": "--file kept/example/*.db", "45a4f7b": "", "aa3f642": "", "cbc0b46a": ""}
 """927b9dc saved snapshots, and later releases backups."""

@@ -17,7 +17,7 @@ import pytest
 import yaml
 
 from nornir_etcd.model.apiserver import parse_apiserver
-from tests.contract.releases import DEBIAN
+from tests.contract.releases import newer_release
 from tests.faults.faults import NODES, wait_for
 from tests.lab import apiserver
 from tests.lab.in_place import adopted, vary
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 CHANGE = ("--set", "etcd_snapshot_count=5000")
 MIRROR_CALL = 34
@@ -108,7 +108,7 @@ def test_an_api_server_with_one_member_ends_first_and_its_kubelet_never_waits(fr
 
 def test_api_servers_get_all_members_and_then_notice_no_restart(fresh_lab: Lab, tmp_path: Path) -> None:
     # The newest etcd completes the requests that are under way when it stops. 3.5.16 breaks them off.
-    workspace = with_apiservers(fresh_lab, tmp_path, lingers=0, etcd_version=DEBIAN[-1])
+    workspace = with_apiservers(fresh_lab, tmp_path, lingers=0, etcd_version=newer_release())
     since = time.time()
     assert len(workspace.run("apiservers", "--dry-run").steps("replace-etcd-servers")) == 3
     run = workspace.run("apiservers")
@@ -217,7 +217,7 @@ def test_the_lists_and_kubeadms_configuration_follow_the_members(fresh_lab: Lab,
 
 def test_a_member_that_stops_does_not_wait_for_watches(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = Workspace(fresh_lab, tmp_path)
-    workspace.inventory(data={"etcd_version": DEBIAN[-1], "etcd_election_timeout": 8000})  # it would wait 21 s
+    workspace.inventory(data={"etcd_version": newer_release(), "etcd_election_timeout": 8000})  # it would wait 21 s
     workspace.deployed()
     for address in ("127.0.0.1", fresh_lab.nodes[0].address):
         watch = f"timeout 60 {ETCDCTL.replace('127.0.0.1', address)} watch key"

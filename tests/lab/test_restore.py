@@ -103,7 +103,6 @@ def actions(run: Run, status: str = "done") -> list[str]:
     return list(dict.fromkeys(found))
 
 
-@pytest.mark.long
 def test_all_members_get_the_backup_while_clients_are_stopped_and_revisions_only_grow(
     workspace: Workspace, client: Client
 ) -> None:
@@ -152,7 +151,6 @@ def test_all_members_get_the_backup_while_clients_are_stopped_and_revisions_only
     assert workspace.deploy("--dry-run").cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long  # tests/lab/test_docs_disaster.py has the usual case
 def test_three_new_hosts_and_a_new_controller_get_all_even_if_that_is_killed_in_between(
     workspace: Workspace, client: Client
 ) -> None:
@@ -184,7 +182,6 @@ def test_three_new_hosts_and_a_new_controller_get_all_even_if_that_is_killed_in_
         assert later.has("before")
 
 
-@pytest.mark.long
 def test_a_dead_cluster_comes_back_on_other_hosts_with_other_addresses(
     wiped_wide_lab: Lab, tmp_path: Path, release: str
 ) -> None:
@@ -226,7 +223,6 @@ def test_a_restore_that_fails_puts_the_former_state_back(workspace: Workspace, c
     assert workspace.deploy("--dry-run").cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long
 def test_the_keys_that_the_data_needs_are_named_beforehand(workspace: Workspace, client: Client) -> None:
     client.etcd.put("/registry/secrets/shop/db", b"k8s:enc:aescbc:v1:key1:" + bytes(32))
     back_up(workspace)
@@ -239,7 +235,6 @@ def test_the_keys_that_the_data_needs_are_named_beforehand(workspace: Workspace,
     assert (run.code, run.cluster["outcome"]) == (0, "changed"), run.out + run.err
 
 
-@pytest.mark.long
 def test_packed_snapshots_are_restored_and_one_of_the_other_byte_order_is_refused(
     workspace: Workspace, client: Client
 ) -> None:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd import release_hold, safe_to_stop
-from tests.contract.releases import DEBIAN
+from tests.contract.releases import newer_patch
 from tests.faults.boundaries import Watched
 from tests.faults.faults import NODES, wait_for
 from tests.lab import apiserver
@@ -22,7 +22,7 @@ from tests.lab.workspace import ETCDCTL, MANIFEST, PROGRAM, Workspace
 if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 PAGE = (Path(__file__).parents[2] / "docs/how-to/reboot.md").read_text(encoding="utf-8")
 CHANGE = ("--set", "etcd_snapshot_count=5000")
@@ -63,7 +63,7 @@ def test_a_hold_keeps_all_others_from_stopping_a_member_until_it_is_given_back(w
     workspace.inventory()
     refused += [
         workspace.run("deploy", *CHANGE),
-        workspace.run("upgrade", "--to", DEBIAN[-1], "--dry-run"),
+        workspace.run("upgrade", "--to", newer_patch(), "--dry-run"),
     ]
     for run in refused:
         assert (run.code, run.cluster["plan"]) == (3, []), run.out

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from nornir_etcd.lab.node import Node
     from tests.lab.workspace import Run
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 APPLY = ("members", "apply", "--accept-no-margin", "--yes")
 UNIT = """\

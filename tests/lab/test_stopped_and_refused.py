@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import DEFAULT_VERSION, KINDS, build
-from tests.contract.releases import programs
+from tests.contract.releases import newer_release, programs
 from tests.faults.faults import MANIFEST, wait_for
 from tests.lab.in_place import adopted
 from tests.lab.test_adopt import adopt
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 GUESSES = r"foreign|move it away|nornir-etcd recover|crictl"
 UNIT = "/etc/systemd/system/etcd.service"
@@ -45,7 +45,7 @@ def test_manifests_that_were_moved_out_are_put_back_or_written_again(fresh_lab: 
 
 
 def test_the_user_that_adopt_names_lets_the_workspace_save_the_cluster(fresh_lab: Lab, tmp_path: Path) -> None:
-    build(fresh_lab, "kubeadm", version="3.5.30-0")
+    build(fresh_lab, "kubeadm", version=newer_release())
     etcdctl = KINDS["kubeadm"].client("node-1").etcdctl
     for user in ("root", "kube-apiserver-etcd-client"):
         fresh_lab.run("node-1", f"{etcdctl} user add {user} --no-password && {etcdctl} user grant-role {user} root")

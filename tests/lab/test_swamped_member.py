@@ -23,7 +23,7 @@ pytestmark = pytest.mark.lab
 
 SILENCE = 5.0
 """Seconds: longer than one observation waits for a member, and shorter than three do."""
-FORMS = pytest.mark.parametrize("form", ["static-pod", pytest.param("systemd", marks=pytest.mark.long)])
+FORMS = pytest.mark.parametrize("form", ["static-pod", "systemd"])
 
 
 @pytest.fixture
@@ -71,7 +71,6 @@ def test_the_roll_goes_on_when_it_answers_again(workspace: Workspace) -> None:
     assert [step["status"] for step in run.steps("replace-manifest")] == ["done"] * 3
 
 
-@pytest.mark.long
 @FORMS
 def test_no_other_member_is_changed_if_it_stays_silent(workspace: Workspace) -> None:
     held = roll(workspace)

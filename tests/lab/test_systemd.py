@@ -103,7 +103,6 @@ def test_services_are_deployed_without_kubernetes_and_upgraded_under_load(
     assert run.amiss == []
 
 
-@pytest.mark.long
 def test_a_flag_that_etcd_refuses_is_taken_back_and_a_killed_run_is_finished(workspace: Workspace) -> None:
     workspace.deploy()
     bad = ("--set", 'etcd_extra_args={"no-such-flag": "1"}', "--set", "etcd_health_timeout=30")
@@ -136,7 +135,6 @@ def test_a_flag_that_etcd_refuses_is_taken_back_and_a_killed_run_is_finished(wor
     assert workspace.deploy(*change).cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long
 def test_certificates_are_renewed_without_a_restart_and_a_lost_member_is_replaced(workspace: Workspace) -> None:
     workspace.deploy()
     before = runs(workspace)
@@ -154,7 +152,6 @@ def test_certificates_are_renewed_without_a_restart_and_a_lost_member_is_replace
     assert workspace.lab.run("node-3", left, check=False).stdout == "inactive\n"
 
 
-@pytest.mark.long
 @each_release()
 def test_backups_are_proven_on_a_host_and_restored_and_a_lost_quorum_is_rebuilt(
     workspace: Workspace, release: str

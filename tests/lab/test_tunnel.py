@@ -96,7 +96,6 @@ def severities(run: Run) -> dict[str, set[str]]:
     return found
 
 
-@pytest.mark.long
 def test_a_controller_that_is_cut_off_deploys_and_verifies_over_one_ssh_session_a_host(workspace: Workspace) -> None:
     with cut_off(workspace.lab):
         before = handshakes(workspace.lab)
@@ -133,7 +132,6 @@ def test_nothing_is_begun_if_health_could_not_be_seen(workspace: Workspace) -> N
         assert untouched(workspace)
 
 
-@pytest.mark.long
 def test_through_ssh_all_is_as_it_is_directly_and_what_sshd_forbids_is_unknown(workspace: Workspace) -> None:
     direct = workspace.deploy()
     assert not direct.cluster["notes"]
@@ -165,7 +163,6 @@ def test_through_ssh_all_is_as_it_is_directly_and_what_sshd_forbids_is_unknown(w
         assert workspace.verify(*CHANGE).code == 0  # auto, and the ports answer
 
 
-@pytest.mark.long
 def test_an_ssh_outage_gives_unknown_if_etcd_is_asked_through_ssh_alone(workspace: Workspace) -> None:
     workspace.deployed()
     away = []
@@ -185,7 +182,6 @@ def test_an_ssh_outage_gives_unknown_if_etcd_is_asked_through_ssh_alone(workspac
     assert all("authentication failed" in one["message"] for one in run.findings("client.unreachable", "unknown"))
 
 
-@pytest.mark.long
 def test_a_session_that_is_cut_while_a_member_starts_fails_its_step_and_the_next_run_completes(
     workspace: Workspace,
 ) -> None:

@@ -18,7 +18,7 @@ from hatch_build import RELEASE
 from tests.lab import pages
 from tests.lab.conftest import need_root
 from tests.lab.controller_user import ENVIRONMENT, INSTALL_WHEELS, User, collect_wheels, without_routes
-from tests.lab.releases import LAST_STEP
+from tests.lab.releases import FORMER, LATER, NEEDS_UPGRADE
 from tests.lab.test_docs_how_to import WAIVERS
 from tests.lab.workspace import ETCDCTL
 from tests.needs import cannot_run
@@ -32,11 +32,10 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = [pytest.mark.lab, NEEDS_UPGRADE]
 
 FIRST = "927b9dc"
 """It has no backups, but saves a snapshot before an upgrade."""
-FORMER, LATER = LAST_STEP
 PROGRAM = """
 from nornir import InitNornir
 from nornir_etcd import deploy, verify
@@ -122,7 +121,7 @@ def test_its_cluster_programs_reports_and_backup_work_after_the_update(
     user.play(pages.sections("how-to/update.md")[""], workspace)
     user.type("nornir-etcd deploy --output deploy.json", workspace)
     outcome = json.loads((workspace / "deploy.json").read_text())["clusters"][0]["outcome"]
-    assert outcome == ("changed" if commit == FIRST else "unchanged"), "the changelog names each restart"
+    assert outcome == ("changed" if commit == FIRST else "unchanged"), "docs/how-to/update.md names each restart"
 
     fresh_lab.run("node-1", f"{ETCDCTL} put /kept overwritten")
     if commit == FIRST:

@@ -104,7 +104,6 @@ def test_three_members_upgrade_through_every_release_under_load_and_lose_no_ackn
     assert workspace.verify("--set", f"etcd_version={last}").amiss == []
 
 
-@pytest.mark.long
 @each_upgrade(LAST_STEP)
 def test_five_members_change_their_release_under_load_and_lose_no_acknowledged_write(
     five: Workspace, measurements: list[str], former: str, later: str
@@ -112,7 +111,6 @@ def test_five_members_change_their_release_under_load_and_lose_no_acknowledged_w
     upgrade_under_load(five, 0.03, measurements, (former, later))
 
 
-@pytest.mark.long
 @each_downgrade()
 def test_a_cluster_is_downgraded_under_load_and_can_be_upgraded_again(
     workspace: Workspace, measurements: list[str], former: str, later: str
@@ -133,7 +131,6 @@ def test_a_cluster_is_downgraded_under_load_and_can_be_upgraded_again(
     assert workspace.verify().amiss == []
 
 
-@pytest.mark.long
 def test_a_kubelet_that_takes_its_time_makes_no_gap_longer(workspace: Workspace, measurements: list[str]) -> None:
     former, later = way(workspace.lab)[-2:]
     deploy(workspace, former, **IN_PLACE)
@@ -146,7 +143,6 @@ def test_a_kubelet_that_takes_its_time_makes_no_gap_longer(workspace: Workspace,
     judge(verdict, [run], measurements)
 
 
-@pytest.mark.long
 @each_upgrade(FIRST_STEP)
 def test_in_mid_upgrade_a_second_operator_sees_the_holder_verify_warns_of_skew_and_leadership_may_move(
     workspace: Workspace, tmp_path: Path, measurements: list[str], former: str, later: str
@@ -187,7 +183,6 @@ def test_in_mid_upgrade_a_second_operator_sees_the_holder_verify_warns_of_skew_a
     assert not any("nornir-etcd deploy" in one["remedy"] for one in seen.findings("flags.unequal", "warning"))
 
 
-@pytest.mark.long
 def test_an_unfit_cluster_is_refused_with_the_reason_and_upgrades_once_repaired(workspace: Workspace) -> None:
     former, later = way(workspace.lab)[:2]
     deploy(workspace, former)
@@ -222,7 +217,6 @@ def test_an_unfit_cluster_is_refused_with_the_reason_and_upgrades_once_repaired(
     assert {step["host"] for step in mended.steps("upgrade-member")} == set(NODES)
 
 
-@pytest.mark.long
 @each_upgrade(LAST_STEP)
 def test_an_inventory_with_the_former_version_takes_no_member_back(
     workspace: Workspace, former: str, later: str

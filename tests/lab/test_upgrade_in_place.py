@@ -14,7 +14,7 @@ import pytest
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.lab.clusters import DEFAULT_VERSION, kubespray
 from nornir_etcd.lab.clusters.site import Site
-from tests.contract.releases import DEBIAN, programs
+from tests.contract.releases import newer_patch, older_minor, programs
 from tests.lab import kubeadm_config
 from tests.lab.in_place import adopted, writer
 from tests.lab.releases import LAST_STEP, each_upgrade
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
     from tests.lab.workspace import Workspace
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 CONFIGURATION = """\
 apiVersion: kubeadm.k8s.io/v1beta4
@@ -160,7 +160,8 @@ def replace_programs(workspace: Workspace, folder: Path) -> None:
 def test_older_programs_on_the_disks_are_replaced_whether_a_member_has_died_of_them_or_not(
     systemd_lab: Lab, tmp_path: Path
 ) -> None:
-    old, _, runs = DEBIAN
+    old = older_minor()
+    runs = newer_patch()
     workspace = adopted(systemd_lab, "kubespray", tmp_path, version=runs)
     source = f"etcd_programs={programs(runs, tmp_path)}"
     older = programs(old, tmp_path)

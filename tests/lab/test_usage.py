@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 
 def test_an_adopted_cluster_is_counted_directly_through_ssh_and_from_its_backup(fresh_lab: Lab, tmp_path: Path) -> None:

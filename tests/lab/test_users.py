@@ -122,7 +122,6 @@ def owners(lab: Lab, node: str) -> set[str]:
     return {owner for owner, _ in rows}
 
 
-@pytest.mark.long
 def test_users_of_any_shell_deploy_by_sudo_and_leave_what_root_would(users: Users) -> None:
     for node, shell in SHELLS.items():
         users.add(node, shell=shell)
@@ -161,7 +160,6 @@ def test_sudo_with_a_password_deploys_and_never_reveals_the_password(
     assert users.workspace.deploy().cluster["outcome"] == "unchanged"
 
 
-@pytest.mark.long
 def test_a_password_asked_for_on_the_terminal_is_every_hosts(users: Users) -> None:
     for node in NODES:
         users.add(node, sudo="ALL")
@@ -177,7 +175,6 @@ def test_a_password_asked_for_on_the_terminal_is_every_hosts(users: Users) -> No
     assert "sudo requires a password and none is set" in users.workspace.deploy(code=2).err  # it was kept nowhere
 
 
-@pytest.mark.long
 def test_a_password_that_every_host_refuses_is_one_line_and_one_attempt(users: Users) -> None:
     for node in NODES:
         users.add(node, sudo="ALL")
@@ -191,7 +188,6 @@ def test_a_password_that_every_host_refuses_is_one_line_and_one_attempt(users: U
     assert line.startswith("error: all hosts: sudo requires a password and none is set: ")
 
 
-@pytest.mark.long
 def test_each_reason_why_a_user_cannot_become_root_has_its_own_error(users: Users) -> None:
     for node in NODES:
         users.add(node, sudo="ALL")
@@ -225,7 +221,6 @@ def test_each_reason_why_a_user_cannot_become_root_has_its_own_error(users: User
     )
 
 
-@pytest.mark.long
 def test_a_busybox_userland_with_a_noisy_login_and_a_foreign_locale_is_enough(users: Users) -> None:
     busybox = shutil.which("busybox")
     if busybox is None:
@@ -244,7 +239,6 @@ def test_a_busybox_userland_with_a_noisy_login_and_a_foreign_locale_is_enough(us
             users.lab.run(node, "rm -rf /opt/busybox; : >/root/.bashrc")
 
 
-@pytest.mark.long
 def test_a_password_a_passphrase_and_an_agent_open_sessions(
     users: Users, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -286,7 +280,6 @@ def test_a_password_a_passphrase_and_an_agent_open_sessions(
         users.lab.run("node-1", "kill $(cat /run/second.pid)")
 
 
-@pytest.mark.long
 def test_a_jump_host_carries_trust_and_a_deploy(users: Users, tmp_path: Path) -> None:
     for node in NODES:
         users.add(node)
@@ -309,7 +302,6 @@ def test_a_jump_host_carries_trust_and_a_deploy(users: Users, tmp_path: Path) ->
         assert {line.split(" from ")[1].split()[0] for line in came.splitlines()} == {jump}
 
 
-@pytest.mark.long
 def test_a_deadline_ends_what_sudo_runs_and_streams_stay_binary(users: Users, by_sudo: tuple[Host, Config]) -> None:
     host, config = by_sudo
     content = bytes(range(256)) * 4000
@@ -326,7 +318,6 @@ def test_a_deadline_ends_what_sudo_runs_and_streams_stay_binary(users: Users, by
     assert logged == again
 
 
-@pytest.mark.long
 def test_a_push_by_sudo_whose_session_breaks_changes_nothing(users: Users, by_sudo: tuple[Host, Config]) -> None:
     host, config = by_sudo
     users.lab.run("node-1", "mkdir -m 700 /etc/kubernetes/pushed; echo old >/etc/kubernetes/pushed/a")
@@ -345,7 +336,6 @@ def test_a_push_by_sudo_whose_session_breaks_changes_nothing(users: Users, by_su
     assert users.lab.run("node-1", f"{left}; ls -A {folder}; cat {folder}/a").stdout == "a\nold\n"
 
 
-@pytest.mark.long
 def test_a_slow_sudo_makes_verify_slow_but_not_wrong(users: Users) -> None:
     """As with a directory service that does not answer at once."""
     slow = "/usr/local/bin/sudo"

@@ -8,11 +8,11 @@ import pytest
 from nornir import InitNornir
 
 from nornir_etcd import clusters_in
-from nornir_etcd.etcd.versions import Version
 from nornir_etcd.observe import disks
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.disks import observe_v2store
 from nornir_etcd.unknown import Unknown
+from tests.contract.releases import newer_patch, version_of
 from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ def test_every_member_is_checked_by_its_containers_etcdutl_or_by_the_hosts(
 ) -> None:
     monkeypatch.chdir(tmp_path)  # where the certificates lie that etcd is asked with
     workspace = Workspace(fresh_lab, tmp_path)
-    workspace.inventory(data={"etcd_version": "3.5.30-0"})
+    workspace.inventory(data={"etcd_version": newer_patch()})
     workspace.deployed()
     nr = InitNornir(config_file=str(tmp_path / "config.yaml"), logging={"enabled": False})
     (present,), _ = clusters_in(nr.inventory)
@@ -54,8 +54,10 @@ def test_every_member_is_checked_by_its_containers_etcdutl_or_by_the_hosts(
         fresh_lab.run("node-2", STAND_IN.format(answer=CUSTOM))
         found = observe_v2store(nr, expected, observation)
         assert (found["node-1"], found["node-2"]) == (True, False)
-        assert found["node-3"] == Unknown("no etcdutl 3.5.32 (or later, of 3.5) in the container or in PATH")
-        monkeypatch.setattr(disks, "V2_CHECK", Version(3, 5, 30))  # whose real tool is in the containers
+        in_containers = version_of(newer_patch())
+        if in_containers < disks.V2_CHECK:
+            assert found["node-3"] == Unknown("no etcdutl 3.5.32 (or later, of 3.5) in the container or in PATH")
+        monkeypatch.setattr(disks, "V2_CHECK", in_containers)
         assert observe_v2store(nr, expected, observation) == dict.fromkeys(("node-1", "node-2", "node-3"), True)
     finally:
         nr.close_connections()

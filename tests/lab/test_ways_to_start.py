@@ -12,7 +12,7 @@ from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
 from nornir_etcd.lab.clusters.kubeadm import member_flags, write_certificates
 from nornir_etcd.lab.clusters.site import Site
-from tests.contract.releases import programs
+from tests.contract.releases import newer_release, programs
 from tests.lab.conftest import lab_of
 from tests.lab.databases import MIB, fill, is_repaired
 from tests.lab.in_place import vary_group
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 QUOTA = ("--set", "etcd_quota_backend_bytes=3Gi")
 READING = (("backup", "create"), ("usage",), ("maintain",), ("certs", "status"), ("nightly",))
@@ -174,7 +174,7 @@ def test_disasters_are_repaired_or_refused_before_any_change(systemd_lab: Lab, t
 def test_a_container_with_published_ports_is_read(tmp_path: Path) -> None:
     """As in etcd's guide for containers, without TLS."""
     with lab_of("-published", docker=3) as lab:
-        site = Site(lab, "3.5.30-0", tmp_path, tuple(node.name for node in lab.nodes))
+        site = Site(lab, newer_release(), tmp_path, tuple(node.name for node in lab.nodes))
         site.run_on_all(
             "docker network create --subnet 172.30.0.0/24 own && echo 1 >/proc/sys/net/ipv4/ip_forward && "
             f"iptables -t nat -A POSTROUTING -s 172.30.0.0/24 -o eth0 -j MASQUERADE && docker pull --quiet {site.image}"
@@ -192,7 +192,7 @@ def test_a_container_with_published_ports_is_read(tmp_path: Path) -> None:
         done = adopt(lab, tmp_path)
         assert done.code == 0, done.out + done.err
         workspace = Workspace(lab, tmp_path / "etcd")
-        vary_group(workspace, etcd_programs=str(programs("3.5.30-0", tmp_path / "programs")))
+        vary_group(workspace, etcd_programs=str(programs(newer_release(), tmp_path / "programs")))
         assert wrong(workspace.verify(code=1)) == {"tls.open.client", "tls.open.peer"}
         vary_group(workspace, etcd_waivers=[{"code": "tls.open", "reason": "a closed network"}])
         for words in READING:

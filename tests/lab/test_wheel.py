@@ -73,7 +73,6 @@ def test_the_wheel_holds_the_package_and_the_workspace_and_nothing_else(wheel: P
     assert not [name for name in names if name.endswith((".pyc", ".log", ".pem"))]
 
 
-@pytest.mark.long
 def test_init_and_deploy_work_outside_the_source_tree(fresh_lab: Lab, environment: Path, tmp_path: Path) -> None:
     workspace = tmp_path / "workspace"
     program = environment / "nornir-etcd"

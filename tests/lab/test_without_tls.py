@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.lab.clusters import build
-from tests.contract.releases import programs
+from tests.contract.releases import newer_release, programs
 from tests.lab.conftest import fresh
 from tests.lab.in_place import vary_group
 from tests.lab.test_adopt import adopt, wrong
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 WITHOUT_TLS = r"""
 systemctl stop etcd && rm -rf /var/lib/etcd/member /etc/etcd/pki &&
@@ -48,8 +48,8 @@ def test_a_plain_cluster_is_read_and_maintained_and_its_backup_is_restored(syste
     assert (len(refused["refusals"]), refused["plan"], refused["findings"]) == (1, [], [])
 
     ours = Workspace(fresh(systemd_lab), tmp_path / "ours")
-    source = str(programs("3.5.30-0", tmp_path / "programs"))
-    ours.inventory(data={"etcd_deploy_mode": "systemd", "etcd_version": "3.5.30-0", "etcd_programs": source})
+    source = str(programs(newer_release(), tmp_path / "programs"))
+    ours.inventory(data={"etcd_deploy_mode": "systemd", "etcd_version": newer_release(), "etcd_programs": source})
     shutil.copytree(plain.directory / "backups", ours.directory / "backups", dirs_exist_ok=True)
     name = ours.deploy().cluster["name"]
     restored = ours.run("restore", "--from", "etcd", "--confirm", name)

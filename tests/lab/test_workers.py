@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from nornir_etcd.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 HOSTS = {f"node-{number}": {"deploy_name": f"c{number}", "site": "east"} for number in (1, 2, 3)}
 LOCK = "/run/nornir-etcd/lock"

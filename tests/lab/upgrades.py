@@ -8,13 +8,12 @@ from contextlib import contextmanager
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
-import pytest
-
 from tests.contract.etcd_cluster import suspend
-from tests.lab.releases import DEBIAN_PATH
+from tests.lab.releases import DEBIAN_PATH, NO_UPGRADE
 from tests.lab.verdict import LONG
 from tests.lab.workspace import ETCDCTL
 from tests.lab.writer import Writer
+from tests.needs import cannot_run
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -30,8 +29,8 @@ MEMBERS = ("upgrade-member", "finish-upgrade", "move-leader")
 
 def way(lab: Lab) -> list[str]:
     """Debian's releases in the lab, oldest first, as far as members of each may run beside those of the next."""
-    if len(DEBIAN_PATH) == 1:
-        pytest.skip(f"the lab has no two versions of which one may follow the other: {lab.versions}")
+    if NO_UPGRADE:
+        cannot_run(f"lab {lab.name}: {NO_UPGRADE}")
     return DEBIAN_PATH
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from tests.matrix.clusters import KINDS
@@ -62,3 +63,10 @@ class Cell(NamedTuple):
 
 
 CELLS = [Cell(kind, command, settings) for kind in KINDS for settings in SETTINGS for command in COMMANDS]
+PAIRWISE = [
+    cell
+    for cell in CELLS
+    if cell.settings == SETTINGS[([*KINDS].index(cell.kind) + [*COMMANDS].index(cell.command)) % len(SETTINGS)]
+]
+"""Each kind with each command. The settings take turns, so that every kind and every command meets all of them."""
+CHOSEN = CELLS if os.environ.get("MATRIX") == "all" else PAIRWISE

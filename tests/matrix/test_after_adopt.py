@@ -1,6 +1,6 @@
 """A cluster that others have changed since `adopt`: each command works, or refuses in one clear line, and harms nobody.
 
-`make faults` runs every cell, `make test` two of them.
+A cell is a pair of values, so `make faults` runs all of them.
 """
 
 from __future__ import annotations
@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from tests.effort import TRIES
 from tests.lab import kubeadm_again
 from tests.lab.conftest import lab_of
 from tests.lab.in_place import adopted, writer
@@ -27,7 +26,7 @@ if TYPE_CHECKING:
     from nornir_etcd.lab import Lab
     from tests.lab.workspace import Workspace
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 RUNS = 3
 DISK = "/srv/etcd"
@@ -113,7 +112,6 @@ class Cell(NamedTuple):
 
 
 CELLS = [Cell(*names) for names in product(CHANGES, COMMANDS)]
-SAMPLE = [Cell("data", "restore"), Cell("member", "members")]
 
 
 @pytest.fixture(scope="module")
@@ -123,7 +121,7 @@ def four() -> Iterator[Lab]:
         yield made
 
 
-@pytest.mark.parametrize("cell", CELLS if TRIES == "all" else SAMPLE, ids="-".join)
+@pytest.mark.parametrize("cell", CELLS, ids="-".join)
 def test_what_others_have_changed_since_adopt_harms_nobody(cell: Cell, four: Lab, tmp_path: Path) -> None:
     workspace = adopted(clean(four), "kubeadm", tmp_path, size=3)
     CHANGES[cell.change](workspace)

@@ -1,8 +1,8 @@
 """A run that starts with a healthy cluster ends with a healthy cluster, whatever the controller can see of it.
 
 Each cell of the matrix is a command, run five times in a row while clients write. Each run works, or refuses in one
-clear line and changes nothing. `make faults` runs every cell, `TRIES=all pytest tests/matrix -k kubeadm` those of one
-kind.
+clear line and changes nothing. `make faults` runs so many cells that every pair of values occurs. With MATRIX=all, it
+runs all of them: `MATRIX=all pytest tests/matrix/test_matrix.py -k kubeadm` runs those of one kind.
 """
 
 from __future__ import annotations
@@ -17,14 +17,12 @@ import pytest
 
 from nornir_etcd.signers.store import CertificateStore
 from tests.contract.releases import DEBIAN, programs
-from tests.effort import TRIES
 from tests.lab.conftest import lab_of
 from tests.lab.upgrades import way
 from tests.lab.workspace import Workspace
 from tests.lab.writer import Writer
-from tests.matrix.cells import CELLS, RUNS, Cell
+from tests.matrix.cells import CHOSEN, RUNS, Cell
 from tests.matrix.clusters import FOLDER, KINDS, clean
-from tests.matrix.sample import commit_seed, sample
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -139,7 +137,7 @@ def follow(workspace: Workspace, writer: Writer, number: int) -> None:
     writer.change(identities=[(own[0], own[1], own[2])])
 
 
-@pytest.mark.parametrize("cell", CELLS if TRIES == "all" else sample(CELLS, commit_seed()), ids=str)
+@pytest.mark.parametrize("cell", CHOSEN, ids=str)
 def test_five_runs_keep_every_write_or_refuse_and_change_nothing(
     cell: Cell, clusters: Clusters, tmp_path: Path
 ) -> None:
@@ -150,7 +148,7 @@ def test_five_runs_keep_every_write_or_refuse_and_change_nothing(
     if cell.settings != "none":
         shutil.copytree(standing / FOLDER, tmp_path / FOLDER)
         (tmp_path / FOLDER).parent.chmod(0o700)
-    for tag in DEBIAN[1:] if KINDS[cell.kind].systemd else ():
+    for tag in DEBIAN[-2:] if KINDS[cell.kind].systemd else ():
         programs(tag, tmp_path / "programs")
     cacert, cert, key = (standing / FOLDER / name for name in KINDS[cell.kind].client)
     urls = [f"https://{node.address}:2379" for node in lab.nodes]

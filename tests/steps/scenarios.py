@@ -13,13 +13,14 @@ from tests.faults.faults import wait_for
 from tests.faults.images import forget_image
 from tests.kubernetes.shop import Shop
 from tests.lab import apiserver, databases
-from tests.lab.databases import MIB, SAFE, SMALL
+from tests.lab.databases import MIB, SMALL, safe
 from tests.lab.membership import switch_off
 from tests.lab.reboots import require_own_pid_namespaces
-from tests.lab.releases import upgrade_paths
+from tests.lab.releases import NO_UPGRADE, upgrade_paths
 from tests.lab.test_certs_apiserver import start as start_apiserver
 from tests.lab.test_maintain import WAIVED
 from tests.lab.workspace import ETCDCTL, MANIFEST, PROGRAM
+from tests.needs import cannot_run
 from tests.steps.stage import THREE
 from tests.unit.program import ROOT
 
@@ -190,6 +191,8 @@ def new_ca(stage: Stage) -> Job:
 
 
 def new_release(stage: Stage) -> Job:
+    if len(UPGRADE) < 2:
+        cannot_run(NO_UPGRADE)
     former, later = UPGRADE
     deployed(stage, etcd_version=former)
     want(stage, etcd_version=later)
@@ -259,7 +262,7 @@ def lost_quorum(stage: Stage) -> Job:
 
 
 def free_space(stage: Stage) -> Job:
-    deployed(stage, **SAFE, **SMALL)
+    deployed(stage, **safe(), **SMALL)
     databases.fragment(stage.lab)
     return Job(program("maintain"), lambda: is_small(stage))
 
@@ -271,7 +274,7 @@ def free_space_when_stopped(stage: Stage) -> Job:
 
 
 def full_database(stage: Stage) -> Job:
-    deployed(stage, **SAFE, **SMALL, etcd_quota_backend_bytes=16 * MIB)
+    deployed(stage, **safe(), **SMALL, etcd_quota_backend_bytes=16 * MIB)
     databases.fill(stage.lab)
     return Job(program("maintain"), lambda: databases.is_repaired(stage.lab))
 
@@ -283,9 +286,9 @@ def other_leader(stage: Stage) -> Job:
 
 
 def night(stage: Stage) -> Job:
-    deployed(stage, **SAFE, **SMALL)
+    deployed(stage, **safe(), **SMALL)
     databases.fragment(stage.lab)
-    want(stage, **SAFE, **SMALL, etcd_cert_days=800, etcd_renew_days=400)
+    want(stage, **safe(), **SMALL, etcd_cert_days=800, etcd_renew_days=400)
     is_renewed = serves_other(stage, "-serial")
     return Job(program("nightly"), lambda: is_renewed() and is_small(stage) and has_backup(stage))
 

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from tests.steps.conftest import Labs
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 
 def test_a_history_across_a_restore_is_not_linearizable(

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from tests.steps.cases import Case
     from tests.steps.trial import Trial
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 
 @pytest.mark.parametrize("name", OTHERS, ids=lambda name: name.replace(" ", "_"))

@@ -65,6 +65,7 @@ def unknown_words(line: str) -> list[str]:
     return wrong
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("place", "line"),
     [(place, line) for place, text in messages() for line in re.findall(OWN, text) if line != "nornir-etcd x"],
@@ -73,6 +74,7 @@ def test_an_advised_command_exists_with_its_options(place: str, line: str) -> No
     assert unknown_words(line) == [], place
 
 
+@pytest.mark.costly
 def test_every_advised_command_is_printed_whole() -> None:
     assert [(place, text) for place, text in messages() if re.search(HALF, text)] == []
 

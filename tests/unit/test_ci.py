@@ -1,11 +1,12 @@
-"""CI fails if any of its parts does, and runs the same cells of the matrix for the same commit."""
+"""CI fails if any of its parts does, and the matrix leaves out no pair of values."""
 
 from __future__ import annotations
 
+from itertools import combinations
+
 import pytest
 
-from tests.matrix.cells import CELLS
-from tests.matrix.sample import KINDS_OF_A_RUN, sample
+from tests.matrix.cells import CELLS, PAIRWISE, Cell
 from tests.unit.program import ROOT, run
 
 
@@ -23,9 +24,9 @@ def test_the_cause_of_an_early_failure_stands_at_the_end_of_the_log() -> None:
     assert "the end of second" not in done.out
 
 
-def test_a_commit_always_draws_the_same_cells_and_others_reach_the_rest() -> None:
-    assert sample(CELLS, "commit") == sample(CELLS, "commit")
-    assert len(sample(CELLS, "commit")) == KINDS_OF_A_RUN
-    drawn = {cell for number in range(2000) for cell in sample(CELLS, str(number))}
-    kinds = {cell.kind for cell in drawn}
-    assert drawn == {cell for cell in CELLS if cell.kind in kinds}
+def test_the_matrix_has_every_pair_of_values_in_a_fifth_of_its_cells() -> None:
+    def pairs(cells: list[Cell]) -> set[object]:
+        return {pair for cell in cells for pair in combinations(cell._asdict().items(), 2)}
+
+    assert pairs(PAIRWISE) == pairs(CELLS)
+    assert len(PAIRWISE) * 5 == len(CELLS)

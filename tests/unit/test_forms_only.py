@@ -42,6 +42,7 @@ def questions(source: str) -> Iterator[int]:
             yield node.lineno
 
 
+@pytest.mark.costly
 def test_no_other_folder_asks_which_form_a_member_has() -> None:
     paths = [path for path in sorted(PACKAGE.rglob("*.py")) if path.relative_to(PACKAGE).parts[0] not in MAY_ASK]
     sources = {path.relative_to(PACKAGE): path.read_text(encoding="utf-8") for path in paths}

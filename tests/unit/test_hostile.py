@@ -128,6 +128,7 @@ WORDS = st.text(max_size=80) | st.sampled_from(
 )
 
 
+@pytest.mark.costly
 @examples(60)
 @given(st.data())
 def test_whatever_a_host_prints_the_run_continues(data: st.DataObject) -> None:
@@ -146,6 +147,7 @@ def test_whatever_numbers_a_runtime_reports_the_run_continues(made: str, attempt
     hold(world, host(world, {"containers": (0, listed, "")}))
 
 
+@pytest.mark.costly
 @examples(60)
 @given(st.data())
 def test_whatever_a_manifest_holds_the_run_continues(data: st.DataObject) -> None:
@@ -197,6 +199,7 @@ def of_kind(kind: str) -> st.SearchStrategy[Any]:
     return WORDS if kind == "str" else st.booleans()
 
 
+@pytest.mark.costly
 @examples(60)
 @given(st.data())
 def test_whatever_a_member_answers_the_run_continues(data: st.DataObject) -> None:

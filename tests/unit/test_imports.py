@@ -3,10 +3,13 @@
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.unit.program import run
 from tests.unit.test_rooms import HOUSE, modules
 
 
+@pytest.mark.costly
 def test_every_module_can_be_imported(tmp_path: Path) -> None:
     done = run(sys.executable, "-c", f"import {', '.join(modules(HOUSE))}", cwd=tmp_path)
     assert (done.code, done.err) == (0, "")

@@ -193,12 +193,14 @@ def results(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Done]:
     }
 
 
+@pytest.mark.costly
 def test_each_excess_is_one_line_with_its_limit(results: dict[str, Done]) -> None:
     for case, done in results.items():
         assert (done.code, done.out, done.err.count("\n")) == (2, "", 1), (case, done)
         assert CASES[case][-1] in done.err, case
 
 
+@pytest.mark.costly
 def test_what_is_just_within_the_limits_is_loaded(tmp_path: Path) -> None:
     create(tmp_path, {"groups.yaml": chain(groups.MAX_CHAIN), "defaults.yaml": nested(yaml_limits.MAX_DEPTH)})
     host = load_workspace(tmp_path).inventory.hosts["node-1"]

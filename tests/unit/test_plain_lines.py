@@ -33,6 +33,7 @@ def dense_lines(text: str) -> list[int]:
     return sorted({node.lineno for node in nodes if is_packed(node) or is_unpacked_literal(node)})
 
 
+@pytest.mark.costly
 def test_the_source_has_no_dense_line() -> None:
     paths = [path for folder in SOURCE for path in sorted((ROOT / folder).rglob("*.py"))]
     assert len(paths) > 100

@@ -128,6 +128,7 @@ def bounded_packages() -> set[str]:
     return bounded - unbounded
 
 
+@pytest.mark.costly
 def test_dependency_with_private_names_in_use_has_an_upper_bound() -> None:
     bounded = bounded_packages()
     packages = packages_distributions()

@@ -15,6 +15,7 @@ import pytest
 from markdown_it import MarkdownIt
 from typer.main import get_command
 
+import nornir_etcd
 from nornir_etcd.cli.main import app
 from tests.unit.program import ROOT, run
 
@@ -331,6 +332,21 @@ def test_what_the_program_does_not_know_is_named(line: str, word: str) -> None:
 def test_every_option_that_a_page_names_is_one_of_some_command(path: Path) -> None:
     named = set(re.findall(r"(?<![\w-])--[a-z][a-z-]*", path.read_text(encoding="utf-8")))
     assert named - FOREIGN - every_option(program()) == set()
+
+
+def test_the_home_page_of_the_manual_has_the_python_of_the_readme() -> None:
+    """tests/lab/test_four_runbooks.py runs it."""
+    readme, home = (path.read_text(encoding="utf-8") for path in (READMES[0], ROOT / "docs/README.md"))
+    (example,) = re.findall(r"```python\n.*?```", readme, re.DOTALL)
+    assert example in home
+
+
+@pytest.mark.parametrize("runbook", ["certs", "deploy", "verify", "upgrade"])
+def test_the_readme_shows_each_runbook_as_file_command_and_function(runbook: str) -> None:
+    row = f"(runbooks/{runbook}.py) | `nornir-etcd {runbook}` | `{runbook}(nr)` |"
+    assert row in READMES[0].read_text(encoding="utf-8")
+    assert runbook in program().commands
+    assert callable(getattr(nornir_etcd, runbook))
 
 
 @pytest.mark.parametrize("path", READMES, ids=page_id)

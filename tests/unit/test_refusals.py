@@ -38,6 +38,7 @@ def refused(*refusals: Refusal) -> ClusterReport:
     return ClusterReport(name="example", outcome=Outcome.REFUSED, members=[], **refusal_fields(refusals, "example"))
 
 
+@pytest.mark.costly
 def test_the_page_lists_exactly_the_codes_of_the_source() -> None:
     listed = re.findall(r"^\| `([^`]+)` \| \S", PAGE.read_text(encoding="utf-8"), re.MULTILINE)
     assert sorted(listed) == sorted(codes_in_source()), "correct CODES in docs/generator/refusals.py"

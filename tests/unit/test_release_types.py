@@ -74,6 +74,7 @@ def test_every_row_is_for_a_type_of_a_release() -> None:
     assert rows <= {path for release in LISTS for path in recorded(release)}
 
 
+@pytest.mark.costly
 def test_an_earlier_module_may_be_the_first_import_of_a_program(tmp_path: Path) -> None:
     names = [*earlier_names.MODULES, *(f"nornir_etcd.{name}" for name in earlier_names.TYPES)]
     program = f"""
@@ -87,6 +88,7 @@ for name in {names}:
     assert (done.code, done.err) == (0, "")
 
 
+@pytest.mark.costly
 def test_earlier_imports_leave_todays_names_alone(tmp_path: Path) -> None:
     program = """
 from nornir_etcd.verify.kinds import Check as Earlier

@@ -132,6 +132,7 @@ def test_earlier_names_of_errors_and_their_arguments_are_the_same_errors() -> No
         NornirEtcdError("x", no_such_argument="")
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("command", "options"),
     [
@@ -148,6 +149,7 @@ def test_an_earlier_option_is_accepted_and_not_in_the_help(workspace: Path, comm
     assert (done.code, done.err) == (2, NOBODY)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("name", ["certs", "deploy", "members", "upgrade", "verify"])
 def test_its_scripts_have_the_options_of_todays_commands(workspace: Path, name: str) -> None:
     script = f"runbooks/{name}.py"
@@ -158,6 +160,7 @@ def test_its_scripts_have_the_options_of_todays_commands(workspace: Path, name: 
     assert (done.code, done.err) == (2, NOBODY)
 
 
+@pytest.mark.costly
 def test_its_reports_are_read_shown_and_compared(workspace: Path) -> None:
     before = "upgrade.json" if (workspace / "upgrade.json").exists() else "deploy.json"
     after = "report.json"
@@ -170,6 +173,7 @@ def test_its_reports_are_read_shown_and_compared(workspace: Path) -> None:
     assert run(PROGRAM, "report", "diff", before, after, cwd=workspace).err == ""
 
 
+@pytest.mark.costly
 def test_all_that_its_commands_have_reported_is_read(workspace: Path) -> None:
     """The reports of --only-changes, too: otherwise every known problem would be mailed again."""
     for path in workspace.glob("*.json"):
@@ -192,6 +196,7 @@ def test_its_metrics_have_the_same_names_and_labels(workspace: Path) -> None:
     assert found[0] - found[1] == set()
 
 
+@pytest.mark.costly
 def test_its_inventory_images_and_backups_are_read_without_a_warning(workspace: Path) -> None:
     images, listed = (run(PROGRAM, *words, cwd=workspace) for words in (("images", "list"), ("backup", "list")))
     assert (images.code, images.err, listed.code, listed.err) == (0, "", 0, "")
@@ -203,6 +208,7 @@ def test_its_inventory_images_and_backups_are_read_without_a_warning(workspace: 
         assert (done.code, done.err) == (0, ""), backup
 
 
+@pytest.mark.costly
 def test_init_offers_what_is_new_and_keeps_what_a_person_has_changed(workspace: Path, tmp_path: Path) -> None:
     own = {"runbooks/deploy.py": "# mine\n", "inventory/groups.yaml": "# mine\n"}
     for name, text in own.items():
@@ -240,6 +246,7 @@ def test_the_files_of_each_release_are_known(release: Path) -> None:
     assert listed == found
 
 
+@pytest.mark.costly
 def test_git_ignores_its_secrets_from_the_first_command_on(workspace: Path) -> None:
     assert run(PROGRAM, "images", "list", cwd=workspace).code == 0
     git = need("git", "git")
@@ -249,6 +256,7 @@ def test_git_ignores_its_secrets_from_the_first_command_on(workspace: Path) -> N
     assert not [name for name in added.stdout.split() if name.endswith((".pem", ".db", ".zst", ".age"))]
 
 
+@pytest.mark.costly
 def test_paths_are_relative_to_the_working_directory_if_only_that_has_the_inventory(workspace: Path) -> None:
     """As with 927b9dc. Otherwise they are relative to the configuration file."""
     elsewhere = workspace / "conf"
@@ -263,6 +271,7 @@ def test_paths_are_relative_to_the_working_directory_if_only_that_has_the_invent
     assert done.err.endswith("it contains other\n")
 
 
+@pytest.mark.costly
 def test_a_missing_inventory_of_another_workspace_is_not_replaced_by_the_one_here(
     release: Path, tmp_path: Path
 ) -> None:

@@ -127,6 +127,7 @@ def test_a_pure_module_does_not_know_the_world(module: str) -> None:
     assert road(HOUSE, module, WORLD) == []
 
 
+@pytest.mark.costly
 def test_only_the_report_imports_the_results_and_they_know_nothing_of_the_world_but_nornir() -> None:
     assert [module for module in modules(HOUSE) if RESULTS in imported(HOUSE, module)] == ["nornir_etcd.report.model"]
     assert road(HOUSE, RESULTS, WORLD - {"nornir"}) == []
@@ -136,6 +137,7 @@ def test_every_pure_room_is_there() -> None:
     assert set(PURE) <= {room(module) for module in modules(HOUSE)}
 
 
+@pytest.mark.costly
 def test_the_pure_half_loads_nothing_of_the_world_when_it_is_imported(tmp_path: Path) -> None:
     """What others' packages import counts too, but for socket and subprocess, which the standard library imports."""
     names = [name for name in modules(HOUSE) if room(name) in PURE and name != RESULTS]
@@ -166,6 +168,7 @@ def test_the_root_holds_few_modules() -> None:
     assert len([name for name, path in modules(HOUSE).items() if path.parent.name == PACKAGE]) <= MOST_AT_THE_ROOT
 
 
+@pytest.mark.costly
 def test_nothing_imports_what_imports_it_not_even_for_the_type_checker() -> None:
     ours = modules(HOUSE)
     known: dict[str, set[str]] = {}

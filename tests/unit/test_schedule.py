@@ -248,6 +248,7 @@ def test_every_option_is_one_of_verify(source: str, tmp_path: Path) -> None:
     assert options(used) <= options(run(PROGRAM, "verify", "--help", cwd=tmp_path).out)
 
 
+@pytest.mark.costly
 def test_the_runbooks_name_checks_and_commands_that_there_are(tmp_path: Path) -> None:
     said = " ".join(str(rule["annotations"]["runbook"]) for rule in rules())
     codes = {kind.code for kind in KINDS}
@@ -270,6 +271,7 @@ def names_in(expression: str) -> set[str]:
     return set(re.findall(r"\b(?:etcd|nornir_etcd|x509|grpc_server)_\w+|\bup\b", expression))
 
 
+@pytest.mark.costly
 def test_promtool_accepts_the_rules() -> None:
     promtool = need("promtool", "prometheus")
     code, said = tool(promtool, "check", "rules", RULES.name, cwd=RULES.parent)
@@ -284,6 +286,7 @@ def test_the_rules_pass_their_own_tests() -> None:
     assert code == 0, said
 
 
+@pytest.mark.costly
 def test_every_alert_is_tested_firing_and_silent() -> None:
     checked = [one for test in loaded(RULE_TESTS)["tests"] for one in test["alert_rule_test"]]
     fires = {(one["alertname"], alert["exp_labels"]["severity"]) for one in checked for alert in one["exp_alerts"]}
@@ -366,6 +369,7 @@ def fired(metrics: str, alerts: set[str], folder: Path) -> tuple[int, str]:
     return tool(promtool, "test", "rules", "test.yaml", cwd=folder)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("runbook", ["verify", "nightly"])
 def test_a_report_makes_every_alert_of_ours_fire(runbook: str, tmp_path: Path) -> None:
     (group,) = (group for group in loaded(RULES)["groups"] if group["name"] == "nornir-etcd")
@@ -374,6 +378,7 @@ def test_a_report_makes_every_alert_of_ours_fire(runbook: str, tmp_path: Path) -
     assert code == 0, said
 
 
+@pytest.mark.costly
 def test_a_report_of_a_healthy_cluster_makes_none_fire_but_for_its_age(tmp_path: Path) -> None:
     began = datetime(1970, 1, 1, tzinfo=timezone.utc)
     report = samples.second_deploy().model_copy(update={"runbook": "verify", "started_at": began, "finished_at": began})
@@ -384,6 +389,7 @@ def test_a_report_of_a_healthy_cluster_makes_none_fire_but_for_its_age(tmp_path:
 # the page
 
 
+@pytest.mark.costly
 def test_the_pages_name_files_that_there_are() -> None:
     text = "\n".join(page.read_text(encoding="utf-8") for page in PAGES)
     for path in sorted(path for path in SCHEDULE.rglob("*") if path.is_file()):

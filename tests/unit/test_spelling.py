@@ -51,6 +51,7 @@ def spelling(*_: object) -> str:
     return argument("ssh", "=False")
 
 
+@pytest.mark.costly
 def test_a_python_call_after_a_command_names_arguments(tmp_path: Path) -> None:
     lay_out(tmp_path)
     done = run(sys.executable, "-c", COMMAND_THEN_PYTHON, cwd=tmp_path)

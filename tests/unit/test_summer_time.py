@@ -65,11 +65,13 @@ def irregular(calendar: str) -> set[str]:
     return zones
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("timer", TIMERS, ids=lambda path: path.name)
 def test_a_timer_leaves_out_no_run(timer: Path) -> None:
     assert irregular(unit(timer)["Timer"]["OnCalendar"]) == set()
 
 
+@pytest.mark.costly
 def test_a_timer_at_two_would_have_left_out_a_night() -> None:
     assert irregular("*-*-* 02:00")
 

@@ -71,6 +71,7 @@ def test_each_commit_sorts_above_the_last_and_a_tag_changes_nothing(source: Path
     assert versions == sorted(set(versions))
 
 
+@pytest.mark.costly
 def test_a_merge_sorts_above_both_of_its_parents(source: Path) -> None:
     git(source, "init", "--quiet", "--initial-branch", "main")
     commit(source)
@@ -98,6 +99,7 @@ def test_changed_files_show_in_the_version_and_the_index_is_not_written(source: 
     assert clean < dirty < commit(source)
 
 
+@pytest.mark.costly
 def test_a_shallow_clone_warns_and_never_sorts_above_a_later_commit(
     source: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -120,6 +122,7 @@ def test_a_shallow_clone_warns_and_never_sorts_above_a_later_commit(
     assert capsys.readouterr().err == ""
 
 
+@pytest.mark.costly
 def test_sources_without_git_have_the_release_even_inside_another_repository(source: Path, tmp_path: Path) -> None:
     git(tmp_path, "init", "--quiet")
     commit(tmp_path)

@@ -166,6 +166,7 @@ def used(tmp_path: Path) -> Path:
     return folder
 
 
+@pytest.mark.costly
 def test_who_verifies_gets_one_private_key_the_clients(used: Path, tmp_path: Path) -> None:
     for _ in range(2):  # a second time brings what was renewed
         done = run(PROGRAM, "init", "../his", "--to-verify", cwd=used)
@@ -185,6 +186,7 @@ def test_who_verifies_gets_one_private_key_the_clients(used: Path, tmp_path: Pat
     assert run(PROGRAM, "verify", "--hosts", "nobody", cwd=tmp_path / "his").code == 2
 
 
+@pytest.mark.costly
 def test_a_bundle_of_a_former_release_is_handed_on_without_the_keys_in_it(used: Path, tmp_path: Path) -> None:
     certs = used / "certs" / "example"
     (certs / "trusted.pem").write_bytes((certs / "ca.pem").read_bytes() + (certs / "ca-key.pem").read_bytes())
@@ -219,6 +221,7 @@ def test_secrets_beside_an_inventory_of_ansibles_are_not_moved(used: Path, tmp_p
     assert not (tmp_path / "hers").exists()
 
 
+@pytest.mark.costly
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can make links of others")
 def test_no_link_is_followed_that_who_verifies_has_put_into_his_workspace(used: Path, tmp_path: Path) -> None:
     """Root lays it out again when certificates were renewed."""
@@ -253,6 +256,7 @@ def test_a_key_in_any_form_is_not_handed_on(used: Path, tmp_path: Path, form: st
     assert not (tmp_path / "his").exists()
 
 
+@pytest.mark.costly
 def test_copied_ssh_passwords_are_mentioned_and_not_printed(used: Path) -> None:
     with (used / "inventory" / "defaults.yaml").open("a", encoding="utf-8") as file:
         file.write("password: hunter2\n")
@@ -264,6 +268,7 @@ def test_copied_ssh_passwords_are_mentioned_and_not_printed(used: Path) -> None:
     )
 
 
+@pytest.mark.costly
 def test_a_file_outside_of_the_workspace_is_named_and_left_alone(used: Path, tmp_path: Path) -> None:
     (used / "inventory" / "hosts.yaml").rename(tmp_path / "hosts.yaml")
     text = (used / "config.yaml").read_text(encoding="utf-8")
@@ -275,6 +280,7 @@ def test_a_file_outside_of_the_workspace_is_named_and_left_alone(used: Path, tmp
     assert (tmp_path / "hosts.yaml").stat().st_ino == before  # what is written is another file
 
 
+@pytest.mark.costly
 def test_a_workspace_that_deploys_is_not_written_over_with_one_that_verifies(used: Path, tmp_path: Path) -> None:
     before = files_of(used)
     done = run(PROGRAM, "init", ".", "--to-verify", cwd=used)

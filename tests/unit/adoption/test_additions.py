@@ -61,6 +61,7 @@ def workspace(hosts: Path, monkeypatch: pytest.MonkeyPatch) -> Nornir:
     return InitNornir(inventory={"plugin": "SimpleInventory", "options": files}, logging={"enabled": False})
 
 
+@pytest.mark.costly
 def test_a_new_member_is_appended_and_all_else_stays_to_the_byte(hosts: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     more = found(hosts, [member(1), member(2), member(3, name="etcd3")], monkeypatch)
     assert hosts.read_text() == HOSTS, "nothing is written before it is confirmed"

@@ -66,6 +66,7 @@ def test_an_enabled_downgrade_is_waited_for_and_not_enabled_again(monkeypatch: p
     assert etcd.actions == []
 
 
+@pytest.mark.costly
 def test_storage_that_is_not_converted_in_time_stops_the_downgrade(monkeypatch: pytest.MonkeyPatch) -> None:
     Etcd(monkeypatch, ("3.7.0", "3.6.0"))
     with pytest.raises(StepFailed) as error:

@@ -89,6 +89,7 @@ def test_a_restore_only_reads_the_store(store: FolderStore, tmp_path: Path) -> N
     assert content() == before
 
 
+@pytest.mark.costly
 def test_tar_opens_an_archive_and_finds_the_manifest_in_it(store: FolderStore, tmp_path: Path) -> None:
     need("zstd", "zstd")
     saved = stored(store)
@@ -100,6 +101,7 @@ def test_tar_opens_an_archive_and_finds_the_manifest_in_it(store: FolderStore, t
     )
 
 
+@pytest.mark.costly
 def test_age_opens_an_archive(store: FolderStore, tmp_path: Path) -> None:
     need("age", "age")
     need("zstd", "zstd")
@@ -143,6 +145,7 @@ def _save_as_windows(path: Path, encoding: str = "utf-8-sig") -> None:
     path.write_text(text, encoding=encoding, newline="\r\n")
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("form", ["OpenSSH", "PEM", "PKCS8"])
 def test_an_ssh_key_with_a_passphrase_is_refused_with_what_helps(store: FolderStore, tmp_path: Path, form: str) -> None:
     options = ["-m", form] if form != "OpenSSH" else []
@@ -158,6 +161,7 @@ def test_an_ssh_key_with_a_passphrase_is_refused_with_what_helps(store: FolderSt
     assert verify_archive(store, saved, tmp_path / "copy", silent)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("encrypted", [False, True])
 def test_every_damage_is_found_and_nothing_is_left_of_it(
     store: FolderStore, tmp_path: Path, *, encrypted: bool

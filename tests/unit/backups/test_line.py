@@ -92,6 +92,7 @@ def test_another_cluster_of_the_same_name_is_no_break(tmp_path: Path) -> None:
     assert history_of(store, "east", [URL]).breaks_for(running("ab", 60)) == ()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("new", [(earlier(2, 1), earlier(3, 99)), (recorded(2, 70, GAP), earlier(3, 99))])
 def test_a_new_line_is_shown_and_leaves_the_last_of_the_former(new: tuple[BackupManifest, ...], tmp_path: Path) -> None:
     for name, content in {"config.yaml": CONFIG, "hosts.yaml": HOSTS, "groups.yaml": "etcd: {}\n"}.items():
@@ -157,11 +158,13 @@ def remedies(nr: Nornir) -> str:
     return "\n".join(finding.remedy for finding in verify(nr).clusters[0].findings if finding.severity == "critical")
 
 
+@pytest.mark.costly
 def test_without_backups_the_advice_is_deploy_and_it_asks_nothing(empty: Nornir) -> None:
     assert "`nornir-etcd deploy`" in remedies(empty)
     assert "carried out" in deploy(empty, ask=pytest.fail).clusters[0].notes
 
 
+@pytest.mark.costly
 def test_with_backups_the_advice_is_restore_and_deploy_asks(empty: Nornir, tmp_path: Path) -> None:
     store_with(tmp_path / "backups", earlier(0, 50, cluster="example"))
     assert "`nornir-etcd restore`" in remedies(empty)
@@ -183,12 +186,14 @@ def test_for_a_cluster_of_another_tool_the_message_names_what_a_restore_needs(em
     assert "then run `nornir-etcd restore`" in finding.remedy
 
 
+@pytest.mark.costly
 def test_a_store_that_cannot_be_read_may_have_backups(empty: Nornir, tmp_path: Path) -> None:
     (tmp_path / "backups").symlink_to("backups")
     assert "repair the store of its backups" in remedies(empty)
     assert "it is unknown whether it has backups" in as_lines(deploy(empty).clusters[0].refusals)[0]
 
 
+@pytest.mark.costly
 def test_restore_shows_both_lines_and_chooses_neither(empty: Nornir, tmp_path: Path) -> None:
     store_with(tmp_path / "backups", earlier(1, 50, cluster="example"), earlier(2, 1, cluster="example", keys=0))
     (cluster,) = restore(empty, dry_run=True).clusters

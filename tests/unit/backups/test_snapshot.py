@@ -269,6 +269,7 @@ for name in sys.argv[1:]:
 """
 
 
+@pytest.mark.costly
 def test_what_exceeds_a_limit_is_refused_under_caps_on_memory_processor_time_and_disk(tmp_path: Path) -> None:
     for number, content in enumerate(EXCESSES.values()):
         (tmp_path / str(number)).write_bytes(content())
@@ -303,6 +304,7 @@ def test_a_snapshot_of_a_big_endian_host_is_counted_and_restored_only_on_such_a_
             check_byte_order("node-1", platform, "FILE", is_big_endian=not is_big_endian)
 
 
+@pytest.mark.costly
 def test_backup_check_verifies_a_file_without_a_workspace(tmp_path: Path) -> None:
     recipient = key_file(tmp_path / "key")
     archive = stored(FolderStore(tmp_path / "store"), [recipient], content=SNAPSHOT).path_in("store")

@@ -29,6 +29,7 @@ def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> WatchedFolder:
     return WatchedFolder(tmp_path)
 
 
+@pytest.mark.costly
 def test_a_folder_that_does_not_answer_is_an_error_and_not_tried_again_at_once(
     store: WatchedFolder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -46,6 +47,7 @@ def test_a_folder_that_does_not_answer_is_an_error_and_not_tried_again_at_once(
     assert store.folders() == ("east",)
 
 
+@pytest.mark.costly
 def test_a_slow_folder_may_take_longer_than_the_limit_in_all(store: WatchedFolder, tmp_path: Path) -> None:
     def write() -> None:
         with (tmp_path / "east/pipe").open("wb", buffering=0) as pipe:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import timedelta
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -244,6 +245,7 @@ DEFAULTS = EndpointObservation._field_defaults
 ENDPOINT_FIELDS = ("blind", *(name for name, default in DEFAULTS.items() if isinstance(default, Unknown)))
 
 
+@pytest.mark.costly
 @given(
     st.sets(
         st.tuples(

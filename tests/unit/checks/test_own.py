@@ -62,6 +62,7 @@ def workspace(tmp_path: Path) -> Path:
     return tmp_path
 
 
+@pytest.mark.costly
 def test_a_check_of_another_package_is_in_every_form_the_exit_code_and_the_list(workspace: Path) -> None:
     env = {"PYTHONPATH": str(workspace / "site")}
     forms = [f"report{suffix}" for suffix in (".csv", ".json", ".html", ".md", ".xml", ".prom")]
@@ -79,6 +80,7 @@ def test_a_check_of_another_package_is_in_every_form_the_exit_code_and_the_list(
     assert [one["asks"] for one in listed if one["code"] == "acme.name"] == ["Does the member have a good name?"]
 
 
+@pytest.mark.costly
 def test_a_package_that_cannot_be_loaded_is_named_in_one_line(workspace: Path) -> None:
     (workspace / "site/acme.py").write_text("import no_such_module\n", encoding="utf-8")
     env = {"PYTHONPATH": str(workspace / "site")}
@@ -91,6 +93,7 @@ def test_a_package_that_cannot_be_loaded_is_named_in_one_line(workspace: Path) -
     assert "expected a name that ends in .json, .jsonl, .md, .html, .xml, .prom, .csv, found x.pdf" in other.err
 
 
+@pytest.mark.costly
 def test_a_code_that_is_in_use_is_refused(workspace: Path) -> None:
     own = PACKAGE.replace("acme.name", "cert.expiring")
     (workspace / "site/acme.py").write_text(own, encoding="utf-8")
@@ -99,6 +102,7 @@ def test_a_code_that_is_in_use_is_refused(workspace: Path) -> None:
     assert (done.code, done.err) == (2, f"error: check cert.expiring: {text}\n")
 
 
+@pytest.mark.costly
 def test_a_script_declares_checks_and_forms_of_its_own(workspace: Path) -> None:
     script = "from nornir_etcd import output, verify\nfrom nornir_etcd.cli import script\n"
     script += f"{PACKAGE}\noutput('.txt')(to_csv)\nscript(verify)\n"

@@ -45,6 +45,7 @@ def backup(workspace: Path, *words: str) -> Done:
     return run(PROGRAM, "backup", *words, cwd=workspace)
 
 
+@pytest.mark.costly
 def test_backups_are_listed_even_if_their_cluster_is_no_longer_in_the_inventory(workspace: Path) -> None:
     lines = backup(workspace, "list").out.splitlines()
     assert [line.split()[:2] for line in lines] == [["CLUSTER", "ID"], ["east", FIRST], ["east", SECOND]]
@@ -56,6 +57,7 @@ def test_backups_are_listed_even_if_their_cluster_is_no_longer_in_the_inventory(
     ]
 
 
+@pytest.mark.costly
 def test_check_verifies_what_it_can_and_names_the_damaged_one(workspace: Path) -> None:
     done = backup(workspace, "check")
     assert (done.code, done.err) == (0, "")
@@ -69,6 +71,7 @@ def test_check_verifies_what_it_can_and_names_the_damaged_one(workspace: Path) -
     assert "the backup is damaged: use another one" in line
 
 
+@pytest.mark.costly
 def test_check_fails_without_a_backup(workspace: Path) -> None:
     done = backup(workspace, "check", "20200101T000000Z")
     assert (done.code, done.out) == (2, "")
@@ -77,6 +80,7 @@ def test_check_fails_without_a_backup(workspace: Path) -> None:
     assert (done.code, done.err) == (1, f"error: west: no backup in {workspace}/backups\n")
 
 
+@pytest.mark.costly
 def test_prune_shows_and_removes_what_is_no_longer_kept(workspace: Path) -> None:
     gone = [f"{workspace}/backups/east/{FIRST}.{end}" for end in ("json", "tar.zst")]
     assert backup(workspace, "prune", "--dry-run", *LAST).out.splitlines() == [f"would remove {one}" for one in gone]
@@ -84,6 +88,7 @@ def test_prune_shows_and_removes_what_is_no_longer_kept(workspace: Path) -> None
     assert backup(workspace, "prune", *LAST).out == ""
 
 
+@pytest.mark.costly
 def test_a_private_key_among_the_public_ones_is_not_shown(workspace: Path) -> None:
     secret = (workspace / "key").read_text().split()[-1]
     done = backup(workspace, "list", "--set", f'etcd_backup_recipients=["{secret}"]')
@@ -100,6 +105,7 @@ def test_a_private_key_in_place_of_its_path_is_not_shown(workspace: Path) -> Non
     assert secret[20:40] not in done.err
 
 
+@pytest.mark.costly
 def test_an_unknown_host_for_rehearsals_is_one_line(workspace: Path) -> None:
     done = backup(workspace, "check", "--rehearse", "--set", "etcd_rehearsal_host=node-9")
     assert (done.code, done.err) == (
@@ -108,6 +114,7 @@ def test_an_unknown_host_for_rehearsals_is_one_line(workspace: Path) -> None:
     )
 
 
+@pytest.mark.costly
 def test_prune_removes_what_a_killed_run_left(workspace: Path) -> None:
     left = workspace / "backups/east/.x.incomplete"
     left.touch()

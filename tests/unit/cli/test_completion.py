@@ -129,6 +129,7 @@ def offered(folder: Path, *words: str) -> tuple[int, list[str]]:
     return done.code, [line.partition("\t")[0] for line in done.out.splitlines()]
 
 
+@pytest.mark.costly
 def test_every_command_is_offered(tmp_path: Path) -> None:
     listed = run(PROGRAM, "--help", cwd=tmp_path).out.partition("Start:")[2]
     code, values = offered(tmp_path, "")
@@ -150,6 +151,7 @@ def test_what_can_follow_is_offered(tmp_path: Path, words: tuple[str, ...], answ
     assert offered(tmp_path, *words) == answer
 
 
+@pytest.mark.costly
 def test_hosts_are_offered_by_name_from_the_inventory(tmp_path: Path) -> None:
     assert offered(tmp_path, "verify", "--hosts", "") == (0, [])
     for name in ("config.yaml", "inventory"):
@@ -167,6 +169,7 @@ def test_hosts_of_a_file_saved_by_windows_are_offered(tmp_path: Path) -> None:
     assert offered(tmp_path, "verify", "--hosts", "") == (0, ["node-1"])
 
 
+@pytest.mark.costly
 def test_a_shell_without_completion_and_a_file_that_cannot_be_written_are_one_line(tmp_path: Path) -> None:
     (tmp_path / ".bashrc").mkdir()
     done = run("bash", "-c", f"{PROGRAM} --install-completion; exit $?", cwd=tmp_path, env={"HOME": str(tmp_path)})
@@ -174,6 +177,7 @@ def test_a_shell_without_completion_and_a_file_that_cannot_be_written_are_one_li
     assert re.fullmatch(r"error: completion: .+\.bashrc: Is a directory; add this line to it: \[ .+\n", done.err)
 
 
+@pytest.mark.costly
 def test_a_completion_loads_nothing_that_it_does_not_need(tmp_path: Path) -> None:
     code = (
         "import sys; from nornir_etcd.cli.main import main; sys.argv[1:] = ['verify', '--']\n"

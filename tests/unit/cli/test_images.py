@@ -75,6 +75,7 @@ def test_a_wrong_argument_is_reported_in_one_line(workspace: Path, words: list[s
     assert line.startswith(f"error: {said}")
 
 
+@pytest.mark.costly
 def test_a_host_that_leaves_its_cluster_gets_no_image(workspace: Path) -> None:
     with (workspace / "hosts.yaml").open("a") as hosts:
         hosts.write("node-4: {hostname: 127.0.0.1, port: 1, groups: [etcd], data: {etcd_member: absent}}\n")
@@ -82,6 +83,7 @@ def test_a_host_that_leaves_its_cluster_gets_no_image(workspace: Path) -> None:
     assert line == "error: --hosts: node-4 is not in the group etcd, or leaves its cluster"
 
 
+@pytest.mark.costly
 def test_a_password_comes_from_the_environment_or_a_terminal(workspace: Path) -> None:
     pack(workspace / "archives/a.tar", saved_files(make()))
     words = ("push", "--from", "archives", "--user", "pusher")
@@ -93,6 +95,7 @@ def test_a_password_comes_from_the_environment_or_a_terminal(workspace: Path) ->
     assert (done.code, "NOT-SHOWN" in done.err) == (3, False)
 
 
+@pytest.mark.costly
 def test_all_faults_of_all_archives_are_reported_at_once_and_nothing_is_touched(workspace: Path) -> None:
     (workspace / "archives/a.tar").write_text("<!DOCTYPE html>")
     whole = pack(workspace / "archives/b.tar", saved_files(make())).read_bytes()
@@ -102,6 +105,7 @@ def test_all_faults_of_all_archives_are_reported_at_once_and_nothing_is_touched(
     assert second.startswith("error: archives/b.tar: expected ")
 
 
+@pytest.mark.costly
 def test_an_image_that_no_archive_has_is_reported_with_the_available_ones(workspace: Path) -> None:
     pack(workspace / "archives/a.tar", saved_files(make(), "registry.k8s.io/etcd:3.5.15-0"))
     lines = refusal(images(workspace, "push", "--from", "archives"))
@@ -109,6 +113,7 @@ def test_an_image_that_no_archive_has_is_reported_with_the_available_ones(worksp
     assert "found registry.k8s.io/etcd:3.5.15-0;" in lines[0]
 
 
+@pytest.mark.costly
 def test_each_unreachable_host_is_reported_in_one_line(workspace: Path) -> None:
     pack(workspace / "archives/a.tar", saved_files(make()))
     lines = refusal(images(workspace, "load", "--from", "archives", "--hosts", "node-2,node-1"), 4)

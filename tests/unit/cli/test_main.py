@@ -220,6 +220,7 @@ def test_an_unknown_option_is_a_usage_error(workspace: Path) -> None:
     assert "Traceback" not in done.err
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("runbook", ["certs", "deploy"])
 def test_a_dry_run_that_reaches_nobody_reports_why_and_writes_nothing(
     workspace: Path, closed_port: int, runbook: str
@@ -236,6 +237,7 @@ def test_a_dry_run_that_reaches_nobody_reports_why_and_writes_nothing(
     assert written == {"nornir.log", "report.json"}
 
 
+@pytest.mark.costly
 def test_verify_reports_every_check_that_could_not_be_made(workspace: Path, closed_port: int) -> None:
     one_host(workspace, closed_port)
     done = run(PROGRAM, "verify", cwd=workspace)
@@ -244,6 +246,7 @@ def test_verify_reports_every_check_that_could_not_be_made(workspace: Path, clos
     assert "exit code 1" in done.out
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("logging", ["{enabled: false}", "{log_file: nornir.log}"])
 def test_nothing_that_is_logged_reaches_the_terminal(workspace: Path, logging: str) -> None:
     (workspace / "config.yaml").write_text(re.sub("(?m)^logging: .*$", f"logging: {logging}", CONFIG), encoding="utf-8")
@@ -333,6 +336,7 @@ def test_an_interrupt_ends_the_run_even_while_a_module_is_loaded(workspace: Path
     assert (done.code, done.out, done.err) == (130, "", "interrupted; run it again\n")
 
 
+@pytest.mark.costly
 def test_a_fault_of_the_program_itself_is_one_line_and_its_traceback_is_in_the_log(workspace: Path) -> None:
     (workspace / "broken.py").write_text(
         "from nornir_etcd.cli import script\ndef main(nr):\n    raise ValueError('two\\nlines')\nscript(main)\n",
@@ -343,6 +347,7 @@ def test_a_fault_of_the_program_itself_is_one_line_and_its_traceback_is_in_the_l
     assert "Traceback" in (workspace / "nornir.log").read_text(encoding="utf-8")
 
 
+@pytest.mark.costly
 def test_a_report_that_cannot_be_written_is_shown_all_the_same(workspace: Path, closed_port: int) -> None:
     one_host(workspace, closed_port)
     full = full_device(workspace)
@@ -351,12 +356,14 @@ def test_a_report_that_cannot_be_written_is_shown_all_the_same(workspace: Path, 
     assert "health of 1 member unknown" in done.out
 
 
+@pytest.mark.costly
 def test_a_device_is_written_to_and_not_replaced(workspace: Path, closed_port: int) -> None:
     one_host(workspace, closed_port)
     done = run(PROGRAM, "verify", "--output", "/dev/stderr", cwd=workspace)
     assert json.loads(done.err)["runbook"] == "verify"
 
 
+@pytest.mark.costly
 def test_an_output_that_is_a_link_stays_one(workspace: Path, closed_port: int) -> None:
     one_host(workspace, closed_port)
     (workspace / "latest.json").symlink_to("report.json")
@@ -396,6 +403,7 @@ def test_help_loads_nothing_that_it_does_not_need(tmp_path: Path) -> None:
     assert run(sys.executable, "-c", code, cwd=tmp_path).out == "[]\n"
 
 
+@pytest.mark.costly
 def test_verify_loads_nothing_that_only_changes_or_other_commands_need(workspace: Path, closed_port: int) -> None:
     one_host(workspace, closed_port)
     code = (

@@ -82,6 +82,7 @@ def terminal(workspace: Path) -> Iterator[Terminal]:
     made.close()
 
 
+@pytest.mark.costly
 def test_a_password_is_asked_for_once_and_shown_nowhere(terminal: Terminal, workspace: Path) -> None:
     terminal.read_until(b"Password for sudo")
     assert not terminal.echoes
@@ -102,6 +103,7 @@ def test_an_interrupt_while_it_is_asked_for_gives_the_echo_back(terminal: Termin
     assert terminal.echoes
 
 
+@pytest.mark.costly
 def test_no_answer_is_an_error(terminal: Terminal) -> None:
     terminal.read_until(b"Password for sudo")
     os.write(terminal.controller, b"\n")
@@ -128,6 +130,7 @@ def test_ci_is_never_asked(workspace: Path) -> None:
     assert b"there is no terminal to ask on" in err
 
 
+@pytest.mark.costly
 def test_both_secrets_are_asked_for_the_passphrase_twice_and_shown_nowhere(workspace: Path) -> None:
     terminal = Terminal(workspace, "certs", "--ask-ca-passphrase", "--ask-sudo-password")
     try:

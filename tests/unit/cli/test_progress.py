@@ -73,6 +73,7 @@ def program(tmp_path: Path) -> tuple[str, str]:
     return sys.executable, str(path)
 
 
+@pytest.mark.costly
 def test_a_terminal_sees_what_is_done_on_each_host(program: tuple[str, str], tmp_path: Path) -> None:
     code, text = run_on_terminal(*program, cwd=tmp_path, stream="stderr")
     assert code == 0
@@ -82,6 +83,7 @@ def test_a_terminal_sees_what_is_done_on_each_host(program: tuple[str, str], tmp
     assert text.rindex("\x1b[?25h") > text.rindex("\x1b[?25l"), "the cursor is shown again"
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     "environment",
     [{}, *(pytest.param({name: "1"}, marks=pytest.mark.costly) for name in ("FORCE_COLOR", "TTY_COMPATIBLE"))],
@@ -140,6 +142,7 @@ def test_a_notebook_sees_what_is_done_on_each_host_and_nothing_is_left_of_it() -
     assert result["data"]["text/plain"] == "1"
 
 
+@pytest.mark.costly
 def test_every_result_is_printed_on_request_and_without_control_characters(
     program: tuple[str, str], tmp_path: Path
 ) -> None:

@@ -65,17 +65,20 @@ def faked(workspace: Path, report: Report, *words: str) -> Done:
     return run(sys.executable, "fake.py", *words, cwd=workspace)
 
 
+@pytest.mark.costly
 def test_a_selection_limits_what_is_found(workspace: Path) -> None:
     done = verify(workspace, "--check", "*.unreachable", "--skip", "peer", "--output", "report.json")
     assert (done.code, done.err) == (1, "")
     assert found(workspace) == {"host.unreachable": "critical", CLIENT: "critical"}
 
 
+@pytest.mark.costly
 def test_what_is_less_is_hidden_and_what_is_unknown_never_is(workspace: Path) -> None:
     verify(workspace, "--min-severity", "critical", "--output", "report.json")
     assert set(found(workspace).values()) == {"critical", "unknown"}
 
 
+@pytest.mark.costly
 def test_without_ssh_no_finding_is_about_it_and_a_note_names_what_is_left_out(workspace: Path) -> None:
     done = verify(workspace, "--no-ssh", "--output", "report.json")
     assert done.code == 1
@@ -128,6 +131,7 @@ def test_an_unknown_option_is_unknown_to_nagios_too(workspace: Path) -> None:
     assert verify(workspace, "--bogus").code == 2
 
 
+@pytest.mark.costly
 def test_every_output_is_written_in_its_form(workspace: Path) -> None:
     names = [f"report{suffix}" for suffix in (".json", ".md", ".html", ".xml", ".prom")]
     done = verify(workspace, *(word for name in names for word in ("--output", name)))
@@ -137,6 +141,7 @@ def test_every_output_is_written_in_its_form(workspace: Path) -> None:
         assert (workspace / name).read_text(encoding="utf-8").lower().startswith(start.lower()), name
 
 
+@pytest.mark.costly
 def test_an_output_that_fails_is_reported_and_the_others_are_written(workspace: Path) -> None:
     full = full_device(workspace)
     words = ("--output", str(full), "--output", "report.json")
@@ -151,6 +156,7 @@ def test_an_output_that_fails_is_reported_and_the_others_are_written(workspace: 
     assert found(workspace)
 
 
+@pytest.mark.costly
 def test_a_host_that_refuses_all_connections_is_down(workspace: Path) -> None:
     done = verify(workspace, "--check", "host.unreachable")
     assert done.code == 1
@@ -193,6 +199,7 @@ def test_quiet_prints_only_what_is_not_ok(workspace: Path) -> None:
     assert (nagios.code, nagios.out.count("\n")) == (0, 1), "the line is what Nagios shows"
 
 
+@pytest.mark.costly
 def test_a_lock_that_another_run_holds_ends_the_run_at_once(workspace: Path) -> None:
     with (workspace / "run.lock").open("w") as stream:
         fcntl.flock(stream, fcntl.LOCK_EX)
@@ -204,6 +211,7 @@ def test_a_lock_that_another_run_holds_ends_the_run_at_once(workspace: Path) -> 
     assert verify(workspace, "--lock", "run.lock").code == 1
 
 
+@pytest.mark.costly
 def test_waivers_of_the_inventory_take_findings_out_of_the_exit_code_and_stay_visible(workspace: Path) -> None:
     (workspace / "groups.yaml").write_text(
         "etcd:\n  data:\n    etcd_waivers:\n"
@@ -238,6 +246,7 @@ def test_the_script_has_the_options_of_the_command(workspace: Path) -> None:
         assert option in script
 
 
+@pytest.mark.costly
 def test_the_checks_are_listed_in_each_form(tmp_path: Path) -> None:
     table = run(PROGRAM, "checks", cwd=tmp_path)
     assert (table.code, table.err) == (0, "")
@@ -251,6 +260,7 @@ def test_the_checks_are_listed_in_each_form(tmp_path: Path) -> None:
     assert "Invalid value for '--format'" in run(PROGRAM, "checks", "--format", "csv", cwd=tmp_path).err
 
 
+@pytest.mark.costly
 def test_an_advised_command_has_the_configuration_that_was_named(workspace: Path) -> None:
     (workspace / "config.yaml").rename(workspace / "my config.yaml")
     done = verify(workspace, "--config", "my config.yaml", "--check", "host.unreachable", "--output", "report.json")
@@ -258,6 +268,7 @@ def test_an_advised_command_has_the_configuration_that_was_named(workspace: Path
     assert found(workspace) == {"host.unreachable": "critical"}
 
 
+@pytest.mark.costly
 def test_a_quiet_scheduled_job_does_not_report_a_missing_file_at_each_run(workspace: Path) -> None:
     config = (workspace / "config.yaml").read_text(encoding="utf-8")
     named = config.replace("group_file:", "defaults_file: missing.yaml, group_file:")
@@ -286,6 +297,7 @@ def test_only_changes_are_printed_while_exit_code_and_metrics_show_the_present(w
     assert faked(workspace, good, *ONLY_CHANGES) == Done(0, "", "")
 
 
+@pytest.mark.costly
 def test_an_error_that_prevents_the_run_is_printed_once_and_so_is_its_end(workspace: Path) -> None:
     words = (*ONLY_CHANGES, "--check", "cluster.size", "--min-severity", "critical")
     assert verify(workspace, *words) == Done(0, "", "")
@@ -299,6 +311,7 @@ def test_an_error_that_prevents_the_run_is_printed_once_and_so_is_its_end(worksp
     assert verify(workspace, *words) == Done(0, "", "")
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("content", [b"", b"{", b"[]", b"\xff\x00", b'{"schema_version": "2"}'])
 def test_without_a_readable_last_report_every_problem_is_new(workspace: Path, content: bytes) -> None:
     (workspace / "last.json").write_bytes(content)
@@ -320,6 +333,7 @@ def test_a_run_that_finds_the_lock_held_leaves_the_last_report(workspace: Path) 
     assert not (workspace / "last.json").exists()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(("outcome", "code"), [("checked", 0), ("changed", 0), ("planned", 0), ("failed", 3)])
 def test_quiet_prints_tasks_unless_they_have_only_read(workspace: Path, outcome: str, code: int) -> None:
     done = faked(workspace, patch(outcome), "--quiet")

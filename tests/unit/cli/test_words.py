@@ -40,6 +40,7 @@ def options_with_values(command: Any, path: tuple[str, ...] = ()) -> Iterator[tu
             yield from options_with_values(command.resolve_command(context, [name])[1], (*path, name))
 
 
+@pytest.mark.costly
 def test_every_list_can_be_repeated_and_every_other_option_warns() -> None:
     single: dict[tuple[str, ...], list[str]] = {}
     for path, option in options_with_values(get_command(app)):
@@ -91,6 +92,7 @@ def test_the_home_folder_is_expanded_in_paths_only(monkeypatch: pytest.MonkeyPat
     assert read_words(app, ["init", "~/etcd"]).words == ["init", "/home/me/etcd"]
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     "command",
     [

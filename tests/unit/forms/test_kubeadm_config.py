@@ -87,6 +87,7 @@ def is_one_value(text: str) -> bool:
     return not re.search(r":|,|- |stays", text)
 
 
+@pytest.mark.costly
 @examples(2500)
 @given(configurations())
 def test_only_the_entry_of_the_endpoints_changes(text: str) -> None:
@@ -105,6 +106,7 @@ def test_only_the_entry_of_the_endpoints_changes(text: str) -> None:
     assert with_etcd_servers(edited, SERVERS) == edited
 
 
+@pytest.mark.costly
 @examples(1000)
 @given(configurations())
 def test_only_the_entry_of_the_tag_changes(text: str) -> None:
@@ -141,6 +143,7 @@ def test_a_tag_that_looks_like_a_number_has_quotes(tag: str) -> None:
     assert with_image_tag("etcd:\n  local:\n    imageTag: a\n", f"etcd:{tag}").endswith(f'imageTag: "{tag}"\n')
 
 
+@pytest.mark.costly
 @examples(2500)
 @given(configurations(), st.integers(0, 400), st.sampled_from([*":-[]{},#&*?|>\"'\n\t ", "<<: ", "!!int ", "? [a]\n"]))
 def test_a_damaged_configuration_is_edited_or_refused_in_one_line(text: str, at: int, damage: str) -> None:

@@ -137,6 +137,7 @@ def dockerd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         server.shutdown()
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("dockerd")
 def test_calls_of_the_cri_are_answered_from_dockers_api() -> None:
     assert cri_dockerd.call_docker("pause:1", "Version", {}, 5)["runtimeVersion"] == "20.10"

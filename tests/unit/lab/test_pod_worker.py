@@ -109,6 +109,7 @@ def worker(runtime: Runtime, tmp_path: Path) -> Iterator[PodWorker]:
     assert [one["state"] for one in runtime.containers if one["state"] != "CONTAINER_EXITED"] == []
 
 
+@pytest.mark.costly
 def test_a_pod_starts_with_its_volume_restarts_after_a_crash_and_is_stopped(
     worker: PodWorker, runtime: Runtime, tmp_path: Path
 ) -> None:

@@ -22,7 +22,7 @@ def _new_machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("CI", raising=False)
     monkeypatch.delenv(archives.VARIABLE, raising=False)
     monkeypatch.setattr("tests.effort.TRIES", "some")
-    assert debian.valid_build() is None
+    assert debian.valid_build(debian.build_directory()) is None
 
 
 def load() -> dict[str, Any]:
@@ -58,7 +58,7 @@ def test_without_a_mirror_they_are_skipped_and_never_replaced_by_etcd_distros(
     without_mirror(monkeypatch)
     module = load()
     (only,) = module["RELEASES"]
-    assert [(mark.name, mark.kwargs) for mark in only.marks] == [("skip", {"reason": "lab: no mirror"})]
+    assert [(mark.name, mark.args) for mark in only.marks] == [("cannot_run", ("lab: no mirror",))]
     with pytest.raises(LabError, match="no mirror"):
         module["programs"](TAGS[-1], tmp_path)
 
@@ -68,3 +68,29 @@ def test_without_a_mirror_ci_fails(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CI", "true")
     with pytest.raises(LabError, match="no mirror"):
         load()
+
+
+def with_build(monkeypatch: pytest.MonkeyPatch, tags: list[str], missing: dict[str, str]) -> dict[str, Any]:
+    monkeypatch.setattr(debian, "ready_build", lambda: debian.DebianBuild(tags, Path(), [], Path(), missing))
+    return load()
+
+
+def test_tests_follow_sid_to_its_next_release(monkeypatch: pytest.MonkeyPatch) -> None:
+    module = with_build(monkeypatch, [*TAGS[:2], "3.5.41-0"], {})
+    assert [module[name]() for name in ("newer_release", "newer_patch", "release_that_defragments")] == ["3.5.41-0"] * 3
+    module = with_build(monkeypatch, [*TAGS[:2], "3.6.20-0"], {})
+    assert module["release_that_defragments"]() == "3.6.20-0"
+    with pytest.raises(pytest.skip.Exception, match=r"no patch release after 3\.5\.16: Debian has .*3\.6\.20"):
+        module["newer_patch"]()
+
+
+@pytest.mark.parametrize(("ci", "end"), [("", pytest.skip.Exception), ("true", pytest.fail.Exception)])
+def test_without_sid_only_tests_that_need_its_release_end_with_the_reason(
+    ci: str, end: type[BaseException], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("CI", ci)
+    module = with_build(monkeypatch, TAGS[:2], {"sid": "404 Not Found"})
+    module["need_debian"]()
+    assert module["older_minor"]() == TAGS[0]
+    with pytest.raises(end, match="Debian's sid could not be read: 404 Not Found"):
+        module["newer_release"]()

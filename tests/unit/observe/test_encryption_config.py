@@ -89,6 +89,7 @@ def keys_in(provider: dict[str, Any]) -> list[Key]:
     return [key(kind, one["name"], one["secret"]) for one in options["keys"]]
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
 @examples(300)
 @given(entries=st.lists(ENTRIES, min_size=1, max_size=3), writer=st.sampled_from(range(len(WRITERS))))
@@ -129,6 +130,7 @@ def test_a_key_has_one_fingerprint_however_it_is_written(tmp_path: Path, shell: 
     assert read(tmp_path, text, shell) == {"secrets": (key("aescbc", "key1", SECRET), Key())}
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("secret", [SECRET, LOWER])
 @examples(800)
 @given(data=st.data())

@@ -80,6 +80,7 @@ def said(folder: Path, registry: str, repository: str, reference: str) -> str:
     return done.out.strip()
 
 
+@pytest.mark.costly
 def test_a_registry_is_asked_with_the_token_that_it_gives_to_anybody(address: str, tmp_path: Path) -> None:
     assert said(tmp_path, address, "project/etcd", "1") == "present"
     assert said(tmp_path, address, "project/etcd", "2") == "absent"

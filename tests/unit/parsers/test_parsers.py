@@ -24,6 +24,7 @@ SEEDS = st.binary(min_size=16, max_size=16)
 
 
 # cryptography warns and reads on. Only pytest would make an exception of that.
+@pytest.mark.costly
 @pytest.mark.filterwarnings("ignore:Parsed a serial number which wasn't positive")
 @pytest.mark.parametrize("parser", PARSERS, ids=[parser.readers for parser in PARSERS])
 def test_any_input_is_read_or_refused(parser: Parser, request: pytest.FixtureRequest) -> None:

@@ -66,6 +66,7 @@ def test_pytest_can_show_a_hang_in_a_loop() -> None:
     assert "no end after 0.05 s of CPU time, in " in str(raised.getrepr())
 
 
+@pytest.mark.costly
 def test_a_hang_fails_and_a_wait_for_the_processor_does_not() -> None:
     with pytest.raises(AssertionError, match="no end"):
         tried(backtracks, 0.05)

@@ -43,6 +43,7 @@ def of(
     return faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=trusted or authority.pem, request=request, now=now)
 
 
+@pytest.mark.costly
 @examples(60)
 @given(requests, st.floats(min_value=0, max_value=0.9999), st.integers(0, 2))
 def test_an_issued_leaf_has_no_faults_for_as_long_as_it_holds(

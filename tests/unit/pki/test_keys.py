@@ -112,6 +112,7 @@ def test_a_key_without_a_passphrase_is_read_whatever_is_given() -> None:
     assert keys.load_key(keys.dump_key(key), PASSPHRASE).public_key() == key.public_key()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("form", [("-traditional",), ()])
 def test_an_encryption_that_is_not_read_is_reported(form: tuple[str, ...], openssl: OpenSsl, tmp_path: Path) -> None:
     openssl("genrsa", *form, "-camellia128", *PASSOUT["genrsa"], "-out", "key.pem", "2048")

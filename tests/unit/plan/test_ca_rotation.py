@@ -149,6 +149,7 @@ def test_a_ca_of_etcds_own_follows_on_another_one() -> None:
     assert world.store.ca.certificate == world.store.trusted == more_authorities()[1].pem
 
 
+@pytest.mark.costly
 @examples(40)
 @given(st.lists(st.integers(0, 6), max_size=30))
 def test_a_rotation_that_is_killed_after_any_steps_is_completed_by_the_same_command(kills: list[int]) -> None:

@@ -341,6 +341,7 @@ def written(report: Report, folder: Path) -> str:
     return str(path)
 
 
+@pytest.mark.costly
 def test_a_locale_without_arrows_gets_the_report_all_the_same(tmp_path: Path) -> None:
     path = written(samples.failed_step(), tmp_path)
     done = run(PROGRAM, "report", "show", path, cwd=tmp_path, env={"PYTHONIOENCODING": "ascii"})

@@ -71,6 +71,7 @@ def test_a_report_is_read_as_it_was_written(sample: samples.Maker) -> None:
     assert to_json(from_json(text)) == text
 
 
+@pytest.mark.costly
 @examples(60)
 @given(REPORTS)
 def test_any_report_is_valid_and_is_read_as_it_was_written(report: Report) -> None:

@@ -45,6 +45,7 @@ def test_a_text_that_utf_8_cannot_hold_is_escaped(tmp_path: Path) -> None:
     assert json.loads((tmp_path / "events").read_bytes())["text"] == name
 
 
+@pytest.mark.costly
 def test_events_are_appended_and_runs_may_share_a_file(tmp_path: Path) -> None:
     path = tmp_path / "events"
     path.write_text("before\n")

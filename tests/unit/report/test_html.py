@@ -244,6 +244,7 @@ def test_the_verdict_shows_the_outcome_of_the_run(made: samples.Maker, verdict: 
     assert verdict in Read(to_html(made())).text
 
 
+@pytest.mark.costly
 def test_hosts_that_were_not_reached_are_counted_apart() -> None:
     assert "hosts not reached 3" in Read(to_html(pages.fleet())).text
     assert "hosts not reached" not in Read(to_html(samples.failed_step())).text

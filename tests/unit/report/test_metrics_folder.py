@@ -56,6 +56,7 @@ def test_each_command_reports_under_its_own_name() -> None:
     assert sorted([*names, "usage"]) == sorted(COMMANDS)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("first", WRITERS)
 def test_no_series_has_two_writers(first: str, tmp_path: Path) -> None:
     """Whichever command comes first, after each run, and also when they run again."""
@@ -134,6 +135,7 @@ def collected(folder: Path) -> str:
     return "".join(path.read_text(encoding="utf-8") for path in folder.glob("*.prom"))
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("verification", VERIFICATIONS)
 def test_no_alert_outlasts_the_next_verification(verification: str, tmp_path: Path) -> None:
     for command in COMMANDS:
@@ -143,6 +145,7 @@ def test_no_alert_outlasts_the_next_verification(verification: str, tmp_path: Pa
     assert code == 0, output
 
 
+@pytest.mark.costly
 def test_other_commands_neither_end_an_alert_of_a_verification_nor_count_as_one(tmp_path: Path) -> None:
     broken().save(tmp_path / "etcd.prom")
     for command in set(COMMANDS) - set(VERIFICATIONS):

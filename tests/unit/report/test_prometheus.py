@@ -130,6 +130,7 @@ def full() -> ClusterReport:
     )
 
 
+@pytest.mark.costly
 @EVERY
 def test_every_report_is_what_prometheus_reads(sample: samples.Maker) -> None:
     report = sample()
@@ -138,10 +139,12 @@ def test_every_report_is_what_prometheus_reads(sample: samples.Maker) -> None:
     assert promtool(text) == (0, "")
 
 
+@pytest.mark.costly
 def test_promtool_accepts_every_metric() -> None:
     assert promtool(to_prometheus(samples.report("verify", full()))) == (0, "")
 
 
+@pytest.mark.costly
 def test_promtool_rejects_a_bad_metric() -> None:
     code, said = promtool("# HELP db_size_mb d\n# TYPE db_size_mb gauge\ndb_size_mb_total 1\n")
     assert code != 0
@@ -334,6 +337,7 @@ def test_the_run_is_exported_for_each_cluster_as_if_it_had_been_the_only_one() -
     assert all(("cluster", "blue") in labels or ("cluster", "green") in labels for _, labels in found)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     "evil",
     [
@@ -410,6 +414,7 @@ def _is_of(place: tuple[str, frozenset[tuple[str, str]]], made: ClusterReport, n
     return place[0] == name and dict(place[1]).get("cluster", "") == made.name
 
 
+@pytest.mark.costly
 @examples(15)
 @given(REPORTS)
 def test_promtool_accepts_every_report(report: Report) -> None:

@@ -91,6 +91,7 @@ def test_a_loaded_report_has_the_public_classes() -> None:
     assert (type(report), type(report.clusters[0]), type(report.table("plan"))) == (Report, ClusterReport, Table)
 
 
+@pytest.mark.costly
 def test_print_result_shows_the_results_and_accepts_the_report(tmp_path: Path) -> None:
     """In a program of its own: nornir-utils replaces stdout when it is imported."""
     samples.findings_of_each_severity().save(tmp_path / "report.json")

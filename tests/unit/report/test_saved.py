@@ -123,6 +123,7 @@ def test_the_commands_take_files_of_windows_and_of_killed_runs(tmp_path: Path) -
     assert done.err == "warning: after.jsonl: line 2 is cut off, as when a run is killed, and is left out\n"
 
 
+@pytest.mark.costly
 def test_the_format_of_another_package_wins_over_the_built_in_one(tmp_path: Path) -> None:
     files = {
         "acme.py": "def to_jsonl(report): return f'{len(report.clusters)} of acme'",

@@ -112,6 +112,7 @@ def test_junit_has_a_case_for_each_task_and_reboot(outcome: str, children: list[
     assert cases[0].attrib == {"classname": "example.master-2", "name": f"task {COMMAND}", "time": cases[0].get("time")}
 
 
+@pytest.mark.costly
 @examples(200)
 @given(TEXTS, st.sampled_from(list(STATES)))
 @example(HOSTILE, "failed")

@@ -207,6 +207,7 @@ def test_the_tiles_of_any_keys_are_in_the_picture(keys: list[StoredKey]) -> None
         assert 0 <= y <= y + height <= HEIGHT
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("other", [report_of(None), samples.second_deploy(), samples.findings_of_each_severity()])
 def test_every_format_shows_the_usage_whatever_the_runbook(other: Report) -> None:
     usage = counted(objects("widgets/shop/", 50, MIB))

@@ -27,6 +27,7 @@ main()
 """
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("command", ["verify", "deploy"])
 def test_the_host_is_greeted_before_the_checks_are_loaded(tmp_path: Path, command: str) -> None:
     hosts = write_fleet(tmp_path, [""]) / "hosts.yaml"

@@ -94,6 +94,7 @@ class Pickling(Executor):
         return future
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("state", ["failed", "refused", "critical", "unknown"])
 def test_a_change_stops_at_the_first_bad_cluster_and_the_same_call_continues(
     nr: Nornir, clusters: Clusters, state: str, monkeypatch: pytest.MonkeyPatch
@@ -124,6 +125,7 @@ def test_no_cluster_is_queued_in_a_pool_to_start_after_a_bad_one(nr: Nornir, clu
     assert clusters.begun == ["c0", "c1"]
 
 
+@pytest.mark.costly
 def test_clusters_read_their_backups_through_a_store_that_is_idle_and_has_worked(nr: Nornir) -> None:
     settings = clusters_in(nr.inventory)[0][0].members[0].settings
     stores = IdleStores()
@@ -174,6 +176,7 @@ def test_only_backups_on_the_disk_of_the_workspace_are_read_without_a_process(nr
     assert is_watched("/proc/backups", "plain", tmp_path.parents[-1])  # a mount
 
 
+@pytest.mark.costly
 def test_what_changes_no_host_covers_all_clusters(nr: Nornir, clusters: Clusters) -> None:
     clusters.states = {"c0": "failed"}
     deploy(nr, dry_run=True, canary=1)
@@ -192,6 +195,7 @@ def test_a_number_that_is_none_is_refused(nr: Nornir, clusters: Clusters, number
     assert not clusters.begun
 
 
+@pytest.mark.costly
 def test_a_fleet_that_streams_keeps_what_is_wrong_and_counts_the_rest(
     nr: Nornir, clusters: Clusters, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -212,6 +216,7 @@ def test_a_fleet_that_streams_keeps_what_is_wrong_and_counts_the_rest(
     assert headings == ["c9 CRITICAL", "c5 WARNING", "22 clusters OK", "verify"]
 
 
+@pytest.mark.costly
 def test_another_format_gets_all_details_and_a_full_disk_stops_no_cluster(
     nr: Nornir, clusters: Clusters, tmp_path: Path
 ) -> None:
@@ -237,6 +242,7 @@ def test_the_live_table_has_the_totals_and_the_worst(nr: Nornir, clusters: Clust
 ONLY_HERE = {"restore", "recover", "undelete", "move_leader"}
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("name", sorted(set(runbooks.__all__) - ONLY_HERE - {"nightly"}))
 def test_every_runbook_reaches_a_worker_without_a_secret(nr: Nornir, clusters: Clusters, name: str) -> None:
     executor = Pickling()
@@ -247,6 +253,7 @@ def test_every_runbook_reaches_a_worker_without_a_secret(nr: Nornir, clusters: C
     assert not any(PASSWORD.encode() in job or b"nornir.core" in job for job in executor.sent)
 
 
+@pytest.mark.costly
 def test_the_nightly_job_covers_all_clusters_also_on_workers(nr: Nornir, clusters: Clusters) -> None:
     clusters.states = {"c0": "critical", "c1": "failed"}
     report = runbooks.nightly(nr, without="prove", executor=Pickling())
@@ -275,6 +282,7 @@ def test_clusters_on_the_same_machine_are_changed_one_after_the_other(nr: Nornir
     assert len(begun_at_end) == COUNT
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("file", "old", "new", "found"),
     [
@@ -299,6 +307,7 @@ def test_a_worker_whose_workspace_differs_changes_nothing(  # noqa: PLR0913, PLR
     assert not clusters.begun
 
 
+@pytest.mark.costly
 def test_so_does_one_with_another_version_template_or_check(
     nr: Nornir, clusters: Clusters, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -316,6 +325,7 @@ def test_so_does_one_with_another_version_template_or_check(
     assert clusters.begun == ["c0"]
 
 
+@pytest.mark.costly
 def test_what_cannot_work_in_other_processes_is_refused_before_any_starts(nr: Nornir) -> None:
     with (
         ProcessPoolExecutor(1, get_context("fork")) as pool,

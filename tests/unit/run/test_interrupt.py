@@ -91,6 +91,7 @@ def outcomes(caught: pytest.ExceptionInfo[RunInterrupted]) -> dict[str, str]:
     return {cluster.name: cluster.error or cluster.outcome.value for cluster in caught.value.report.clusters}
 
 
+@pytest.mark.costly
 def test_the_running_steps_of_all_clusters_end_and_no_other_starts(nr: Nornir, steps: Steps) -> None:
     steps.once_begun(press, steps.may_end.set)
     with pytest.raises(KeyboardInterrupt) as caught:
@@ -104,6 +105,7 @@ def test_the_running_steps_of_all_clusters_end_and_no_other_starts(nr: Nornir, s
     }
 
 
+@pytest.mark.costly
 def test_a_second_interrupt_does_not_wait_for_them(nr: Nornir, steps: Steps) -> None:
     steps.once_begun(press, press)
     with pytest.raises(RunInterrupted) as caught:
@@ -115,6 +117,7 @@ def test_a_second_interrupt_does_not_wait_for_them(nr: Nornir, steps: Steps) -> 
     assert sorted(steps.begun) == ["east", "north"]
 
 
+@pytest.mark.costly
 def test_a_run_in_another_thread_can_be_interrupted(nr: Nornir, steps: Steps) -> None:
     steps.once_begun(interrupt, steps.may_end.set)
     with ThreadPoolExecutor() as pool, pytest.raises(RunInterrupted) as caught:
@@ -142,6 +145,7 @@ def test_the_next_run_is_not_interrupted(nr: Nornir, steps: Steps) -> None:
     assert deploy(nr).exit_code == 0
 
 
+@pytest.mark.costly
 def test_a_notebook_shows_one_line(nr: Nornir, steps: Steps, capsys: pytest.CaptureFixture[str]) -> None:
     steps.once_begun(press, steps.may_end.set)
     shell = InteractiveShell()

@@ -6,6 +6,8 @@ import re
 import sys
 from typing import TYPE_CHECKING
 
+import pytest
+
 from tests.unit.program import PROGRAM, ROOT, run
 
 if TYPE_CHECKING:
@@ -54,6 +56,7 @@ def logged(folder: Path, error: str = "", script: str = SCRIPT) -> str:
     return (folder / "nornir.log").read_text(encoding="utf-8")
 
 
+@pytest.mark.costly
 def test_each_event_is_one_readable_line(tmp_path: Path) -> None:
     text = logged(tmp_path, "CommandFailed('a command', host='node-1', found='two\\nlines')")
     lines = text.splitlines()
@@ -70,12 +73,14 @@ def test_each_event_is_one_readable_line(tmp_path: Path) -> None:
     assert max(map(len, lines)) < 300
 
 
+@pytest.mark.costly
 def test_an_internal_error_keeps_its_traceback(tmp_path: Path) -> None:
     text = logged(tmp_path, "ValueError('a bug')")
     assert text.count("Traceback (most recent call last)") == 1, "once, and not again for the task around it"
     assert "ValueError: a bug" in text
 
 
+@pytest.mark.costly
 def test_a_program_with_its_own_nornir_gets_the_same_lines_and_keeps_those_of_its_own_tasks(tmp_path: Path) -> None:
     lines = logged(tmp_path, script=PLAIN).splitlines()
     assert [line for line in lines if not re.fullmatch(LINE, line) or len(line) > 300] == []

@@ -289,6 +289,7 @@ def test_an_inventory_made_in_memory_counts_as_complete_if_it_is_marked_so() -> 
     assert whole_inventory(nr) is nr.inventory
 
 
+@pytest.mark.costly
 def test_paths_in_a_configuration_are_relative_to_it_and_those_of_options_to_the_user(workspace: Path) -> None:
     elsewhere = workspace / "elsewhere"
     elsewhere.mkdir()

@@ -54,6 +54,7 @@ def test_results_of_a_task_and_its_subtasks_are_one_step(nr: Nornir) -> None:
     assert (report.runbook, [member.name for member in report.members]) == ("look", ["h0"])
 
 
+@pytest.mark.costly
 @settings(max_examples=15, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(st.text(st.characters()) | st.binary() | st.dictionaries(st.tuples(st.integers()), st.floats()))
 def test_whatever_a_task_returns_can_be_saved_and_read_again(nr: Nornir, value: object) -> None:
@@ -181,6 +182,7 @@ if __name__ == "__main__":
 """
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("words", [(), ("--processes", "1")])
 def test_a_script_has_its_parameters_as_options_also_on_workers(tmp_path: Path, words: tuple[str, ...]) -> None:
     (write_fleet(tmp_path, [""]) / "own.py").write_text(SCRIPT)
@@ -189,6 +191,7 @@ def test_a_script_has_its_parameters_as_options_also_on_workers(tmp_path: Path, 
     assert "b -2 True" in done.out
 
 
+@pytest.mark.costly
 def test_a_script_may_import_a_name_only_for_the_type_checker(tmp_path: Path) -> None:
     script = SCRIPT.replace("import Run, runbook", "import runbook")
     if sys.version_info >= (3, 14):

@@ -71,6 +71,7 @@ def test_our_own_archive_is_planned_as_a_file(tmp_path: Path) -> None:
     assert restores(planned(file=archive), f"etcd.db in snapshot {archive}")
 
 
+@pytest.mark.costly
 def test_newest_is_the_last_backup_and_an_oversized_manifest_does_not_hide_it(tmp_path: Path) -> None:
     first, last = (stored(tmp_path, hours).backup for hours in (0, 1))
     with (tmp_path / "backups" / first.manifest).open("wb") as file:

@@ -406,6 +406,7 @@ def test_a_stage_that_the_inventory_does_not_allow_is_refused_with_its_reason(mo
     assert "etcd_image: expected the tag 3.5.36-0" in said[0]
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("folder")
 def test_a_version_that_all_members_run_is_to_be_set_in_the_inventory_as_well(monkeypatch: pytest.MonkeyPatch) -> None:
     expected = "set etcd_version to 3.5.36-0 in the inventory as well: all commands use it"
@@ -471,6 +472,7 @@ def run_whole(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Callable[..., 
     return run
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("folder")
 def test_a_run_observes_and_plans_again_with_the_locks_then_applies_and_verifies(
     run_whole: Callable[..., ClusterReport],

@@ -264,6 +264,7 @@ def test_a_container_that_crashes_again_and_again_has_not_stopped_while_its_pod_
     assert (code, said) == (1, f"its Pod {pod} is ready to start it again\n")
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
 def test_waiting_for_a_stop_ends_in_time_if_a_container_runs(shell: str, tmp_path: Path) -> None:
     crictl = listing(running=RUNNING, known="ps.json")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 
+import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
@@ -37,6 +38,7 @@ layers = st.dictionaries(keys, anything, max_size=6) | anything
 host_names = st.sampled_from(["m1", "m2", "M1", "m 1"]) | st.text(max_size=5)
 
 
+@pytest.mark.costly
 @given(
     names=st.lists(host_names, max_size=4, unique=True),
     hostname=st.none() | st.sampled_from(["10.0.0.1", "::1", "a.b"]) | st.text(max_size=8),

@@ -276,6 +276,7 @@ def test_a_variable_does_not_refer_to_itself() -> None:
     assert problems(ca_dir="{{ ca_dir }}/x") == ("master-1: ca_dir: refers to itself: ca_dir -> ca_dir",)
 
 
+@pytest.mark.costly
 def test_a_long_chain_of_references_is_refused() -> None:
     chain = {f"v{number}": f"{{{{ v{number + 1} }}}}" for number in range(2000)}
     assert problems(ca_dir="{{ v0 }}", **chain) == (

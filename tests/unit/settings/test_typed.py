@@ -126,6 +126,7 @@ def test_a_registry_may_have_no_project(project: str | None) -> None:
     assert load(registry="registry.k8s.io", registry_project=project).etcd_image == "registry.k8s.io/etcd:3.5.16-0"
 
 
+@pytest.mark.costly
 @given(
     st.sampled_from(["max-txn-ops", "max-request-bytes", "auto-compaction-retention", "corrupt-check-time", "cors"]),
     st.text("0123456789_.xXehmsdGi+-*:/,{}[]!&'\" ", max_size=25),

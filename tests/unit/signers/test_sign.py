@@ -286,6 +286,7 @@ def test_an_expired_ca_signs_nothing(signer: Signer) -> None:
     assert not signer.seen.exists()
 
 
+@pytest.mark.costly
 def test_a_leaf_issued_here_is_the_same_but_for_its_key_as_one_by_the_signer(
     authority: Authority, signer: Signer
 ) -> None:

@@ -25,6 +25,7 @@ OTHERS = st.one_of(st.just(frozenset[Change]()), st.just(frozenset[Change]()), s
 COMMANDS = st.builds(Command, NAMES, VIEWS, ONE, ONE, ONE, st.integers(0, 8), PARTS, OTHERS)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("kind", ["ours", "kubeadm", "process", "docker"])
 @examples(500)
 @given(size=st.sampled_from((1, 3, 3, 5)), commands=st.lists(COMMANDS, min_size=1, max_size=5))
@@ -42,6 +43,7 @@ def test_an_etcd_of_others_is_refused_in_the_first_run(kind: str) -> None:
         assert truth.run(Command(name)) == "refused"  # type: ignore[arg-type]  # one of its values
 
 
+@pytest.mark.costly
 def test_a_cluster_of_ours_is_worked_on_in_every_run() -> None:
     """Else the rule above would be kept by doing nothing."""
     truth = Truth("ours", 3)

@@ -89,6 +89,7 @@ def called_by_us(folder: Path, command: str) -> str:
     return recorded(folder)
 
 
+@pytest.mark.costly
 @examples(40)
 @given(
     own=BLOCKS,

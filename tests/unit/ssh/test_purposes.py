@@ -6,6 +6,8 @@ import ast
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import pytest
+
 import nornir_etcd
 from nornir_etcd.ssh.result import Completed, script_error
 
@@ -37,6 +39,7 @@ def purposes() -> Iterator[tuple[str, str]]:
                 yield path.name, str(text.value)
 
 
+@pytest.mark.costly
 def test_every_purpose_begins_with_a_verb() -> None:
     texts = list(purposes())
     assert len(texts) > 40

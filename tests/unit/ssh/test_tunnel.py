@@ -56,6 +56,7 @@ def test_a_tunnel_that_was_never_used_has_no_trouble_and_closes_twice() -> None:
     tunnel.close()
 
 
+@pytest.mark.costly
 def test_a_program_that_is_interrupted_leaves_no_folder_behind() -> None:
     program = (
         "import signal\nfrom nornir_etcd.cli.interrupt import on_interrupt\n"

@@ -10,7 +10,7 @@ import pytest
 
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.runbooks.catalogue import commands
-from tests.parts.page import TEXT
+from tests.reliability import PAGE
 from tests.steps.boundaries import SIDES, Boundary, action_of, boundaries_of, recorded
 from tests.steps.cases import all_cases, drawn
 from tests.steps.drawn import CASES
@@ -30,7 +30,7 @@ def test_each_scenario_has_recorded_steps() -> None:
 
 
 def test_each_action_is_in_a_scenario_or_the_page_says_that_it_is_not() -> None:
-    text = TEXT.read_text(encoding="utf-8").partition("- These actions")[2].partition("\n- ")[0]
+    text = PAGE.read_text(encoding="utf-8").partition("- These actions")[2].partition("\n- ")[0]
     assert set(re.findall(r"`(.+?)`", text)) == {action.value for action in Action} - STRUCK
 
 

@@ -120,6 +120,7 @@ def test_values_mean_what_they_mean_to_etcd(content: str, flags: dict[str, str])
     assert config_flags(content) == flags
 
 
+@pytest.mark.costly
 @examples(500)
 @given(st.sampled_from(sorted(SHAPES)), CHANGES)
 def test_an_edit_reads_back_as_asked_and_keeps_all_else(shape: str, changes: dict[str, str | None]) -> None:
@@ -226,6 +227,7 @@ _PIECES = (
 )
 
 
+@pytest.mark.costly
 @examples(1000)
 @given(
     st.lists(st.sampled_from(_PIECES), max_size=12).map("".join), st.sampled_from(["", "name: ", "name: a\n"]), CHANGES

@@ -86,6 +86,7 @@ def test_another_service_with_the_same_program_is_found_with_what_it_runs(shell:
         running.kill()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("shell", ["dash", "bash"])  # busybox prefers its own dpkg
 def test_the_package_of_a_file_is_found(shell: str) -> None:
     if shutil.which("dpkg") is None:

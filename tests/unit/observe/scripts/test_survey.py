@@ -159,6 +159,7 @@ def test_a_host_with_nothing_on_it_is_read_whole(shell: str, tree: Tree) -> None
     assert (seen.containers, seen.container) == ((), None)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
 def test_a_folder_that_lets_nobody_in_closes_all_that_is_in_it(shell: str) -> None:
     with TemporaryDirectory() as folder:  # tmp_path is in a folder of mode 0700

@@ -166,6 +166,7 @@ def test_the_leader_is_stopped_or_removed_only_when_another_one_leads(name: str,
     assert moved_away == ([f"master-{leads}"] if led and f"master-{leads}" in affected else [])
 
 
+@pytest.mark.costly
 @given(st.sampled_from(sorted(SCENARIOS)), kills, st.booleans(), st.integers(1, 5))
 @examples(80)
 def test_however_often_it_is_killed_the_same_command_resumes(
@@ -254,6 +255,7 @@ def test_a_host_that_is_repaired_while_its_learner_is_withdrawn_joins(name: str,
             return
 
 
+@pytest.mark.costly
 @example("1 to 3", "when it has published", [Kill(11, acts=False), Kill(3, acts=False)], [])
 @given(st.sampled_from(sorted(BROKEN)), st.sampled_from(FAILS), kills, kills)
 @examples(80)

@@ -729,6 +729,7 @@ def test_a_sequence_keeps_its_quorum_and_ends_at_the_inventory(live: Live) -> No
     assert live.planned() == ()
 
 
+@pytest.mark.costly
 @given(clusters(), st.data())
 @examples(300)
 def test_a_run_that_was_ended_anywhere_is_taken_up(live: Live, drawn: st.DataObject) -> None:
@@ -764,6 +765,7 @@ def orders(changes: Sequence[Change]) -> list[tuple[Change, ...]]:
     ]
 
 
+@pytest.mark.costly
 @given(clusters())
 @examples(300)
 def test_no_other_order_has_a_wider_margin_at_its_narrowest(live: Live) -> None:

@@ -74,6 +74,7 @@ def assert_there(world: World, tag: str) -> None:
     assert planned(world) == Plan(notes=(f"every member runs {tag} already",))
 
 
+@pytest.mark.costly
 @examples(40)
 @given(sizes, st.integers(0, 4), ways, kills)
 def test_wherever_the_controller_is_killed_the_same_command_reaches_the_release(
@@ -99,6 +100,7 @@ def test_a_controller_killed_once_at_every_boundary_resumes(name: str) -> None:
         assert_there(world, way[1])
 
 
+@pytest.mark.costly
 @examples(20)
 @given(sizes, ways, st.lists(st.integers(1, 5), min_size=1, max_size=20))
 def test_leadership_that_wanders_meanwhile_does_not_matter(size: int, way: tuple[str, str], leaders: list[int]) -> None:
@@ -112,6 +114,7 @@ def test_leadership_that_wanders_meanwhile_does_not_matter(size: int, way: tuple
     assert_there(world, way[1])
 
 
+@pytest.mark.costly
 @examples(25)
 @given(sizes, st.integers(0, 4), ways)
 def test_undisturbed_every_member_is_stopped_once_and_the_leader_last(
@@ -128,6 +131,7 @@ def test_undisturbed_every_member_is_stopped_once_and_the_leader_last(
     assert any(step.action == "enable-downgrade" for step in world.done) == (way[0] > way[1] and way[0][2] != way[1][2])
 
 
+@pytest.mark.costly
 @examples(30)
 @given(sizes, st.integers(0, 4), ways, st.integers(1, 5), kills)
 def test_a_member_on_which_the_target_never_comes_up_is_put_back_and_the_others_are_left(
@@ -207,6 +211,7 @@ def test_the_only_member_is_put_back_within_its_minor_alone(killed: tuple[Kill, 
     assert "no member still runs 3.5" in end.why
 
 
+@pytest.mark.costly
 @examples(8)
 @given(sizes, st.integers(0, 4), kills)
 def test_never_more_than_two_minors_run_side_by_side(size: int, leader: int, killed: list[Kill]) -> None:

@@ -94,6 +94,7 @@ def test_the_table_sees_every_kind_allowed_and_refused() -> None:
     assert seen == {("none", True), *product(kinds, (True, False))}
 
 
+@pytest.mark.costly
 def test_all_faults_and_warnings_are_one_line_with_a_remedy() -> None:
     dark = Facts(
         expected_flags={

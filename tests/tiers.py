@@ -1,0 +1,111 @@
+"""Which tests `make test` and `.ci/run` take. `make faults` takes all.
+
+Both take the unit tests that have no mark. Any other test is in a quick tier only if a list below names it, with its
+seconds on two cores. `.ci/run` prints these seconds. If a list is full, a new entry replaces another:
+`tests/unit/test_tiers.py` fails above the budget.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class Budgeted(NamedTuple):
+    """Tests that run in one phase."""
+
+    budget: int
+    """Their seconds may add up to this."""
+    seconds: dict[str, int]
+    """By the ID of a test with its parameters, or by file."""
+
+
+LIFE = "tests/lab/test_four_runbooks.py::test_a_cluster_is_deployed_renewed_upgraded_and_verified_under_a_writer"
+
+QUICK = Budgeted(budget=180, seconds={LIFE: 90})
+"""`make test` runs these on hosts, beside the unit tests."""
+
+CONTROL_PLANE = Budgeted(
+    budget=600,
+    seconds={
+        "tests/kubernetes/test_life.py::test_a_control_plane_is_adopted_upgraded_repaired_and_restored_under_writes": 515,
+    },
+)
+"""CI runs these one after the other, and no other test on hosts beside them."""
+
+ON_HOSTS = Budgeted(
+    budget=800,
+    seconds={
+        "tests/lab/test_certs_life.py::test_every_certificate_is_renewed_under_load_and_no_member_restarted": 55,
+        "tests/lab/test_certs_life.py::test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_last_phase": 149,
+        "tests/lab/test_gate.py::test_the_leader_stays_while_its_followers_do_not_reach_each_other[-node-1 does not reach the peer port of node-2]": 21,
+        "tests/lab/test_lab_isolation.py::test_no_write_of_a_host_reaches_the_machine[plain]": 9,
+        "tests/lab/test_own_life.py::test_every_change_of_a_running_cluster_keeps_every_write": 204,
+        "tests/lab/test_recover.py::test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing": 190,
+        "tests/lab/test_round_trips.py::test_a_run_logs_in_once_and_asks_at_most_three_times_if_nothing_changes": 13,
+        "tests/lab/test_upgrade.py::test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_a_backup_that_restores": 29,
+        # These two only read the manual.
+        "tests/lab/test_docs_how_to.py::test_every_section_with_commands_is_typed_or_has_its_reason": 0,
+        "tests/lab/test_docs_python.py::test_every_example_is_run": 0,
+    },
+)
+"""CI runs these in two processes, after the control plane."""
+
+FILES = Budgeted(
+    budget=520,
+    seconds={
+        "tests/contract/ssh/test_connect.py": 1,
+        "tests/contract/ssh/test_exec.py": 1,
+        "tests/contract/ssh/test_host_files.py": 1,
+        "tests/contract/ssh/test_push.py": 1,
+        "tests/contract/ssh/test_tunnel.py": 1,
+        "tests/contract/test_backup_create.py": 1,
+        "tests/contract/test_etcd_rpc.py": 1,
+        "tests/contract/test_etcd_tls.py": 1,
+        "tests/contract/test_reading.py": 1,
+        "tests/contract/test_restore_data.py": 1,
+        "tests/contract/test_verify_endpoints.py": 1,
+        "tests/unit/apply/test_clear_script.py": 1,
+        "tests/unit/plan/upgrade/test_planner_hypothesis.py": 1,
+        "tests/unit/simulation/test_simulation.py": 1,
+        "tests/unit/test_advice.py": 1,
+        "tests/unit/test_contributing.py": 1,
+        "tests/unit/test_forms_only.py": 1,
+        "tests/unit/test_imports.py": 1,
+        "tests/unit/test_plain_lines.py": 1,
+        "tests/unit/test_private_names.py": 1,
+        "tests/unit/test_readme.py": 1,
+        "tests/unit/test_refusals.py": 1,
+        "tests/unit/test_release_types.py": 1,
+        "tests/unit/test_releases.py": 1,
+        "tests/unit/test_rooms.py": 1,
+        "tests/unit/test_schedule.py": 1,
+        "tests/unit/test_spelling.py": 1,
+        "tests/unit/test_tiers.py": 1,
+    },
+)
+"""CI runs the contract tests and the `costly` unit tests of these files, in one process beside the control plane. It
+leaves out those that are marked `long`, or that need hosts."""
+
+LISTS = {"few": (QUICK,), "some": (QUICK, CONTROL_PLANE, ON_HOSTS, FILES)}
+"""By the value of TRIES."""
+UNIT = "tests/unit/"
+
+
+def listed(tries: str) -> list[str]:
+    """Return the tests and files in the lists of a tier."""
+    return [entry for tests in LISTS.get(tries, ()) for entry in tests.seconds]
+
+
+def has_file(tries: str, file: str) -> bool:
+    """Return whether a tier can have tests of a file. Importing the others would only cost time."""
+    return tries == "all" or file.startswith(UNIT) or file in {entry.partition("::")[0] for entry in listed(tries)}
+
+
+def has_test(tries: str, test: str, marks: set[str]) -> bool:
+    """Return whether a tier has a test."""
+    if tries == "all" or test in listed(tries):
+        return True
+    if marks & {"lab", "long"}:
+        return False
+    file = test.partition("::")[0]
+    return file in listed(tries) or (file.startswith(UNIT) and "costly" not in marks)
