@@ -1,6 +1,6 @@
 # `make docs` builds the manual into site/. The navigation is that of docs/README.md.
 site_name: nornir-etcd
-site_description: Deploy, verify and operate etcd with Nornir
+site_description: Nornir runbooks that deploy, verify, upgrade and operate etcd
 strict: true
 use_directory_urls: false  # a browser does not open the index.html of a folder on disk
 exclude_docs: |
