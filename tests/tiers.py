@@ -21,7 +21,7 @@ class Budgeted(NamedTuple):
 
 LIFE = "tests/lab/test_four_runbooks.py::test_a_cluster_is_deployed_renewed_upgraded_and_verified_under_a_writer"
 
-QUICK = Budgeted(budget=180, seconds={LIFE: 90})
+QUICK = Budgeted(budget=180, seconds={LIFE: 80})
 """`make test` runs these on hosts, beside the unit tests."""
 
 CONTROL_PLANE = Budgeted(
@@ -53,34 +53,34 @@ ON_HOSTS = Budgeted(
 FILES = Budgeted(
     budget=520,
     seconds={
-        "tests/contract/ssh/test_connect.py": 1,
-        "tests/contract/ssh/test_exec.py": 1,
-        "tests/contract/ssh/test_host_files.py": 1,
-        "tests/contract/ssh/test_push.py": 1,
-        "tests/contract/ssh/test_tunnel.py": 1,
-        "tests/contract/test_backup_create.py": 1,
-        "tests/contract/test_etcd_rpc.py": 1,
-        "tests/contract/test_etcd_tls.py": 1,
+        "tests/contract/ssh/test_connect.py": 24,
+        "tests/contract/ssh/test_exec.py": 36,
+        "tests/contract/ssh/test_host_files.py": 2,
+        "tests/contract/ssh/test_push.py": 4,
+        "tests/contract/ssh/test_tunnel.py": 9,
+        "tests/contract/test_backup_create.py": 28,
+        "tests/contract/test_etcd_rpc.py": 23,
+        "tests/contract/test_etcd_tls.py": 3,
         "tests/contract/test_reading.py": 1,
-        "tests/contract/test_restore_data.py": 1,
-        "tests/contract/test_verify_endpoints.py": 1,
-        "tests/unit/apply/test_clear_script.py": 1,
-        "tests/unit/plan/upgrade/test_planner_hypothesis.py": 1,
-        "tests/unit/simulation/test_simulation.py": 1,
-        "tests/unit/test_advice.py": 1,
-        "tests/unit/test_contributing.py": 1,
-        "tests/unit/test_forms_only.py": 1,
-        "tests/unit/test_imports.py": 1,
-        "tests/unit/test_plain_lines.py": 1,
-        "tests/unit/test_private_names.py": 1,
-        "tests/unit/test_readme.py": 1,
+        "tests/contract/test_restore_data.py": 4,
+        "tests/contract/test_verify_endpoints.py": 13,
+        "tests/unit/apply/test_clear_script.py": 25,
+        "tests/unit/plan/upgrade/test_planner_hypothesis.py": 23,
+        "tests/unit/simulation/test_simulation.py": 11,
+        "tests/unit/test_advice.py": 11,
+        "tests/unit/test_contributing.py": 4,
+        "tests/unit/test_forms_only.py": 4,
+        "tests/unit/test_imports.py": 4,
+        "tests/unit/test_plain_lines.py": 4,
+        "tests/unit/test_private_names.py": 4,
+        "tests/unit/test_readme.py": 4,
         "tests/unit/test_refusals.py": 1,
-        "tests/unit/test_release_types.py": 1,
-        "tests/unit/test_releases.py": 1,
-        "tests/unit/test_rooms.py": 1,
-        "tests/unit/test_schedule.py": 1,
-        "tests/unit/test_spelling.py": 1,
-        "tests/unit/test_tiers.py": 1,
+        "tests/unit/test_release_types.py": 3,
+        "tests/unit/test_releases.py": 75,
+        "tests/unit/test_rooms.py": 9,
+        "tests/unit/test_schedule.py": 12,
+        "tests/unit/test_spelling.py": 2,
+        "tests/unit/test_tiers.py": 5,
     },
 )
 """CI runs the contract tests and the `costly` unit tests of these files, in one process beside the control plane. It

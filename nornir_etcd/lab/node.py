@@ -158,7 +158,8 @@ class Node:
         for _ in attempts(READY_TIMEOUT):
             try:
                 self._ask_services()
-            except (OSError, RuntimeCallError) as error:  # noqa: PERF203 - a retry
+            except (OSError, RuntimeCallError, LabError) as error:  # noqa: PERF203 - a retry
+                # The init cannot be found while it becomes systemd: for that moment, its environment is empty.
                 problem = error
             else:
                 return

@@ -39,8 +39,8 @@ def lab_of(suffix: str = "", **hosts: Any) -> Iterator[Lab]:
         provision.check_programs(docker=made.docker > 0, systemd=made.systemd)
     except LabError as error:
         cannot_run(str(error))
-    made.up()
     try:
+        made.up()
         share_processor()
         yield made
     finally:
