@@ -7,6 +7,7 @@ seconds on two cores. `.ci/run` prints these seconds. If a list is full, a new e
 
 from __future__ import annotations
 
+import sys
 from typing import NamedTuple
 
 
@@ -21,51 +22,52 @@ class Budgeted(NamedTuple):
 
 LIFE = "tests/lab/test_four_runbooks.py::test_a_cluster_is_deployed_renewed_upgraded_and_verified_under_a_writer"
 
-QUICK = Budgeted(budget=180, seconds={LIFE: 80})
+QUICK = Budgeted(budget=120, seconds={LIFE: 70})
 """`make test` runs these on hosts, beside the unit tests."""
 
 CONTROL_PLANE = Budgeted(
-    budget=600,
+    budget=570,
     seconds={
-        "tests/kubernetes/test_life.py::test_a_control_plane_is_adopted_upgraded_repaired_and_restored_under_writes": 515,
+        "tests/kubernetes/test_life.py::test_a_control_plane_is_adopted_upgraded_repaired_and_restored_under_writes": 498,
     },
 )
 """CI runs these one after the other, and no other test on hosts beside them."""
 
-ON_HOSTS = Budgeted(
-    budget=800,
+FIRST_LANE = Budgeted(
+    budget=360,
     seconds={
-        "tests/lab/test_certs_life.py::test_every_certificate_is_renewed_under_load_and_no_member_restarted": 55,
-        "tests/lab/test_certs_life.py::test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_last_phase": 149,
-        "tests/lab/test_gate.py::test_the_leader_stays_while_its_followers_do_not_reach_each_other[-node-1 does not reach the peer port of node-2]": 21,
-        "tests/lab/test_lab_isolation.py::test_no_write_of_a_host_reaches_the_machine[plain]": 9,
-        "tests/lab/test_own_life.py::test_every_change_of_a_running_cluster_keeps_every_write": 204,
-        "tests/lab/test_recover.py::test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing": 190,
+        "tests/lab/test_certs_life.py::test_every_certificate_is_renewed_under_load_and_no_member_restarted": 50,
+        "tests/lab/test_gate.py::test_the_leader_stays_while_its_followers_do_not_reach_each_other[-node-1 does not reach the peer port of node-2]": 22,
+        "tests/lab/test_lab_isolation.py::test_no_write_of_a_host_reaches_the_machine[plain]": 4,
+        "tests/lab/test_own_life.py::test_every_change_of_a_running_cluster_keeps_every_write": 175,
         "tests/lab/test_round_trips.py::test_a_run_logs_in_once_and_asks_at_most_three_times_if_nothing_changes": 13,
-        "tests/lab/test_upgrade.py::test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_a_backup_that_restores": 29,
+        "tests/lab/test_upgrade.py::test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_a_backup_that_restores": 18,
+    },
+)
+SECOND_LANE = Budgeted(
+    budget=360,
+    seconds={
+        "tests/lab/test_certs_life.py::test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_last_phase": 114,
+        "tests/lab/test_recover.py::test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing": 153,
         # These two only read the manual.
         "tests/lab/test_docs_how_to.py::test_every_section_with_commands_is_typed_or_has_its_reason": 0,
         "tests/lab/test_docs_python.py::test_every_example_is_run": 0,
     },
 )
-"""CI runs these in two processes, after the control plane."""
+"""CI runs these two lists side by side, after the control plane."""
 
 FILES = Budgeted(
     budget=520,
     seconds={
         "tests/contract/ssh/test_connect.py": 24,
-        "tests/contract/ssh/test_exec.py": 36,
         "tests/contract/ssh/test_host_files.py": 2,
         "tests/contract/ssh/test_push.py": 4,
-        "tests/contract/ssh/test_tunnel.py": 9,
         "tests/contract/test_backup_create.py": 28,
         "tests/contract/test_etcd_rpc.py": 23,
         "tests/contract/test_etcd_tls.py": 3,
         "tests/contract/test_reading.py": 1,
         "tests/contract/test_restore_data.py": 4,
-        "tests/contract/test_verify_endpoints.py": 13,
         "tests/unit/apply/test_clear_script.py": 25,
-        "tests/unit/plan/upgrade/test_planner_hypothesis.py": 23,
         "tests/unit/simulation/test_simulation.py": 11,
         "tests/unit/test_advice.py": 11,
         "tests/unit/test_contributing.py": 4,
@@ -86,7 +88,7 @@ FILES = Budgeted(
 """CI runs the contract tests and the `costly` unit tests of these files, in one process beside the control plane. It
 leaves out those that are marked `long`, or that need hosts."""
 
-LISTS = {"few": (QUICK,), "some": (QUICK, CONTROL_PLANE, ON_HOSTS, FILES)}
+LISTS = {"few": (QUICK,), "some": (QUICK, CONTROL_PLANE, FIRST_LANE, SECOND_LANE, FILES)}
 """By the value of TRIES."""
 UNIT = "tests/unit/"
 
@@ -109,3 +111,7 @@ def has_test(tries: str, test: str, marks: set[str]) -> bool:
         return False
     file = test.partition("::")[0]
     return file in listed(tries) or (file.startswith(UNIT) and "costly" not in marks)
+
+
+if __name__ == "__main__":
+    print(*globals()[sys.argv[1]].seconds, sep="\n")  # noqa: T201 - `.ci/run` passes a list to pytest

@@ -57,7 +57,7 @@ def pytest_output(*words: str, **variables: str) -> list[str]:
     return done.stdout.splitlines()
 
 
-@pytest.mark.parametrize("tests", tiers.LISTS["some"], ids=["quick", "control plane", "on hosts", "files"])
+@pytest.mark.parametrize("tests", tiers.LISTS["some"], ids=["quick", "control plane", "first", "second", "files"])
 def test_a_list_stays_within_its_budget(tests: tiers.Budgeted) -> None:
     assert sum(tests.seconds.values()) <= tests.budget, "take another test out of the list in tests/tiers.py"
 
