@@ -46,12 +46,13 @@ demo-down: setup
 	@.ci/demo down
 
 unit: setup
-	$(BIN)/pytest -q -n auto --maxprocesses 4 --dist worksteal tests/unit
+	$(BIN)/pytest -q -n 3 --dist worksteal tests/unit
 
 # If the lab's packages cannot be installed, the unit tests still run, and the last line says why no cluster was deployed.
+# The test on hosts waits much, so there is one process more than two cores.
 test: setup
 	@.ci/packages lab || true
-	@TRIES=few $(BIN)/pytest -q -n auto --maxprocesses 4 --dist worksteal
+	@TRIES=few $(BIN)/pytest -q -n 3 --dist worksteal
 
 faults: setup
 	@[ '$(PART)' = list ] || .ci/packages tests

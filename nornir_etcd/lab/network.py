@@ -1,6 +1,7 @@
 """A lab's network: a bridge, a subnet from a small pool, and one veth pair per host."""
 
 import re
+import socket
 from ipaddress import IPv6Address
 from pathlib import Path
 
@@ -41,8 +42,8 @@ def veth_name(index: int, host: int) -> str:
 
 
 def interface_names() -> set[str]:
-    """Return the names of the machine's interfaces."""
-    return {path.name for path in Path("/sys/class/net").iterdir()}
+    """Return the names of the machine's interfaces. /sys/class/net would still list one that is being removed."""
+    return {name for _index, name in socket.if_nameindex()}
 
 
 def free_index(used: set[int]) -> int:

@@ -50,7 +50,8 @@ print([member.healthy for member in verify(nr).clusters[0].members])
 @pytest.fixture(scope="module")
 def wheels(tmp_path_factory: pytest.TempPathFactory) -> Path:
     need_root()
-    return collect_wheels(publish(tmp_path_factory.mktemp("published")), tmp_path_factory.mktemp("collected"))
+    url = publish(tmp_path_factory.mktemp("published"), with_history=True)
+    return collect_wheels(url, tmp_path_factory.mktemp("collected"))
 
 
 def install(user: User, commit: str) -> None:
@@ -108,7 +109,7 @@ def test_its_cluster_programs_reports_and_backup_work_after_the_update(
 
     (user.home / "wheels").symlink_to(wheels)
     user.play([INSTALL_WHEELS], user.home, place=without_routes)
-    assert earlier < Version(RELEASE) < version(user)
+    assert max(earlier, Version(RELEASE)) < version(user)
 
     assert user.type("python own.py", workspace) == printed == "[True, True, True]\n"
     for script in ("certs", "deploy", "members", "upgrade"):

@@ -29,9 +29,15 @@ def git(folder: Path, *words: str, umask: int = 0o022) -> str:
     return done.stdout.strip()
 
 
-def publish(folder: Path) -> str:
-    """Create a bare repository of two commits with the sources as they are now, and return its URL."""
-    git(folder, "init", "--quiet", "--bare")
+def publish(folder: Path, *, with_history: bool = False) -> str:
+    """Create a bare repository with the sources as they are now, and return its URL.
+
+    It has two commits. With this project's history before them, its version is above that of every earlier build.
+    """
+    if with_history:
+        git(folder, "clone", "--quiet", "--bare", str(ROOT), ".")
+    else:
+        git(folder, "init", "--quiet", "--bare")
     sources = (f"--git-dir={folder}", f"--work-tree={ROOT}")
     git(ROOT, *sources, "commit", "--quiet", "--allow-empty", "--message", "the start")
     git(ROOT, *sources, "add", "--all")

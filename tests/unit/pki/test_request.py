@@ -24,9 +24,9 @@ def test_openssl_reads_the_request_of_a_member(key_type: keys.KeyType, openssl: 
     pem = signing_request(member_request("node-1", "fd00::1", ["*.example.com"]), key)
     assert b"PRIVATE KEY" not in pem
     (tmp_path / "leaf.csr").write_bytes(pem)
-    text = openssl("req", "-in", "leaf.csr", "-noout", "-text", "-verify")
+    text = openssl("req", "-in", "leaf.csr", "-noout", "-text", "-verify", "-nameopt", "RFC2253")
     assert "Certificate request self-signature verify OK" in text
-    assert "Subject: CN = node-1\n" in text
+    assert "Subject: CN=node-1\n" in text
     names = "DNS:node-1, DNS:localhost, DNS:*.example.com"
     assert f"{names}, IP Address:FD00:0:0:0:0:0:0:1, IP Address:127.0.0.1, IP Address:0:0:0:0:0:0:0:1\n" in text
     assert x509.load_pem_x509_csr(pem).public_key() == key.public_key()

@@ -136,7 +136,7 @@ def test_an_obstacle_is_found_beforehand_and_fails_a_push_before_its_first_renam
     prepare = f"{mount} || exit 9\necho old >env\n{trouble} || [ -f filler ] || exit 8"
     done = sh(f"{prepare}\n{questions}\n{script}", payload, "unshare", "--mount")
     if done.returncode == 8 and "chattr" in trouble:
-        pytest.skip("tmpfs has attributes since Linux 6.0")
+        pytest.skip("needs chattr (Debian: e2fsprogs), and Linux 6.0 for attributes on tmpfs")
     (answer,) = done.stdout.decode().splitlines()
     assert answer.startswith(f"{second.path}: ")
     assert cause in answer
