@@ -41,9 +41,10 @@ def named_files(config: pytest.Config) -> set[Path]:
 
 def pytest_ignore_collect(collection_path: Path) -> bool | None:
     """Do not import a file that has no test of this tier. pytest does not ask about a file that is named."""
-    file = collection_path.relative_to(TESTS.parent).as_posix()
-    if collection_path.match("test_*.py") and not tiers.has_file(TRIES, file):
-        return True
+    if collection_path.is_relative_to(TESTS) and collection_path.match("test_*.py"):
+        file = collection_path.relative_to(TESTS.parent).as_posix()
+        if not tiers.has_file(TRIES, file):
+            return True
     return None
 
 
