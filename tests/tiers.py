@@ -22,7 +22,7 @@ class Budgeted(NamedTuple):
 
 LIFE = "tests/lab/test_four_runbooks.py::test_a_cluster_is_deployed_renewed_upgraded_and_verified_under_a_writer"
 
-QUICK = Budgeted(budget=120, seconds={LIFE: 70})
+QUICK = Budgeted(budget=120, seconds={LIFE: 80})
 """`make test` runs these on hosts, beside the unit tests."""
 
 CONTROL_PLANE = Budgeted(
@@ -36,53 +36,50 @@ CONTROL_PLANE = Budgeted(
 FIRST_LANE = Budgeted(
     budget=360,
     seconds={
-        "tests/lab/test_certs_life.py::test_every_certificate_is_renewed_under_load_and_no_member_restarted": 50,
-        "tests/lab/test_gate.py::test_the_leader_stays_while_its_followers_do_not_reach_each_other[-node-1 does not reach the peer port of node-2]": 22,
-        "tests/lab/test_lab_isolation.py::test_no_write_of_a_host_reaches_the_machine[plain]": 4,
-        "tests/lab/test_own_life.py::test_every_change_of_a_running_cluster_keeps_every_write": 175,
+        "tests/lab/test_certs_life.py::test_every_certificate_is_renewed_under_load_and_no_member_restarted": 63,
+        "tests/lab/test_gate.py::test_the_leader_stays_while_its_followers_do_not_reach_each_other[-node-1 does not reach the peer port of node-2]": 28,
+        "tests/lab/test_lab_isolation.py::test_no_write_of_a_host_reaches_the_machine[plain]": 2,
+        "tests/lab/test_own_life.py::test_every_change_of_a_running_cluster_keeps_every_write": 128,
         "tests/lab/test_round_trips.py::test_a_run_logs_in_once_and_asks_at_most_three_times_if_nothing_changes": 13,
-        "tests/lab/test_upgrade.py::test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_a_backup_that_restores": 18,
+        "tests/lab/test_upgrade.py::test_two_members_are_refused_and_a_single_one_needs_confirmation_and_leaves_a_backup_that_restores": 26,
     },
 )
 SECOND_LANE = Budgeted(
     budget=360,
     seconds={
-        "tests/lab/test_certs_life.py::test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_last_phase": 114,
-        "tests/lab/test_recover.py::test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing": 153,
+        "tests/lab/test_certs_life.py::test_the_ca_is_replaced_under_load_and_either_certificate_works_until_the_last_phase": 131,
+        "tests/lab/test_recover.py::test_a_lost_quorum_is_rebuilt_and_no_acknowledged_write_is_missing": 150,
         # These two only read the manual.
         "tests/lab/test_docs_how_to.py::test_every_section_with_commands_is_typed_or_has_its_reason": 0,
-        "tests/lab/test_docs_python.py::test_every_example_is_run": 0,
+        "tests/lab/test_docs_python.py::test_every_example_is_run": 1,
     },
 )
 """CI runs these two lists side by side, after the control plane."""
 
 FILES = Budgeted(
-    budget=520,
+    budget=450,
     seconds={
-        "tests/contract/ssh/test_connect.py": 24,
-        "tests/contract/ssh/test_host_files.py": 2,
+        "tests/contract/ssh/test_host_files.py": 3,
         "tests/contract/ssh/test_push.py": 4,
-        "tests/contract/test_backup_create.py": 28,
-        "tests/contract/test_etcd_rpc.py": 23,
-        "tests/contract/test_etcd_tls.py": 3,
+        "tests/contract/test_backup_create.py": 49,
+        "tests/contract/test_etcd_rpc.py": 26,
+        "tests/contract/test_etcd_tls.py": 2,
         "tests/contract/test_reading.py": 1,
-        "tests/contract/test_restore_data.py": 4,
-        "tests/unit/apply/test_clear_script.py": 25,
-        "tests/unit/simulation/test_simulation.py": 11,
-        "tests/unit/test_advice.py": 11,
-        "tests/unit/test_contributing.py": 4,
-        "tests/unit/test_forms_only.py": 4,
-        "tests/unit/test_imports.py": 4,
-        "tests/unit/test_plain_lines.py": 4,
-        "tests/unit/test_private_names.py": 4,
-        "tests/unit/test_readme.py": 4,
+        "tests/contract/test_restore_data.py": 6,
+        "tests/unit/test_advice.py": 34,
+        "tests/unit/test_contributing.py": 13,
+        "tests/unit/test_forms_only.py": 7,
+        "tests/unit/test_imports.py": 10,
+        "tests/unit/test_plain_lines.py": 11,
+        "tests/unit/test_private_names.py": 16,
+        "tests/unit/test_readme.py": 7,
         "tests/unit/test_refusals.py": 1,
-        "tests/unit/test_release_types.py": 3,
-        "tests/unit/test_releases.py": 75,
-        "tests/unit/test_rooms.py": 9,
-        "tests/unit/test_schedule.py": 12,
+        "tests/unit/test_release_types.py": 4,
+        "tests/unit/test_releases.py": 154,
+        "tests/unit/test_rooms.py": 12,
+        "tests/unit/test_schedule.py": 21,
         "tests/unit/test_spelling.py": 2,
-        "tests/unit/test_tiers.py": 5,
+        "tests/unit/test_tiers.py": 6,
     },
 )
 """CI runs the contract tests and the `costly` unit tests of these files, in one process beside the control plane. It

@@ -10,6 +10,7 @@ from tests.matrix.cells import CELLS, PAIRWISE, Cell
 from tests.unit.program import ROOT, run
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(("end", "code"), [("true", 0), ("exit 3", 1), ("kill -KILL $$", 1)])
 def test_every_lane_runs_to_its_end_and_one_failure_is_enough(end: str, code: int) -> None:
     done = run(str(ROOT / ".ci/lanes"), "first", end, "second", "sleep 0.2; echo finished", cwd=ROOT)
@@ -18,6 +19,7 @@ def test_every_lane_runs_to_its_end_and_one_failure_is_enough(end: str, code: in
     assert "second | finished\n" in done.out
 
 
+@pytest.mark.costly
 def test_the_cause_of_an_early_failure_stands_at_the_end_of_the_log() -> None:
     done = run(str(ROOT / ".ci/lanes"), "first", "echo cause; exit 1", "second", "sleep 0.2; seq 500", cwd=ROOT)
     assert "first | cause" in done.out.splitlines()[-6:]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from typing import TYPE_CHECKING
 
+import pytest
 from nornir.core import Nornir
 from nornir.core.inventory import Hosts, Inventory
 
@@ -13,9 +14,8 @@ from nornir_etcd.rehearsal.etcd_programs import programs_for
 if TYPE_CHECKING:
     from pathlib import Path
 
-    import pytest
 
-
+@pytest.mark.costly
 def test_a_program_that_is_still_open_for_writing_is_waited_for(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

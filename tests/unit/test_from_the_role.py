@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import pytest
 from typer.main import get_command
 
 from nornir_etcd.cli.main import app
@@ -30,6 +31,7 @@ def test_every_variable_of_the_role_is_there_and_one_of_ours() -> None:
     assert set(Settings.model_fields) >= ROLE
 
 
+@pytest.mark.costly
 def test_every_command_of_ours_is_one() -> None:
     named = {word.split()[1] for word in words() if word.startswith("nornir-etcd ")}
     assert named

@@ -14,6 +14,7 @@ from nornir_etcd.exceptions import HostKeyChanged
 from nornir_etcd.ssh.known_hosts import HostKeyCheck
 
 
+@pytest.mark.costly
 def test_threads_of_a_block_share_one_call_even_if_they_ask_at_once() -> None:
     calls = []
     together = threading.Barrier(2)

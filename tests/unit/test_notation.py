@@ -74,6 +74,7 @@ def test_no_reader_guesses(value: object) -> None:
     assert [number_in(value), bytes_in(value), seconds_in(value, DAY), percent_in(value)] == [None] * 4
 
 
+@pytest.mark.costly
 @given(st.text("0123456789.,_eE+-% \xa0\u0130\u017fkKMGiBbsmhdwy\xb5", max_size=12) | st.text() | st.floats())
 @example("1.e3")
 @example("1G\u0130")

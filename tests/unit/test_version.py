@@ -51,6 +51,7 @@ def built(folder: Path) -> Version:
     return Version(done.out.strip())
 
 
+@pytest.mark.costly
 def test_the_version_is_the_release_with_the_number_of_commits_and_the_last_one(source: Path) -> None:
     git(source, "init", "--quiet")
     git(source, "config", "core.abbrev", "5")
@@ -61,6 +62,7 @@ def test_the_version_is_the_release_with_the_number_of_commits_and_the_last_one(
     assert not version.is_prerelease, "pip would skip it"
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("tag", [f"v{RELEASE}", "v0.1.0", "v9.0.0", "before-the-move"])
 def test_each_commit_sorts_above_the_last_and_a_tag_changes_nothing(source: Path, tag: str) -> None:
     git(source, "init", "--quiet")
@@ -84,6 +86,7 @@ def test_a_merge_sorts_above_both_of_its_parents(source: Path) -> None:
     assert version_of(source) > max(parents)
 
 
+@pytest.mark.costly
 def test_changed_files_show_in_the_version_and_the_index_is_not_written(source: Path) -> None:
     git(source, "init", "--quiet")
     clean = commit(source)

@@ -75,6 +75,7 @@ def test_git_takes_neither_keys_nor_backups_of_a_workspace(tmp_path: Path) -> No
     assert set(taken.stdout.splitlines()) == laid_out
 
 
+@pytest.mark.costly
 def test_a_workspace_that_was_laid_out_is_one_that_the_program_takes(tmp_path: Path) -> None:
     lay_out(tmp_path)
     done = run(PROGRAM, "deploy", "--hosts", "nobody", cwd=tmp_path)
@@ -124,6 +125,7 @@ def test_a_template_in_another_encoding_is_named_with_its_line(tmp_path: Path) -
         workspace.templates(tmp_path)
 
 
+@pytest.mark.costly
 def test_a_directory_that_is_a_file_is_named(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     done = run(PROGRAM, "init", "file", cwd=tmp_path)
@@ -244,6 +246,7 @@ def test_no_link_is_followed_that_who_verifies_has_put_into_his_workspace(used: 
     assert not list((tmp_path / "roots").iterdir())
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("form", ["base64 of PEM", "base64 of DER", "DER"])
 def test_a_key_in_any_form_is_not_handed_on(used: Path, tmp_path: Path, form: str) -> None:
     pem = (used / "certs/example/ca-key.pem").read_bytes()

@@ -105,6 +105,7 @@ def test_only_hosts_of_its_clusters_belong_to_a_workspace(
     assert additions.has_member(workspace(hosts, monkeypatch), {"new": Connection(target)}) == known
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     "inventory", ["{sw1: {}}\n", "{no: yaml\n", "{node-1: {hostname: 127.0.0.2, groups: [etcd]}}\n"]
 )

@@ -123,6 +123,7 @@ SSH_KEYS = {
 }
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("command", SSH_KEYS.values(), ids=SSH_KEYS)
 def test_an_ssh_key_decrypts_in_every_form(store: FolderStore, tmp_path: Path, command: str) -> None:
     subprocess.run(command, cwd=tmp_path, check=True, timeout=20, shell=True)  # noqa: S602 - a command of SSH_KEYS

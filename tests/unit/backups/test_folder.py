@@ -104,6 +104,7 @@ def test_without_locks_only_old_files_are_abandoned(tmp_path: Path, monkeypatch:
     assert sorted(path.name for path in folder.iterdir()) == [".paused.incomplete", "x"]
 
 
+@pytest.mark.costly
 def test_a_large_file_is_not_read_at_once(store: FolderStore) -> None:
     store.put("east/x", bytes(SMALL + 1))
     with pytest.raises(BackupDamaged, match="it is larger than 16 MiB"):

@@ -123,6 +123,7 @@ def test_a_restore_continues_the_line_of_its_backup(hours: int, expected: tuple[
     assert start_of(desired, world.state, history).breaks == expected
 
 
+@pytest.mark.costly
 def test_a_backup_of_a_former_cluster_is_not_recent_enough_for_a_change(tmp_path: Path) -> None:
     state = deployed(deploy_name="east", etcd_backup_store=str(tmp_path)).state
     present = present_of(state)
@@ -178,6 +179,7 @@ def test_with_backups_the_advice_is_restore_and_deploy_asks(empty: Nornir, tmp_p
         assert "carried out" in confirmed.clusters[0].notes
 
 
+@pytest.mark.costly
 def test_for_a_cluster_of_another_tool_the_message_names_what_a_restore_needs(empty: Nornir, tmp_path: Path) -> None:
     store_with(tmp_path / "backups", earlier(0, 50, cluster="example"))
     empty.inventory.groups["etcd"].data["etcd_preset"] = "kubeadm"

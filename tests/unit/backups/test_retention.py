@@ -48,6 +48,7 @@ def test_periods_without_a_backup_do_not_count() -> None:
     assert kept(found, NONE._replace(daily=3)) == [1, 501, 2000]
 
 
+@pytest.mark.costly
 @given(backups, keeps, st.randoms(use_true_random=False))
 def test_the_newest_backup_and_the_newest_proven_one_always_stay(found: list[Backup], keep: Keep, chance) -> None:  # type: ignore[no-untyped-def]  # noqa: ANN001 - random.Random
     proven = [one for one in found if chance.random() < 0.1]

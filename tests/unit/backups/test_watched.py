@@ -65,6 +65,7 @@ def test_a_slow_folder_may_take_longer_than_the_limit_in_all(store: WatchedFolde
     assert parts == [b"part"] * 6
 
 
+@pytest.mark.costly
 def test_the_other_process_ends_with_the_store_and_removes_an_unfinished_file(
     store: WatchedFolder, tmp_path: Path
 ) -> None:

@@ -141,6 +141,7 @@ def waived(world: World) -> ClusterReport:
     return reported(world).model_copy(update={"findings": findings})
 
 
+@pytest.mark.costly
 def test_a_waiver_of_a_host_without_ssh_does_not_hide_that_it_is_down() -> None:
     for name, code in (("a host has no SSH", 0), ("a host is down", 1)):
         cluster = waived(waiving(faulty((FAULTS[name], 3)), "master-3", until=None))
@@ -149,6 +150,7 @@ def test_a_waiver_of_a_host_without_ssh_does_not_hide_that_it_is_down() -> None:
         assert all("add a date in `until` to the waiver of host.unreachable for master-3" in one for one in remedies)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("size", [3, 5])
 def test_one_waiver_is_enough_for_a_host_that_is_down_until_a_day(size: int) -> None:
     cluster = waived(waiving(faulty((FAULTS["a host is down"], 3), size=size), "master-3"))
@@ -157,6 +159,7 @@ def test_one_waiver_is_enough_for_a_host_that_is_down_until_a_day(size: int) -> 
     assert headline(cluster) == ("ok", f"{size - 1} of {size} members healthy")
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("size", [3, 5])
 @pytest.mark.parametrize("fault", ["a host is down", "a member was stopped", "a member does not answer reads"])
 def test_another_member_that_fails_beside_a_waived_host_counts(fault: str, size: int) -> None:

@@ -69,6 +69,7 @@ def amiss(found: Sequence[Finding]) -> dict[str, Severity]:
     return {one.code.partition(".")[2]: one.severity for one in found if one.severity is not OK}
 
 
+@pytest.mark.costly
 @examples(500)
 @given(st.permutations([PLAIN, OLD, NEW, OTHER, KMS]), st.lists(st.permutations(HOSTS), min_size=3, max_size=3))
 def test_no_moment_of_a_correct_rotation_has_a_problem(keys: list[Key], orders: list[list[str]]) -> None:

@@ -97,6 +97,7 @@ def test_a_private_key_among_the_public_ones_is_not_shown(workspace: Path) -> No
     assert secret[20:40] not in done.err
 
 
+@pytest.mark.costly
 def test_a_private_key_in_place_of_its_path_is_not_shown(workspace: Path) -> None:
     secret = (workspace / "key").read_text().split()[-1]
     done = backup(workspace, "check", "--set", f"etcd_backup_identity={secret}")

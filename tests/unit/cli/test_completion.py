@@ -137,6 +137,7 @@ def test_every_command_is_offered(tmp_path: Path) -> None:
     assert sorted(values) == sorted(line.split()[0] for line in listed.splitlines() if re.match("  [a-z]", line))
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("words", "answer"),
     [
@@ -162,6 +163,7 @@ def test_hosts_are_offered_by_name_from_the_inventory(tmp_path: Path) -> None:
     assert offered(ROOT / "tests", "hosts", "trust", *elsewhere, "--hosts", "master-3") == (0, ["master-3"])
 
 
+@pytest.mark.costly
 def test_hosts_of_a_file_saved_by_windows_are_offered(tmp_path: Path) -> None:
     config = "inventory: {options: {host_file: hosts.yaml}}\n"
     (tmp_path / "config.yaml").write_text(config, encoding="utf-16", newline="\r\n")

@@ -47,6 +47,7 @@ def all_commands(called: Any) -> Iterator[Any]:
         yield from all_commands(subcommand)
 
 
+@pytest.mark.costly
 def test_the_help_begins_with_what_a_new_user_needs(program: Any) -> None:
     shown = sections(program)
     assert list(shown) == ["Start", "Look", "Routine", "Disaster", "More", "Options"]
@@ -69,6 +70,7 @@ def test_a_new_command_is_listed_under_more_with_its_whole_summary() -> None:
     assert " ".join(" ".join(sections(extended)["More"]).split()).endswith(f"warm {summary}")
 
 
+@pytest.mark.costly
 def test_options_for_many_clusters_are_never_among_the_usual_ones(program: Any) -> None:
     assert names(sections(program.commands["deploy"])["Options for many clusters"]) == FLEET
     assert names(sections(program.commands["certs"])["Options for many clusters"]) == FLEET

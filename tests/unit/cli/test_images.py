@@ -57,6 +57,7 @@ def test_every_image_is_listed_once_with_the_hosts_that_need_it(workspace: Path)
     assert found[1] == {"image": FIRST.replace("16", "33"), "hosts": ["node-1", "node-2"]}
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("words", "said"),
     [

@@ -167,6 +167,7 @@ BAD_OPTIONS = {
 }
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(("argv", "said"), BAD_OPTIONS.values(), ids=BAD_OPTIONS)
 def test_a_bad_option_is_reported_in_one_line(workspace: Path, argv: tuple[str, ...], said: str) -> None:
     (told,) = faults(run(PROGRAM, "deploy", *argv, cwd=workspace))
@@ -195,6 +196,7 @@ def test_the_help_of_upgrade_names_what_it_alone_has(tmp_path: Path) -> None:
     assert "--pause Ask for confirmation before each member after the first." in words
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("argv", "words"),
     [
@@ -391,6 +393,7 @@ def test_a_script_takes_the_options_of_its_command_and_ends_as_it_does(
     assert shown[0] == shown[1]
 
 
+@pytest.mark.costly
 def test_the_shipped_workspace_is_sound(tmp_path: Path) -> None:
     shutil.copy(ROOT / "config.yaml", tmp_path)
     shutil.copytree(ROOT / "inventory", tmp_path / "inventory")
@@ -398,6 +401,7 @@ def test_the_shipped_workspace_is_sound(tmp_path: Path) -> None:
     assert faults(done) == ["--hosts: nobody is not in the group etcd; it contains master-1, master-2, master-3"]
 
 
+@pytest.mark.costly
 def test_help_loads_nothing_that_it_does_not_need(tmp_path: Path) -> None:
     code = f"import sys, nornir_etcd.cli.main; print([name for name in {HEAVY} if name in sys.modules])"
     assert run(sys.executable, "-c", code, cwd=tmp_path).out == "[]\n"
@@ -421,12 +425,14 @@ def test_help_names_every_runbook(tmp_path: Path) -> None:
     assert {path.stem for path in RUNBOOKS.glob("*.py")} - examples <= set(done.out.split())
 
 
+@pytest.mark.costly
 def test_the_lab_has_its_own_help(tmp_path: Path) -> None:
     done = run(PROGRAM, "lab", "--help", cwd=tmp_path)
     assert (done.code, done.err) == (0, "")
     assert all(word in done.out for word in ("nornir-etcd lab", "up", "down", "status", "ssh"))
 
 
+@pytest.mark.costly
 def test_options_before_the_name_of_a_runbook_are_refused(workspace: Path) -> None:
     done = run(PROGRAM, "certs", "--dry-run", "status", cwd=workspace)
     assert done.code == 2
@@ -437,6 +443,7 @@ def test_the_version_is_the_installed_one(tmp_path: Path) -> None:
     assert run(PROGRAM, "--version", cwd=tmp_path) == Done(0, f"nornir-etcd {version('nornir-etcd')}\n", "")
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("words", ["", "verify", "certs", "certs status", "hosts trust", "lab", "lab up", "checks"])
 def test_h_is_help_everywhere(tmp_path: Path, words: str) -> None:
     short, long = (run(PROGRAM, *words.split(), option, cwd=tmp_path) for option in ("-h", "--help"))

@@ -111,6 +111,7 @@ def test_no_answer_is_an_error(terminal: Terminal) -> None:
     assert b"--ask-sudo-password: the password for sudo on the hosts was not entered" in terminal.shown
 
 
+@pytest.mark.costly
 def test_without_a_terminal_nothing_is_asked(workspace: Path) -> None:
     done = run(PROGRAM, "verify", "-K", cwd=workspace)
     assert done.code == 2
@@ -147,6 +148,7 @@ def test_both_secrets_are_asked_for_the_passphrase_twice_and_shown_nowhere(works
         terminal.close()
 
 
+@pytest.mark.costly
 def test_no_passphrase_and_no_terminal_are_errors_that_name_the_other_sources(workspace: Path) -> None:
     done = run(PROGRAM, "certs", "--ask-ca-passphrase", cwd=workspace)
     assert done.code == 2

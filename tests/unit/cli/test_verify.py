@@ -91,6 +91,7 @@ def test_without_ssh_no_finding_is_about_it_and_a_note_names_what_is_left_out(wo
     assert "host not reached" not in done.out
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("words", "said"),
     [
@@ -115,6 +116,7 @@ def test_a_bad_option_is_reported_in_one_line_before_anything_is_looked_at(
     assert line.startswith(f"error: {said}")
 
 
+@pytest.mark.costly
 def test_a_bad_option_is_reported_in_nagios_style_to_nagios(workspace: Path) -> None:
     done = verify(workspace, "--min-severity", "a|b", "--exit-style=nagios")
     assert (done.code, done.out) == (
@@ -123,6 +125,7 @@ def test_a_bad_option_is_reported_in_nagios_style_to_nagios(workspace: Path) -> 
     )
 
 
+@pytest.mark.costly
 def test_an_unknown_option_is_unknown_to_nagios_too(workspace: Path) -> None:
     for words in (("--exit-style", "nagios", "--bogus"), ("--bogus", "--exit-style=nagios")):
         done = verify(workspace, *words)
@@ -165,6 +168,7 @@ def test_a_host_that_refuses_all_connections_is_down(workspace: Path) -> None:
     )
 
 
+@pytest.mark.costly
 def test_nagios_gets_its_code_and_its_line_first(workspace: Path) -> None:
     done = verify(workspace, "--check", CLIENT, "--exit-style", "nagios", "-v")
     first, *_ = done.out.splitlines()
@@ -229,6 +233,7 @@ def test_waivers_of_the_inventory_take_findings_out_of_the_exit_code_and_stay_vi
     assert "waived until 2999-12-31: moved on Monday" in (workspace / "r.md").read_text(encoding="utf-8")
 
 
+@pytest.mark.costly
 def test_the_script_has_the_options_of_the_command(workspace: Path) -> None:
     command = run(PROGRAM, "verify", "--help", cwd=workspace).out.split()
     script = run(sys.executable, str(RUNBOOKS / "verify.py"), "--help", cwd=workspace).out.split()

@@ -107,12 +107,14 @@ def test_no_host_of_a_repeated_option_is_dropped(workspace: Path, command: tuple
     assert done.code == 2
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("command", [("verify",), ("safe-to-stop", "m")])
 def test_no_endpoint_of_a_repeated_option_is_dropped(workspace: Path, command: tuple[str, ...]) -> None:
     done = run(PROGRAM, *command, "--endpoints", "a_", "--endpoints", "b_", "--cacert", "none", cwd=workspace)
     assert [line.split()[-1] for line in done.err.splitlines()[:2]] == ["'a_'", "'b_'"]
 
 
+@pytest.mark.costly
 def test_the_last_value_counts_after_its_warning(workspace: Path) -> None:
     settings = ("--set", "registry=registry.k8s.io", "--set", "registry_project=")
     done = run(PROGRAM, "images", "list", "--config", "none", "--config", "config.yaml", *settings, cwd=workspace)
@@ -125,5 +127,6 @@ def test_too_many_processes_are_one_line(workspace: Path) -> None:
     assert (done.code, done.err) == (2, "error: --processes: expected at most 10000, found 99999999999\n")
 
 
+@pytest.mark.costly
 def test_a_terminal_without_a_width_gets_the_output(tmp_path: Path) -> None:
     assert "member.version" in run(PROGRAM, "checks", cwd=tmp_path, env={"COLUMNS": "0"}).out

@@ -117,6 +117,7 @@ VALUES = st.recursive(st.none() | st.floats() | st.text() | st.just("9999-99-99T
 FIELDS = st.dictionaries(st.sampled_from(["level", "ts", "msg", "error", "x"]), VALUES).map(json.dumps)
 
 
+@pytest.mark.costly
 @examples(100)
 @given(st.lists(st.text() | FIELDS, max_size=4))
 def test_any_log_is_shown_as_text(lines: list[str]) -> None:

@@ -38,6 +38,7 @@ def test_every_key_is_read_once_and_in_order(keys: set[bytes], size: int) -> Non
         assert [key for answer, _ in read(sorted(keys), size) for key in answer] == sorted(keys)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("pattern", ["/registry/events/team-{group}/web-{name}", "/jobs/{number:09}", "{name}"])
 def test_etcd_counts_each_key_a_few_times_and_not_once_for_each_page(pattern: str) -> None:
     chance = random.Random(1)  # noqa: S311 - test data

@@ -44,6 +44,7 @@ def netloc(hostname: str | None, extras: dict[str, Any]) -> str:
     return target
 
 
+@pytest.mark.costly
 def test_nornir_opens_it_by_name(extras: dict[str, Any]) -> None:
     ConnectionPluginRegister.auto_register()
     options = {CONNECTION_NAME: ConnectionOptions(extras=extras)}
@@ -194,6 +195,7 @@ def output(code: str, env: dict[str, str]) -> str:
     return done.stdout.strip()
 
 
+@pytest.mark.costly
 def test_grpc_is_not_imported_before_a_connection_is_opened() -> None:
     code = (
         "import sys, nornir_etcd.etcd_client.connection, nornir_etcd.etcd_client.rpc, nornir_etcd.etcd_client.tls\n"
@@ -202,6 +204,7 @@ def test_grpc_is_not_imported_before_a_connection_is_opened() -> None:
     assert output(code, dict(os.environ)) == ""
 
 
+@pytest.mark.costly
 def test_grpc_is_quiet_unless_the_user_enables_its_log() -> None:
     code = "import os, nornir_etcd.etcd_client.connection; print(os.environ['GRPC_VERBOSITY'])"
     for given, expected in (({}, "NONE"), ({"GRPC_VERBOSITY": "debug"}, "debug")):

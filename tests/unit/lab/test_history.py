@@ -98,6 +98,7 @@ def _explains(order: Sequence[Operation], history: Sequence[Operation]) -> bool:
     return True
 
 
+@pytest.mark.costly
 @examples(1000)
 @given(histories(), st.data())
 def test_it_passes_no_history_for_which_no_order_exists(history: list[Operation], data: st.DataObject) -> None:

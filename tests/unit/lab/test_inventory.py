@@ -26,6 +26,7 @@ def load(directory: Path, **options: Any) -> Nornir:
     return InitNornir(config_file=str(write_inventory(LAB, directory / "new", **options)))
 
 
+@pytest.mark.costly
 def test_nornir_loads_it_and_would_check_host_keys(tmp_path: Path) -> None:
     nr = load(tmp_path)
     assert {name: host.hostname for name, host in nr.inventory.hosts.items()} == {
@@ -56,6 +57,7 @@ def test_data_of_groups_and_hosts_is_there(tmp_path: Path) -> None:
     assert host.get_connection_parameters("netmiko").extras
 
 
+@pytest.mark.costly
 def test_a_host_with_docker_has_that_runtime_unless_it_is_overridden(tmp_path: Path) -> None:
     hosts = load(tmp_path).inventory.hosts
     assert {name: host.get("container_runtime") for name, host in hosts.items()} == {

@@ -124,6 +124,7 @@ def test_the_lab_reports_that_it_needs_root(monkeypatch: pytest.MonkeyPatch) -> 
     assert "needs root" in done.stderr
 
 
+@pytest.mark.costly
 def test_the_lab_imports_nothing_of_the_program() -> None:
     """Held against what is really imported, transitively: with the package's own __init__ left out of the way."""
     program = """

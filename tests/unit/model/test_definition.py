@@ -282,6 +282,7 @@ def test_the_same_input_gives_the_same_bytes() -> None:
     assert text_of(cluster()).endswith("Directory\n")
 
 
+@pytest.mark.costly
 @patient
 @given(value=values)
 def test_no_value_breaks_out_of_the_yaml(value: str) -> None:

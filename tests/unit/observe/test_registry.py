@@ -95,6 +95,7 @@ def test_a_registry_cannot_make_the_host_send_a_secret(
     assert not any("SECRET" in one for one in Registry.sent)
 
 
+@pytest.mark.costly
 def test_an_answer_that_is_not_a_registrys_proves_nothing_about_the_image(address: str, tmp_path: Path) -> None:
     assert said(tmp_path, address, "page/etcd", "1") == f"{address} answers with status 404"
     assert said(tmp_path, "127.0.0.1:1", "project/etcd", "1") == "127.0.0.1:1 answers with status 000"

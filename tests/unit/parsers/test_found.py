@@ -112,6 +112,7 @@ def test_an_encryption_configuration_with_an_impossible_character_is_refused() -
         parse_config('a: "\\U99999999"', [])
 
 
+@pytest.mark.costly
 def test_a_configuration_file_full_of_values_is_refused() -> None:
     with pytest.raises(ValueError, match="limit of 5,000 values"):
         config_flags("a: b\n" * 50_000)
@@ -158,6 +159,7 @@ def test_capabilities_of_another_form_are_ignored(context: object, dropped: set[
     assert pod.capabilities({"securityContext": context}, "drop") == dropped
 
 
+@pytest.mark.costly
 def test_the_variables_of_a_unit_take_little_time_and_memory() -> None:
     with watchdog(10):
         spaces = " " * 200_000

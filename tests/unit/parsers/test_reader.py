@@ -55,6 +55,7 @@ def test_too_much_memory_fails_also_if_it_is_freed_again() -> None:
         tried(lambda _: len(bytes(2 * MEMORY)))
 
 
+@pytest.mark.costly
 def test_pytest_can_show_a_hang_in_a_loop() -> None:
     def spins(_content: bytes) -> None:
         for never in repeat(0, 10**10):

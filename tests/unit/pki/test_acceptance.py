@@ -202,6 +202,7 @@ def test_of_two_chains_the_one_that_is_valid_longest_counts(authority: Authority
     assert len(of(leaf, middle, now, trusted=crossed.pem)) == 1, "it outlives the short one"
 
 
+@pytest.mark.costly
 def test_a_signature_that_etcd_does_not_take_is_found(
     authority: Authority, now: datetime, openssl: OpenSsl, tmp_path: Path
 ) -> None:

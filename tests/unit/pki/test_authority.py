@@ -74,6 +74,7 @@ def test_a_ca_that_cfssl_wrote_signs(curve: str, openssl: OpenSsl, tmp_path: Pat
     _signs(tmp_path / "ca.pem", tmp_path / "ca-key.pem", openssl, now)
 
 
+@pytest.mark.costly
 def test_an_ed25519_ca_without_key_identifier_and_key_usage_signs(
     openssl: OpenSsl, tmp_path: Path, now: datetime
 ) -> None:

@@ -40,6 +40,7 @@ def _date(text: str) -> datetime:
     return datetime.strptime(text, "%b %d %H:%M:%S %Y GMT").replace(tzinfo=timezone.utc)
 
 
+@pytest.mark.costly
 def test_a_certificate_of_another_tool_is_described(openssl: OpenSsl, tmp_path: Path) -> None:
     openssl(
         *("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "key.pem", "-subj", "/O=nobody", "-days", "3"),

@@ -94,6 +94,7 @@ def test_a_wrong_passphrase_is_reported_and_shown_nowhere(encrypted: bytes, wron
     assert caught.value.__suppress_context__
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("key_type", ["ecdsa-p256", "rsa-2048"])
 def test_a_key_is_written_with_a_passphrase_and_openssl_reads_it(
     key_type: keys.KeyType, openssl: OpenSsl, tmp_path: Path

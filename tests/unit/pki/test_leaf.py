@@ -93,6 +93,7 @@ def _equal(san: str) -> object:
         return san.lower()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("key_type", get_args(keys.KeyType)[:3])  # rsa-4096 takes seconds and differs by its size only
 def test_openssl_accepts_a_member_as_server_and_client(
     key_type: KeyType, authority: Authority, now: datetime, openssl: OpenSsl, tmp_path: Path
@@ -118,6 +119,7 @@ def test_openssl_accepts_a_member_as_server_and_client(
     assert "X509v3 Subject Key Identifier" in text
 
 
+@pytest.mark.costly
 def test_openssl_accepts_a_client_as_client_only(
     authority: Authority, now: datetime, openssl: OpenSsl, tmp_path: Path
 ) -> None:

@@ -25,6 +25,7 @@ def pair(openssl: OpenSsl, folder: Path, kind: tuple[str, ...]) -> tuple[bytes, 
     return (folder / "a.pem").read_bytes(), (folder / "key.pem").read_bytes()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("kind", [ECDSA, ("rsa:2048",), ("ed25519",)], ids=["ecdsa", "rsa", "ed25519"])
 def test_each_type_of_key_is_presented_with_its_certificate(
     kind: tuple[str, ...], openssl: OpenSsl, tmp_path: Path

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     OpenSsl = Callable[..., str]
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("key_type", get_args(keys.KeyType)[:3])  # rsa-4096 takes seconds and differs by its size only
 def test_openssl_reads_the_request_of_a_member(key_type: keys.KeyType, openssl: OpenSsl, tmp_path: Path) -> None:
     key = keys.make_key(key_type)

@@ -114,6 +114,7 @@ def is_rotated(world: World) -> bool:
     )
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("size", [1, 3, 5])
 def test_a_rotation_completes_and_nobody_is_refused_meanwhile(size: int) -> None:
     world = rotating(size)
@@ -141,6 +142,7 @@ def test_the_same_command_again_begins_no_other_rotation() -> None:
     assert [step.action for step in next_plan(world, Rotation(force=True)).steps] == ["add-ca"]
 
 
+@pytest.mark.costly
 def test_a_ca_of_etcds_own_follows_on_another_one() -> None:
     world = rotating()
     complete(world)
@@ -287,6 +289,7 @@ def test_the_clusters_ca_is_not_gone_back_to() -> None:
     assert "etcd_ca is 'cluster', but etcd uses a separate CA" in back.refusals()
 
 
+@pytest.mark.costly
 def test_the_manifest_records_with_which_cas_a_member_is_started() -> None:
     world = rotating()
     before = trusted_ca(world.expected["master-1"])
@@ -302,6 +305,7 @@ def with_apiserver(world: World, *numbers: int) -> None:
         world[number].apiserver = ApiServerState(parse_apiserver(KUBEADM), ())
 
 
+@pytest.mark.costly
 def test_api_servers_get_certificates_and_both_cas_before_new_certificates_are_served() -> None:
     world = rotating()
     with_apiserver(world, 1, 2, 3)

@@ -52,6 +52,7 @@ def why_not(world: World, *inputs: object, **options: object) -> str:
     return note.removeprefix("example: the database is near its quota, and is not compacted: ")
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("retention", ["0", "00", "+0", "0s", "0m", "0h0m", "0.0h", "0ms"])
 def test_a_retention_of_zero_is_off(retention: str) -> None:
     assert COMPACT in ids(crowded(f"retention={retention}"))
@@ -66,6 +67,7 @@ def test_another_retention_is_respected_and_named(retention: str) -> None:
         )
 
 
+@pytest.mark.costly
 def test_a_duration_keeps_all_revisions_in_the_mode_revision() -> None:
     assert COMPACT in ids(crowded("mode=revision", "retention=1h"))
     assert "retention=9000" in why_not(compacted(crowded("mode=revision", "retention=9000"), 999))
@@ -108,12 +110,14 @@ def test_too_few_revisions_and_a_selection_are_reasons_too() -> None:
     assert why_not(world).startswith("it has 1999 revisions, fewer than twice etcd_compaction_revisions (1000)")
 
 
+@pytest.mark.costly
 def test_verify_advises_to_compact_before_it_advises_a_higher_quota() -> None:
     world = compacted(crowded(), 600)
     assert found(world, "member.db.size").remedy.startswith(f"run `{MAINTAIN}`")
     assert MAINTAIN not in found(compacted(crowded("retention=8"), 1), "member.db.size").remedy
 
 
+@pytest.mark.costly
 @examples(200)
 @given(st.integers(1, QUOTA), st.integers(0, 100), st.integers(1, 3), st.lists(st.booleans(), min_size=3, max_size=3))
 def test_it_acts_or_explains_whatever_verify_sends_it_and_never_advises_itself(

@@ -77,6 +77,7 @@ def test_the_leader_is_last_and_hands_over_first() -> None:
     assert ids(world, Leaders({"master-2": "why"})) == [*IN_TURN, "master-2/make-leader"]
 
 
+@pytest.mark.costly
 @examples(200)
 @given(st.integers(1, QUOTA), st.integers(0, 100))
 def test_it_defragments_exactly_if_verify_warns(total: int, percent: int) -> None:

@@ -44,6 +44,7 @@ def refusals(value: str, *listeners: Listener, **seen: Any) -> list[str]:
     return list(as_lines(plan.refusals))
 
 
+@pytest.mark.costly
 def test_an_address_that_the_host_lacks_is_refused() -> None:
     assert refusals(SECOND, addresses=frozenset({"192.0.2.11", SECOND})) == []
     assert refusals(SECOND, addresses=Unknown("ip is missing")) == []

@@ -191,6 +191,7 @@ def test_no_representation_has_the_content() -> None:
     assert "c2VzYW1l" not in repr((secret, chosen(secret)))
 
 
+@pytest.mark.costly
 @given(st.text(st.characters(exclude_categories=["C", "Z"]), min_size=12))
 def test_a_rejection_never_quotes_a_secret(text: str) -> None:
     encoded = base64.b64encode(text.encode()).decode()

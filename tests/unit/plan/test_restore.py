@@ -177,6 +177,7 @@ def test_new_hosts_get_certificates_and_images_first() -> None:
     ]
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("stopped", range(26))
 def test_a_restore_that_is_killed_after_any_step_is_completed_with_the_same_token(stopped: int) -> None:
     world = running()

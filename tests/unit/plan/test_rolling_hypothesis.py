@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -51,6 +52,7 @@ def scope_of(members: list[Shape]) -> set[str]:
     return {f"master-{number}" for number, shape in enumerate(members, start=1) if shape.selected}
 
 
+@pytest.mark.costly
 @examples(150)
 @given(clusters, st.integers(0, 6), st.booleans())
 def test_no_plan_stops_so_many_that_a_quorum_is_lost(members: list[Shape], leader: int, downtime: bool) -> None:
@@ -91,6 +93,7 @@ def test_every_selected_host_that_differs_is_in_the_plan_exactly_once(members: l
     assert {step.host for step in planned.steps} <= scope
 
 
+@pytest.mark.costly
 @examples(150)
 @given(clusters, st.integers(0, 6))
 def test_unhealthy_members_come_first_and_the_leader_last(members: list[Shape], leader: int) -> None:

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
+@pytest.mark.costly
 def test_a_log_has_each_check_in_one_line_with_question_and_settings(tmp_path: Path) -> None:
     lines = run(PROGRAM, "checks", cwd=tmp_path).out.splitlines()
     for entry in catalogue():
@@ -23,6 +24,7 @@ def test_a_log_has_each_check_in_one_line_with_question_and_settings(tmp_path: P
         assert all(f"{name}={default}" in line for name, default in entry.settings.items())
 
 
+@pytest.mark.costly
 def test_the_checks_of_one_subject_stand_together(tmp_path: Path) -> None:
     lines = run(PROGRAM, "checks", cwd=tmp_path).out.partition("\n\n")[0].splitlines()
     subjects = [line.partition(".")[0] for line in lines]
@@ -31,12 +33,14 @@ def test_the_checks_of_one_subject_stand_together(tmp_path: Path) -> None:
     assert changes == len(set(subjects)) - 1
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("width", [80, 130])
 def test_columns_set_the_width_without_a_terminal_too(tmp_path: Path, width: int) -> None:
     lines = run(PROGRAM, "checks", cwd=tmp_path, env={"COLUMNS": str(width)}).out.splitlines()
     assert width - 10 < max(map(len, lines)) <= width
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("environment", "coloured"),
     [({}, False), ({"FORCE_COLOR": "1"}, True), ({"FORCE_COLOR": "1", "TERM": "dumb"}, False)],

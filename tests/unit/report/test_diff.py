@@ -182,6 +182,7 @@ def test_the_command_exits_with_one_if_anything_got_worse(tmp_path: Path, first:
     assert (as_json.code, json.loads(as_json.out)["worse"]) == (code, bool(code))
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("words", "said"),
     [

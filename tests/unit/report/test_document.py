@@ -49,16 +49,19 @@ def test_the_shipped_schema_is_the_models() -> None:
     )
 
 
+@pytest.mark.costly
 def test_the_program_prints_the_shipped_schema(tmp_path: Path) -> None:
     done = run(PROGRAM, "report", "schema", cwd=tmp_path)
     assert (done.code, done.err) == (0, "")
     assert done.out == SHIPPED.read_text(encoding="utf-8")
 
 
+@pytest.mark.costly
 def test_the_schema_is_one() -> None:
     jsonschema.Draft202012Validator.check_schema(report_schema())
 
 
+@pytest.mark.costly
 @EVERY
 def test_a_report_is_as_the_schema_has_it(sample: samples.Maker) -> None:
     assert is_valid(to_json(sample()))

@@ -250,6 +250,7 @@ def test_hosts_that_were_not_reached_are_counted_apart() -> None:
     assert "hosts not reached" not in Read(to_html(samples.failed_step())).text
 
 
+@pytest.mark.costly
 def test_of_many_clusters_those_with_nothing_to_look_at_are_folded() -> None:
     page = to_html(pages.fleet())
     opened = re.findall(r'<section class="cluster" id="cluster-(\d+)"[^>]*>\s*<details open>', page)

@@ -79,6 +79,7 @@ def test_other_commands_have_all_metrics_of_a_verification(command: str) -> None
     assert reported == verified
 
 
+@pytest.mark.costly
 def test_the_series_continue_if_verify_and_nightly_take_turns_in_one_file(tmp_path: Path) -> None:
     written_by("maintain").save(tmp_path / "maintain.prom")
     written_by("verify", "other").save(tmp_path / "other.prom")

@@ -176,6 +176,7 @@ def test_a_device_is_written_to_and_not_replaced(tmp_path: Path) -> None:
     assert full.is_char_device()
 
 
+@pytest.mark.costly
 def test_a_run_loads_the_forms_that_it_writes_and_no_others(tmp_path: Path) -> None:
     code = (
         "import sys, nornir_etcd.report.outputs; print([n for n in sys.modules if n.startswith('nornir_etcd.report.')])"

@@ -393,6 +393,7 @@ REPORTS = st.builds(
 )
 
 
+@pytest.mark.costly
 @examples(60)
 @given(REPORTS)
 def test_any_report_is_read_back(report: Report) -> None:

@@ -109,6 +109,7 @@ def test_resources_and_their_namespaces_add_up_to_all_keys(keys: list[StoredKey]
     assert [key.revisions for key in usage.most_revised] == revised[: tally.KEYS]
 
 
+@pytest.mark.costly
 def test_of_very_many_groups_the_largest_are_listed_with_exact_sums() -> None:
     keys = [(b"/app-%d/tenant/key" % n, 1 + n * 7919 % 3001, 1, 0, "") for n in range(3000)]
     keys += [(b"/app-%d" % n, 2, 1, 0, "") for n in range(3000)]  # small at first, and between all the folders

@@ -30,6 +30,7 @@ def cluster(tmp_path: Path) -> Cluster:
     return deployed(etcd_backup_store=str(tmp_path / "store")).cluster
 
 
+@pytest.mark.costly
 def test_the_newest_backup_and_the_newest_proven_one_are_found(cluster: Cluster) -> None:
     assert reading(cluster)() == Newest()
     assert backup_report(Newest()) is None

@@ -111,6 +111,7 @@ def test_a_change_stops_at_the_first_bad_cluster_and_the_same_call_continues(
     assert len(clusters.begun) == 3 + COUNT
 
 
+@pytest.mark.costly
 def test_canaries_are_clusters_that_change_and_batches_wait_for_each_other(nr: Nornir, clusters: Clusters) -> None:
     clusters.states = {"c0": "unchanged", "c3": "failed", "c8": "failed"}
     begun_at_end: list[int] = []
@@ -118,6 +119,7 @@ def test_canaries_are_clusters_that_change_and_batches_wait_for_each_other(nr: N
     assert [begun_at_end[number] for number in (0, 1, 6, 11, -1)] == [1, 2, 7, 12, 12]
 
 
+@pytest.mark.costly
 def test_no_cluster_is_queued_in_a_pool_to_start_after_a_bad_one(nr: Nornir, clusters: Clusters) -> None:
     clusters.states = {"c1": "failed"}
     with ThreadPoolExecutor(1) as pool:
@@ -139,6 +141,7 @@ def test_clusters_read_their_backups_through_a_store_that_is_idle_and_has_worked
         assert {broken, kept} == {first, second}
 
 
+@pytest.mark.costly
 def test_clusters_that_start_together_share_one_store(nr: Nornir, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(backup_ages, "TURN_SECONDS", 60)
     settings = clusters_in(nr.inventory)[0][0].members[0].settings
@@ -153,6 +156,7 @@ def test_clusters_that_start_together_share_one_store(nr: Nornir, monkeypatch: p
         assert len(set(pool.map(read, "abcdefgh"))) == 1
 
 
+@pytest.mark.costly
 def test_only_backups_on_the_disk_of_the_workspace_are_read_without_a_process(nr: Nornir, tmp_path: Path) -> None:
     settings = clusters_in(nr.inventory)[0][0].members[0].settings
     workspace = tmp_path / "workspace"
@@ -188,6 +192,7 @@ def test_what_changes_no_host_covers_all_clusters(nr: Nornir, clusters: Clusters
     assert "mine_0" in threads
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("number", [-1, 1.5, "two", None])
 def test_a_number_that_is_none_is_refused(nr: Nornir, clusters: Clusters, number: Any) -> None:
     with pytest.raises(InventoryError, match="batch: expected a whole number of 0 or more"):
@@ -228,6 +233,7 @@ def test_another_format_gets_all_details_and_a_full_disk_stops_no_cluster(
     assert lines.failures == {full: "No space left on device"}
 
 
+@pytest.mark.costly
 def test_the_live_table_has_the_totals_and_the_worst(nr: Nornir, clusters: Clusters) -> None:
     clusters.states = {f"c{number}": "warning" for number in range(7)} | {"c20": "critical"}
     with ProgressProcessor() as progress:
@@ -262,6 +268,7 @@ def test_the_nightly_job_covers_all_clusters_also_on_workers(nr: Nornir, cluster
     assert report.clusters == runbooks.nightly(nr, without=["prove"]).clusters
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("without", "problem"),
     [("defrag", "expected one of backup, prove, "), ("backup,prove, maintain,renew,verify", "out every part")],
@@ -271,6 +278,7 @@ def test_only_its_parts_can_be_left_out(nr: Nornir, without: str, problem: str) 
         runbooks.nightly(nr, without=without)
 
 
+@pytest.mark.costly
 def test_clusters_on_the_same_machine_are_changed_one_after_the_other(nr: Nornir, clusters: Clusters) -> None:
     for name in ("h1", "h2"):
         nr.inventory.hosts[name].data["etcd_address"] = nr.inventory.hosts[name].hostname
@@ -336,6 +344,7 @@ def test_what_cannot_work_in_other_processes_is_refused_before_any_starts(nr: No
         upgrade(nr, executor=Pickling(), pause=bool)
 
 
+@pytest.mark.costly
 def test_an_executor_that_is_broken_fails_its_clusters_in_one_line(nr: Nornir) -> None:
     with ProcessPoolExecutor(1, get_context("spawn")) as pool:
         pass
@@ -343,6 +352,7 @@ def test_an_executor_that_is_broken_fails_its_clusters_in_one_line(nr: Nornir) -
     assert errors[1].startswith("c1: the worker returned no report: RuntimeError: cannot schedule new futures")
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("words", "said"),
     [
@@ -384,6 +394,7 @@ def test_each_of_a_thousand_clusters_gets_its_own_result(tmp_path: Path) -> None
     assert sorted(cluster.name for cluster in report.clusters) == sorted(f"c{number}" for number in range(1000))
 
 
+@pytest.mark.costly
 def test_only_the_threads_of_several_clusters_are_scheduled_as_a_batch(
     nr: Nornir, clusters: Clusters, monkeypatch: pytest.MonkeyPatch
 ) -> None:

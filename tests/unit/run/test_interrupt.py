@@ -126,6 +126,7 @@ def test_a_run_in_another_thread_can_be_interrupted(nr: Nornir, steps: Steps) ->
     assert sorted(steps.begun) == ["east", "north"]
 
 
+@pytest.mark.costly
 def test_an_exception_of_the_programs_own_signal_handler_ends_it_too(nr: Nornir, steps: Steps) -> None:
     def end(*_: object) -> None:
         raise SystemExit(143)

@@ -46,6 +46,7 @@ def told(*extras: dict[str, Any], ssh: bool = True) -> tuple[str, ...]:
     return ()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("extras", "problem"),
     [
@@ -64,12 +65,14 @@ def test_a_mistake_of_all_hosts_is_one_line(extras: dict[str, Any], problem: str
     assert line.startswith(f"all hosts: {problem}")
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("workspace")
 def test_a_damaged_line_in_known_hosts_is_named_and_stops_nothing(caplog: pytest.LogCaptureFixture) -> None:
     assert told({"alt_key_file": "damaged"}, {"alt_key_file": "damaged"}) == ()
     assert [one.getMessage().partition(" and ")[0] for one in caplog.records] == ["damaged: line 1 is damaged"]
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("workspace")
 def test_all_mistakes_are_reported_at_once_with_their_hosts() -> None:
     first, second = told(*2 * [{"key_file": "nowhere"}], {"alt_key_file": "nothing"})
@@ -77,6 +80,7 @@ def test_all_mistakes_are_reported_at_once_with_their_hosts() -> None:
     assert second.startswith("master-1 and master-2: key file nowhere cannot be used")
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("workspace")
 def test_what_the_run_does_not_use_is_no_mistake() -> None:
     assert told({"key_file": "nowhere"}, ssh=False) == ()
@@ -84,6 +88,7 @@ def test_what_the_run_does_not_use_is_no_mistake() -> None:
     assert told(passphrase) == ()
 
 
+@pytest.mark.costly
 def test_a_missing_client_certificate_is_reported_unless_deploy_makes_it(tmp_path: Path) -> None:
     (tmp_path / "config.yaml").write_text("logging: {enabled: false}\n")
     hosts = {"master-1": {"hostname": "127.0.0.1", "port": 1, "groups": ["etcd"]}}

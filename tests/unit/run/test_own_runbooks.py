@@ -95,6 +95,7 @@ def test_after_a_failed_task_nothing_runs_whatever_the_runbook_catches(nr: Norni
     assert (calls, report.clusters[0].outcome) == ([], Outcome.FAILED)
 
 
+@pytest.mark.costly
 def test_a_host_that_cannot_be_read_refuses_all_turns_and_changes(nr: Nornir) -> None:
     calls: list[object] = []
 
@@ -133,6 +134,7 @@ def test_a_mistake_in_the_runbook_is_one_line_with_its_place(nr: Nornir, steps: 
     assert report.exit_code == 3
 
 
+@pytest.mark.costly
 def test_each_cluster_gets_a_call_with_the_runbooks_own_arguments(tmp_path: Path) -> None:
     calls = []
 

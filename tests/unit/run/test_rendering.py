@@ -59,6 +59,7 @@ def rendered(monkeypatch: pytest.MonkeyPatch) -> list[tuple[str, str]]:
     return calls
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(("mode", "name"), [("manifest", TEMPLATE), ("systemd", UNIT_TEMPLATE)])
 def test_deploy_renders_every_member_with_the_task(rendered: list[tuple[str, str]], mode: str, name: str) -> None:
     deploy(whole(etcd_deploy_mode=mode), dry_run=True)
@@ -71,6 +72,7 @@ def test_verify_without_ssh_renders_nothing(rendered: list[tuple[str, str]], mon
     assert rendered == []
 
 
+@pytest.mark.costly
 def test_the_task_alone_writes_what_a_plan_shows_and_templates_can_use_the_host(tmp_path: Path) -> None:
     own_template(tmp_path, with_rack())
     nr = whole(rack="r7")
@@ -82,6 +84,7 @@ def test_the_task_alone_writes_what_a_plan_shows_and_templates_can_use_the_host(
     assert {host: result.diff for host, result in results.items()} == planned
 
 
+@pytest.mark.costly
 def test_a_worker_compares_the_variables_that_a_template_takes_from_the_host() -> None:
     def digests(**data: Any) -> dict[str, str]:
         inventory = whole(**data).inventory

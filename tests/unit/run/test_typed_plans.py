@@ -60,12 +60,14 @@ def stored(folder: Path, hours: int) -> BackupManifest:
     return save_archive(FolderStore(folder / "backups"), manifest, samples.sources(SNAPSHOT), ())
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("kind", ["gzip", "zip"])
 def test_a_packed_snapshot_is_planned(tmp_path: Path, kind: str) -> None:
     (tmp_path / "packed").write_bytes(WHOLE[kind])
     assert restores(planned(file="packed"), "snapshot packed")
 
 
+@pytest.mark.costly
 def test_our_own_archive_is_planned_as_a_file(tmp_path: Path) -> None:
     archive = stored(tmp_path, 0).path_in("backups")
     assert restores(planned(file=archive), f"etcd.db in snapshot {archive}")
@@ -87,6 +89,7 @@ def test_hosts_of_the_other_byte_order_are_refused(tmp_path: Path, monkeypatch: 
     assert "it was written on a big-endian host (s390x)" in as_lines(report.refusals)[0]
 
 
+@pytest.mark.costly
 def test_the_plan_of_an_upgrade_shows_the_tag_in_the_form_of_the_running_one() -> None:
     report = planned(upgrade, to="3.5.30")
     assert not report.refusals

@@ -137,6 +137,7 @@ def ground(monkeypatch: pytest.MonkeyPatch) -> Ground:
     return Ground(monkeypatch, world)
 
 
+@pytest.mark.costly
 def test_every_member_is_changed_with_the_leader_last(ground: Ground) -> None:
     assert told(ground.apply()) == [
         ("1/upgrade-member", DONE),
@@ -146,6 +147,7 @@ def test_every_member_is_changed_with_the_leader_last(ground: Ground) -> None:
     ]
 
 
+@pytest.mark.costly
 def test_a_member_that_does_not_come_up_is_put_back_and_nothing_else_is_begun(ground: Ground) -> None:
     ground.world.broken = {("master-3", ground.world[3].member.settings.etcd_image)}
     applied = ground.apply()
@@ -163,6 +165,7 @@ def test_a_member_that_does_not_come_up_is_put_back_and_nothing_else_is_begun(gr
     assert (ground.world[2].version, ground.world[3].version) == ("3.5.30", "3.5.30")
 
 
+@pytest.mark.costly
 def test_one_that_was_begun_before_is_put_back_as_well(ground: Ground) -> None:
     ground.world.broken = {("master-1", ground.world[1].member.settings.etcd_image)}
     ground.world.write(ground.world[1])
@@ -174,6 +177,7 @@ def test_one_that_was_begun_before_is_put_back_as_well(ground: Ground) -> None:
     ]
 
 
+@pytest.mark.costly
 def test_if_no_rollback_is_possible_the_error_shows_why(ground: Ground) -> None:
     ground.world.broken = {("master-3", ground.world[3].member.settings.etcd_image)}
 
@@ -202,6 +206,7 @@ def test_a_member_that_was_not_touched_is_not_put_back(ground: Ground) -> None:
     assert ground.world.running == ground.world.names
 
 
+@pytest.mark.costly
 def test_a_manifest_that_somebody_edits_during_the_upgrade_is_not_overwritten(ground: Ground) -> None:
     """The plan did not show that the edit would be lost."""
     ground.after["master-1/upgrade-member"] = lambda: differ(ground.world[3])
@@ -213,6 +218,7 @@ def test_a_manifest_that_somebody_edits_during_the_upgrade_is_not_overwritten(gr
     assert told(ground.apply())[0] == ("3/upgrade-member", DONE)
 
 
+@pytest.mark.costly
 def test_a_member_that_comes_up_while_it_is_given_up_is_left(ground: Ground) -> None:
     world = ground.world
     world.broken = {("master-1", world[1].member.settings.etcd_image)}
@@ -251,6 +257,7 @@ def test_nothing_is_put_back_without_the_locks(ground: Ground) -> None:
     assert told(ground.apply())[:2] == [("1/upgrade-member", FAILED), ("3/upgrade-member", SKIPPED)]
 
 
+@pytest.mark.costly
 def test_a_member_that_has_come_to_lead_hands_that_over_first(ground: Ground) -> None:
     def elect() -> None:
         ground.world.leads = "master-3"
@@ -288,6 +295,7 @@ class Operator:
         return self.answers.pop(0)
 
 
+@pytest.mark.costly
 def test_the_operator_is_asked_between_members(ground: Ground) -> None:
     operator = Operator(True, True)
     assert not ground.apply(operator).stopped
@@ -298,6 +306,7 @@ def test_the_operator_is_asked_between_members(ground: Ground) -> None:
     ]
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("yes", [0, 1])
 def test_a_no_ends_the_run_between_two_members(ground: Ground, yes: int) -> None:
     applied = ground.apply(Operator(*[True] * yes, False))
@@ -346,6 +355,7 @@ def folder(tmp_path: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("folder")
 def test_a_long_path_advances_one_stage_per_run(monkeypatch: pytest.MonkeyPatch) -> None:
     world = deployed(etcd_version="3.4.35-0")
@@ -358,6 +368,7 @@ def test_a_long_path_advances_one_stage_per_run(monkeypatch: pytest.MonkeyPatch)
     )
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("folder")
 def test_the_step_that_kubeadm_takes_to_3_7_is_refused_with_the_right_releases(monkeypatch: pytest.MonkeyPatch) -> None:
     found = look(monkeypatch, deployed(etcd_version="3.6.8-0"), {"etcd_version": "3.7.0-0"})
@@ -368,6 +379,7 @@ def test_the_step_that_kubeadm_takes_to_3_7_is_refused_with_the_right_releases(m
     assert "choose 3.7.4 or later" in told
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("folder")
 @pytest.mark.parametrize("version", ["3.5.36-0", "3.5.16-0"])
 def test_one_minor_is_not_a_long_path(monkeypatch: pytest.MonkeyPatch, version: str) -> None:
@@ -387,6 +399,7 @@ def test_a_stage_that_was_interrupted_is_resumed(monkeypatch: pytest.MonkeyPatch
     assert found.cluster.members[0].settings.etcd_version == "3.5.36-0"
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("folder")
 def test_what_hangs_on_the_version_is_that_of_the_stage(monkeypatch: pytest.MonkeyPatch) -> None:
     image = "{{ registry }}/for-{{ etcd_version }}/etcd:{{ etcd_version }}"
@@ -422,6 +435,7 @@ def test_a_version_that_all_members_run_is_to_be_set_in_the_inventory_as_well(mo
     )
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("folder")
 @pytest.mark.parametrize("upgraded", [0, 1, 2, 3])
 def test_members_that_an_upgrade_has_not_reached_are_held_to_their_own_release(
@@ -490,6 +504,7 @@ def test_a_run_observes_and_plans_again_with_the_locks_then_applies_and_verifies
     assert list(planned) == [one.step for one in events if one.event == "step-finished"]
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("folder")
 def test_a_dry_run_plans_and_changes_nothing(run_whole: Callable[..., ClusterReport], ground: Ground) -> None:
     report = run_whole(dry_run=True)
@@ -498,6 +513,7 @@ def test_a_dry_run_plans_and_changes_nothing(run_whole: Callable[..., ClusterRep
     assert {node.version for node in ground.world.nodes.values()} == {"3.5.30"}
 
 
+@pytest.mark.costly
 @pytest.mark.usefixtures("folder")
 def test_nothing_is_changed_without_the_locks(
     run_whole: Callable[..., ClusterReport], monkeypatch: pytest.MonkeyPatch

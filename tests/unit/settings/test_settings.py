@@ -509,6 +509,7 @@ RIGHT |= {("etcd_metrics_window", None), ("etcd_metrics_address", None)}
 WRONG = (None, True, [], {}, ["a"], {"a": "b"}, 0, -5, 1.5, 10**5000, "a\x00b", b"x", {1, 2})
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("key", [name for name in Settings.model_fields if name not in NOT_SCALAR])
 def test_a_value_of_the_wrong_type_is_a_problem(key: str) -> None:
     for value in WRONG:
@@ -757,6 +758,7 @@ def test_a_near_miss_that_another_variable_refers_to_is_the_users_own() -> None:
     assert load(registry_projects="{{ 'team' }}", registry_project="{{ registry_projects }}").registry_project == "team"
 
 
+@pytest.mark.costly
 def test_no_name_of_ours_nearly_misses_another() -> None:
     names = tuple(Settings.model_fields)
     for one, other in itertools.permutations(names, 2):

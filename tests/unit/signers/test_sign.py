@@ -104,6 +104,7 @@ def test_the_program_itself_signs_by_default(authority: Authority) -> None:
     assert faults(leaf.certificate_pem, leaf.key_pem, trusted_pem=authority.pem, request=REQUEST, now=NOW) == []
 
 
+@pytest.mark.costly
 def test_cfssl_gets_no_private_key_in_arguments_or_files_and_nothing_of_the_environment(
     authority: Authority, signer: Signer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -119,6 +120,7 @@ def test_cfssl_gets_no_private_key_in_arguments_or_files_and_nothing_of_the_envi
     assert not folder.exists(), "nothing is left of what cfssl was given"
 
 
+@pytest.mark.costly
 def test_a_ca_key_with_a_passphrase_and_an_intermediate_ca_are_signed_with_by_cfssl_too(
     authority: Authority, signer: Signer
 ) -> None:
@@ -157,6 +159,7 @@ def test_a_leaf_that_would_be_refused_is_refused_here_with_its_fault(
     assert line.endswith("; nothing was written")
 
 
+@pytest.mark.costly
 def test_every_fault_is_named(authority: Authority, signer: Signer) -> None:
     signer.write(change="names, usages = [], usages[1:]")
     line = refused(authority, signer.settings())
@@ -181,6 +184,7 @@ def test_what_is_no_certificate_is_reported(
     )
 
 
+@pytest.mark.costly
 def test_a_signer_that_fails_is_reported_with_its_last_output(authority: Authority, signer: Signer) -> None:
     signer.write(before=r"os.write(2, b'a\nb\n\x1b[31mc\n d \n'); raise SystemExit(3)")
     assert refused(authority, signer.settings()) == f"{signer.folder}/cfssl sign failed: exit code 3: a | b | [31mc | d"
@@ -188,6 +192,7 @@ def test_a_signer_that_fails_is_reported_with_its_last_output(authority: Authori
     assert refused(authority, signer.settings()) == f"{signer.folder}/cfssl sign failed: exit code 4: no output"
 
 
+@pytest.mark.costly
 def test_the_output_of_a_signer_that_prints_the_cas_key_is_not_repeated(authority: Authority, signer: Signer) -> None:
     signer.write(before="sys.stderr.write(sys.stdin.read()); raise SystemExit(1)")
     assert refused(authority, signer.settings()).endswith(
@@ -224,6 +229,7 @@ def test_a_missing_program_is_reported_with_the_paths_that_were_searched(
     )
 
 
+@pytest.mark.costly
 def test_a_program_in_path_is_used_if_cfssl_dir_has_none(
     authority: Authority, signer: Signer, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
@@ -234,6 +240,7 @@ def test_a_program_in_path_is_used_if_cfssl_dir_has_none(
     sign(authority, REQUEST, settings, now=NOW)
 
 
+@pytest.mark.costly
 def test_a_relative_cfssl_dir_is_of_the_working_directory(
     authority: Authority, signer: Signer, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

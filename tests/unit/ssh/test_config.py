@@ -129,6 +129,7 @@ def test_the_keys_that_the_configuration_names_are_taken_and_no_others(folder: P
     assert look_up_destination("m2", None, None, str(folder / "config")).identity_files == ()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("text", "is_uniform"),
     [

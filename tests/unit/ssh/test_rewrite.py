@@ -57,6 +57,7 @@ def made(path: Path, content: bytes, mode: int) -> Path:
     return path
 
 
+@pytest.mark.costly
 def test_files_on_two_file_systems_keep_their_links_and_modes(tmp_path: Path, elsewhere: Path) -> None:
     (tmp_path / "env").symlink_to(made(elsewhere / "real env", b"old", 0o640))
     made(tmp_path / "unit", b"old", 0o600)
@@ -71,6 +72,7 @@ def test_files_on_two_file_systems_keep_their_links_and_modes(tmp_path: Path, el
     }
 
 
+@pytest.mark.costly
 def test_a_push_that_was_killed_between_two_files_is_finished_by_the_next(tmp_path: Path, elsewhere: Path) -> None:
     first = RewriteFile(str(made(elsewhere / "env", b"old", 0o640)), b"new env", 0o644)
     second = RewriteFile(str(made(tmp_path / "unit", b"old", 0o644)), b"new unit", 0o644, renews=True)
@@ -95,6 +97,7 @@ def test_a_file_that_was_removed_comes_back_as_it_was(tmp_path: Path, is_link: b
     assert (unit.is_symlink(), unit.stat().st_mode & 0o777, unit.read_bytes()) == (is_link, 0o640, b"new")
 
 
+@pytest.mark.costly
 def test_a_manifest_is_never_staged_in_the_kubelets_folder(tmp_path: Path, elsewhere: Path) -> None:
     watched = made(tmp_path / "manifests/etcd.yaml", b"old", 0o600).parent
     look = RunScript(f"ls -A {quote(str(watched))} >{quote(str(tmp_path / 'listed'))}")
@@ -108,6 +111,7 @@ def test_a_manifest_is_never_staged_in_the_kubelets_folder(tmp_path: Path, elsew
     assert everything(watched) == {"etcd.yaml": (0o600, b"new")}
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("trouble", "cause", "remedy"),
     [

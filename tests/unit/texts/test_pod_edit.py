@@ -176,6 +176,7 @@ def _set(flags: Mapping[str, str | None]) -> dict[str, str]:
     return {name: value for name, value in flags.items() if value is not None}
 
 
+@pytest.mark.costly
 @given(manifests(), st.dictionaries(st.sampled_from(NAMES), st.none() | values, max_size=4), annotations_)
 def test_an_edit_comes_to_what_was_asked_for_or_to_nothing(
     manifest: tuple[dict[str, Any], str], flags: dict[str, str | None], annotations: dict[str, str]
@@ -201,6 +202,7 @@ def test_an_edit_comes_to_what_was_asked_for_or_to_nothing(
 paths = st.from_regex(r"/[a-z./-]{1,12}", fullmatch=True)
 
 
+@pytest.mark.costly
 @given(manifests(), st.dictionaries(st.sampled_from(NAMES), paths))
 def test_manifests_as_tools_write_them_can_be_edited(
     manifest: tuple[dict[str, Any], str], flags: dict[str, str]
@@ -223,6 +225,7 @@ addresses = st.ip_addresses().map(lambda it: f"[{it}]" if it.version == 6 else s
 endpoints = st.builds("https://{}:{}".format, addresses, st.integers(1, 65535))
 
 
+@pytest.mark.costly
 @given(manifests(), st.lists(endpoints, min_size=1, max_size=5))
 def test_other_endpoints_change_the_value_of_their_flag_and_nothing_else(
     manifest: tuple[dict[str, Any], str], servers: list[str]

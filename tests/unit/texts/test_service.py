@@ -185,6 +185,7 @@ _WORDS = (
 _COMMANDS = st.lists(st.sampled_from(_WORDS), max_size=6).map(" ".join)
 
 
+@pytest.mark.costly
 @examples(1000)
 @given(st.sampled_from(["", f"{ETCD} "]), _COMMANDS, _COMMANDS, st.none() | st.just("m2"))
 def test_any_command_is_edited_or_refused_in_one_line(program: str, command: str, value: str, name: str | None) -> None:

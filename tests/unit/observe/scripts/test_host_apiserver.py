@@ -55,6 +55,7 @@ def known(state: Maybe[ApiServerState | None]) -> ApiServerState:
     return state
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
 def test_an_api_server_is_read_with_the_rest_and_its_key_is_not(shell: str, host: ControlPlane) -> None:
     host.shell = shell
@@ -73,12 +74,14 @@ def test_an_api_server_is_read_with_the_rest_and_its_key_is_not(shell: str, host
     assert seen.container.pod == "etcd-node-1", "the member's own is told apart"
 
 
+@pytest.mark.costly
 def test_a_host_without_one_is_known_to_run_none(tmp_path: Path) -> None:
     tree = Tree(tmp_path)
     tree.deploy()
     assert tree.survey().apiserver is None
 
 
+@pytest.mark.costly
 def test_a_container_that_has_ended_is_no_api_server_if_its_manifest_is_gone(host: ControlPlane) -> None:
     Path(host.paths.apiserver_manifest).unlink()
     assert host.state() is None
@@ -110,6 +113,7 @@ def test_a_manifest_that_is_no_file_is_unknown_and_not_absent(kind: str, host: C
     assert known(host.state()).manifest == Unknown(f"{path} could not be read")
 
 
+@pytest.mark.costly
 def test_a_runtime_that_is_down_leaves_the_containers_unknown(host: ControlPlane) -> None:
     host.containers = "echo the runtime is down >&2; exit 1"
     assert isinstance(known(host.state()).containers, Unknown)
@@ -126,6 +130,7 @@ def test_a_container_of_an_api_server_that_makes_no_sense_leaves_etcds_alone(hos
     assert seen.container is not None
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("tool", ["stat", "cat"])
 def test_a_host_without_a_tool_is_not_reported_as_running_none(tool: str, host: ControlPlane) -> None:
     host.tools = [name for name in host.tools if name != tool]

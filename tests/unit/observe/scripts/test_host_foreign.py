@@ -41,6 +41,7 @@ class Kubeadm(Tree):
         self.write(self.paths.definition, b"kind: Pod\n", 0o600)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
 def test_certificates_are_read_and_of_keys_the_state_alone(shell: str, tmp_path: Path) -> None:
     tree = Kubeadm(tmp_path, shell=shell)
@@ -72,6 +73,7 @@ class Service(Tree):
         return layout(paths.form.settings.model_copy(update=unit))
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
 def test_another_service_with_the_same_program_is_found_with_what_it_runs(shell: str, tmp_path: Path) -> None:
     tree = Service(

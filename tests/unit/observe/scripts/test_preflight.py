@@ -140,6 +140,7 @@ def test_a_flag_of_the_kubelet_is_above_its_configuration(tree: Tree) -> None:
         assert verdict(tree, pid) == ("other", "--pod-manifest-path", "/elsewhere")
 
 
+@pytest.mark.costly
 def test_drop_ins_are_above_the_configuration_and_the_last_one_counts(tree: Tree) -> None:
     file = tree.root / "config.yaml"
     folder = tree.root / "drop"
@@ -151,6 +152,7 @@ def test_drop_ins_are_above_the_configuration_and_the_last_one_counts(tree: Tree
         assert verdict(tree, pid)[0] == "same"
 
 
+@pytest.mark.costly
 def test_the_folder_is_the_same_by_whatever_link_it_is_reached(tree: Tree) -> None:
     tree.deploy()
     tree.link(f"{tree.root}/kube", "kubernetes")
@@ -165,6 +167,7 @@ def test_a_configuration_that_cannot_be_read_is_not_taken_for_an_empty_one(tree:
         assert verdict(tree, pid) == ("unreadable", "/no/such/file", "")
 
 
+@pytest.mark.costly
 def test_a_kubelet_without_configuration_runs_no_static_pods(tree: Tree) -> None:
     with kubelet(tree, "--v=2") as pid:
         assert verdict(tree, pid)[0] == "unset"
@@ -197,6 +200,7 @@ def test_a_kubelets_runtime_is_read_from_a_flag_or_from_its_configuration(
     assert [one.runtime for one in kubelets if one.pid == pid] == [endpoint]
 
 
+@pytest.mark.costly
 def test_other_files_in_manifests_are_reported_and_those_named_etcd_separately(tree: Tree) -> None:
     tree.deploy()
     folder = tree.paths.manifests

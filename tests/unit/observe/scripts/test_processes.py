@@ -53,6 +53,7 @@ def test_a_tool_is_no_member() -> None:
     assert parse_processes(listing("restore", f"--initial-advertise-peer-urls={URL}", program="etcdutl")) == []
 
 
+@pytest.mark.costly
 @given(st.lists(st.text(max_size=30)))
 def test_any_arguments_are_read(words: list[str]) -> None:
     assert [process.pid for process in parse_processes(listing(*words))] in ([41], [])

@@ -34,6 +34,7 @@ def shown(shell: str, folder: Path, lines: str, variables: str = "") -> str:
     return subprocess.check_output(command, text=True)  # noqa: S603 - a script of the package
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
 @pytest.mark.parametrize(
     ("lines", "variables"),
@@ -51,6 +52,7 @@ def test_the_configuration_file_is_found(shell: str, lines: str, variables: str,
     assert (flags["name"], flags["config-file"]) == ("from-file", f"{tmp_path}/shown.yml")
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("wrapper", ["/usr/bin/env A=b nice -n 5 {}", '/bin/bash -c "GOMAXPROCS=$(nproc) {}"'])
 def test_the_program_behind_a_wrapper_is_asked_for_its_release(wrapper: str, tmp_path: Path) -> None:
     text = shown("dash", tmp_path, f"ExecStart={wrapper.format(ETCD)}", "ETCD_NAME=m1\n")

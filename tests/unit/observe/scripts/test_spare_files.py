@@ -13,6 +13,7 @@ from tests.unit.observe.scripts.test_preflight import OWN, host_details
 from tests.unit.observe.scripts.test_survey import TOOLS, Tree
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
 def test_only_plain_files_with_etcds_names_are_listed(shell: str, tmp_path: Path) -> None:
     tree = Tree(tmp_path, shell=shell, tools={*TOOLS, *NEEDED, *OWN}, host_details=True)

@@ -189,6 +189,7 @@ def test_without_ip_the_owner_of_an_address_is_unknown(tree: Tree) -> None:
     assert isinstance(tree.survey().has_address, Unknown)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
 def test_a_deployed_host_is_read_whole(shell: str, tree: Tree) -> None:
     tree.shell = shell
@@ -417,6 +418,7 @@ def test_the_content_of_a_file_is_read_byte_for_byte_and_never_obeyed(shell: str
     assert seen.texts[tree.paths.definition] == text
 
 
+@pytest.mark.costly
 @settings(examples(25), suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(content=st.binary(max_size=300))
 def test_any_bytes_in_a_file_are_read_and_leave_the_rest_alone(content: bytes, tree: Tree) -> None:
@@ -436,6 +438,7 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> tuple[Tree, bytes]:
     return tree, tree.output()
 
 
+@pytest.mark.costly
 @examples(400)
 @given(share=st.floats(0, 1))
 def test_an_answer_that_is_cut_anywhere_invents_nothing(share: float, whole: tuple[Tree, bytes]) -> None:
@@ -517,6 +520,7 @@ def test_an_observation_that_broke_off_holds_no_fact() -> None:
     assert seen == replace(HostObservation("h"), error=Unknown("h: the script that reads the host's state broke off"))
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
 def test_a_host_with_gzip_gives_the_same_observation_in_fewer_bytes(shell: str, tree: Tree) -> None:
     tree.shell = shell

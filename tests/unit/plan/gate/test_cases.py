@@ -6,6 +6,7 @@ from itertools import combinations
 from types import SimpleNamespace
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -39,6 +40,7 @@ FOLLOWERS = ["master-1", "master-3", "master-4", "master-5"]
 ALL = f"{M1},{M2},{M3}"
 
 
+@pytest.mark.costly
 @given(st.sets(st.sampled_from(list(combinations(FOLLOWERS, 2)))))
 def test_only_a_voter_that_reaches_all_others_gets_the_leadership(broken: set[tuple[str, str]]) -> None:
     world = cluster(5)

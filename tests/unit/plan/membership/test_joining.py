@@ -304,6 +304,7 @@ def test_a_host_with_other_data_is_refused_and_nothing_is_touched(data: DataDire
     assert not world.done
 
 
+@pytest.mark.costly
 def test_a_former_member_comes_back_only_by_members_apply_and_its_data_are_kept() -> None:
     world = grow(3, 5)
     data = world[5].data = DataDirectory("member", 0x77, world.cluster_id, ("member",))
@@ -366,6 +367,7 @@ def differing() -> World:
     return world
 
 
+@pytest.mark.costly
 def test_deploy_rolls_the_members_that_differ_before_hosts_join_them() -> None:
     world = differing()
     assert run(world, None, DEPLOY) == End("done")
@@ -383,6 +385,7 @@ def test_deploy_that_rolls_and_joins_resumes_wherever_it_is_killed(*, acts: bool
         assert_there(world, DEPLOY)
 
 
+@pytest.mark.costly
 def test_no_member_is_stopped_while_there_is_a_learner() -> None:
     for after in range(30):
         world = grow(3, 5)

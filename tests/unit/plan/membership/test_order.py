@@ -714,6 +714,7 @@ def clusters(draw: st.DrawFn) -> Live:
     return Live(placed, shuffled, leaving, serving, damaged, fleeting=draw(st.booleans()))
 
 
+@pytest.mark.costly
 @given(clusters())
 @examples(300)
 def test_a_sequence_keeps_its_quorum_and_ends_at_the_inventory(live: Live) -> None:

@@ -520,6 +520,7 @@ def test_a_downgrade_within_a_minor_asks_etcd_for_nothing() -> None:
     assert steps(world) == ["1/upgrade-member", "3/upgrade-member", "2/move-leader", "2/upgrade-member"]
 
 
+@pytest.mark.costly
 def test_etcd_is_asked_once_before_members_go_down_to_another_minor() -> None:
     world = upgrading(3, "3.6.14-0", "3.5.36-0")
     first, *waiting = steps(world)[:3]

@@ -173,6 +173,7 @@ def test_a_target_that_does_not_come_up_is_gone_back_from_also_after_a_kill(
     assert world.running == world.names
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("way", "other"),
     [(WAYS["patch"], "3.5.32-0"), (WAYS["another build"], "3.5.33-2"), (WAYS["3.5 to 3.6"], "3.6.13-0")],
@@ -187,6 +188,7 @@ def test_another_target_then_succeeds(way: tuple[str, str], other: str, chosen: 
     assert_there(world, other)
 
 
+@pytest.mark.costly
 @examples(20)
 @given(ways, kills)
 def test_the_only_member_is_changed_if_downtime_is_accepted_wherever_the_controller_is_killed(
@@ -224,6 +226,7 @@ def test_never_more_than_two_minors_run_side_by_side(size: int, leader: int, kil
         assert lines(world) == {stage.partition("-")[0].rpartition(".")[0]}
 
 
+@pytest.mark.costly
 @examples(20)
 @given(sizes, ways, st.sets(st.integers(1, 5)), st.booleans())
 def test_a_plan_has_every_selected_member_once_or_a_reason(
