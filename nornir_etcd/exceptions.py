@@ -21,7 +21,8 @@ NornirEtcdError
 ├── LocksRefused            another operator works on the cluster, or a lock cannot be taken
 ├── ImageError              an image archive is unusable, or a registry rejects the image
 ├── BackupError             a backup cannot be stored, read or decrypted
-│   └── BackupDamaged           a backup differs from what was stored, or is incomplete
+│   ├── BackupDamaged           a backup differs from what was stored, or is incomplete
+│   └── BackupNotTested         no machine can test-restore a backup, which may be intact
 └── StepFailed              a step did not have the expected result
 """
 
@@ -165,6 +166,10 @@ class BackupError(NornirEtcdError):
 
 class BackupDamaged(BackupError):
     """A backup differs from what was stored, or is incomplete."""
+
+
+class BackupNotTested(BackupError):
+    """No machine can test-restore a backup, which may be intact."""
 
 
 SnapshotError = BackupError

@@ -16,6 +16,7 @@ from nornir_etcd.backups.manifest import Backup
 from nornir_etcd.forms.systemd import PROGRAM
 from nornir_etcd.images.programs import KEPT_DAYS
 from nornir_etcd.model import paths
+from nornir_etcd.rehearsal.host_scripts import IN_MEMORY
 from nornir_etcd.runtimes.systemd import PROGRAMS
 from nornir_etcd.signers.store import BUNDLE, TRUST
 from nornir_etcd.ssh import transfer
@@ -129,7 +130,8 @@ def _temporary() -> list[Row]:
         ),
         (f"{transfer.FOLDER}/*.part", 0o600, "An upload: an image, programs or a snapshot.", stale),
         (f"{transfer.FOLDER}/decoder-*", 0o700, "The temporary etcd and API server of `undelete`.", "after reading"),
-        (f"{transfer.FOLDER}/rehearsal-*", 0o700, "A backup's rehearsal on `etcd_rehearsal_host`.", "when that ends"),
+        (f"{transfer.FOLDER}/rehearsal-*", 0o711, "A backup's rehearsal on `etcd_rehearsal_host`.", "when that ends"),
+        (f"{IN_MEMORY}-*", 0o711, "A backup's rehearsal beside a member. Only its user can read it.", "when that ends"),
         (f"{PREFIX}*", None, "A file that is being written, near its target.", "when it is renamed to the target"),
         ("*.nornir-etcd-copy", None, "A file that is being moved to another file system.", "when it is renamed"),
         (
@@ -191,7 +193,6 @@ def _controller() -> dict[str, str]:
         code(f"{store}/CLUSTER/*.start"): "Records that `deploy`, `restore` or `recover` has started a cluster.",
         code(f"{store}/etcd-CLUSTER-TIME-rev*.db"): "A snapshot of the task `save_snapshot`.",
         code("~/.cache/nornir-etcd/programs/"): f"Programs for services. Removed after {KEPT_DAYS} days without use.",
-        code("~/.cache/nornir-etcd/etcd/"): "Programs of etcd that were copied from a host, for rehearsals.",
         code("~/.cache/nornir-etcd/"): "Also has the downloads of the lab. You can delete the whole cache.",
         code("$TMPDIR/nornir-etcd-*"): "Private folders for tunnels and rehearsals. Removed when the run ends.",
         code("~/.local/share/nornir-etcd/"): "The script of `--install-completion`, which `.bashrc` or `.zshrc` reads.",

@@ -12,7 +12,7 @@ from nornir_etcd.etcd.transport import listen_urls
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.model.definition import command_flags, hidden_by
 from nornir_etcd.model.host_paths import known_mounts, with_host_paths
-from nornir_etcd.observe.scripts.processes import parse_processes
+from nornir_etcd.observe.scripts.processes import ANY_ETCD, parse_processes
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.texts.pod import SIZE_LIMIT
 from nornir_etcd.texts.process import ON_THE_HOST
@@ -37,6 +37,7 @@ class EtcdProcess(NamedTuple):
         packages: the package of its unit and its program by path, if they belong to one.
         text: the manifest or the unit that starts it, as `nornir_etcd.forms` reads it; empty if there is none.
         problem: why its configuration file cannot be read.
+        is_chosen: whether choice.sh has found it to be the host's member. Of any other, only the name is kept.
     """
 
     flags: Mapping[str, str]
@@ -46,11 +47,12 @@ class EtcdProcess(NamedTuple):
     packages: Mapping[str, str] = {}
     text: str = ""
     problem: str = ""
+    is_chosen: bool = True
 
     @property
     def is_main(self) -> bool:
-        """Whether clients use etcd's usual port. Kubespray runs a second etcd for events on another one."""
-        return any(f":{CLIENT_PORT}" in url for url in listen_urls(self.flags, "client"))
+        """Whether it is the member on etcd's usual port. Kubespray runs a second etcd for events on another one."""
+        return self.is_chosen and any(f":{CLIENT_PORT}" in url for url in listen_urls(self.flags, "client"))
 
 
 class HostFacts(NamedTuple):
@@ -62,6 +64,7 @@ class HostFacts(NamedTuple):
         docker: the image of each running Docker container, by the container's name.
         certificates: content by path; it may contain a private key.
         keys: paths of private keys.
+        unproven: the IDs of the etcds on the client port, if none of them is known to be the host's member.
     """
 
     hostname: str = ""
@@ -72,6 +75,7 @@ class HostFacts(NamedTuple):
     processes: tuple[EtcdProcess, ...] = ()
     certificates: Mapping[str, bytes] = {}
     keys: frozenset[str] = frozenset()
+    unproven: tuple[str, ...] = ()
 
     @property
     def etcd(self) -> EtcdProcess:
@@ -96,9 +100,10 @@ def host_script(function: str, *arguments: str, places: Sequence[str] = ()) -> s
         arguments: its arguments.
         places: files and folders to look for.
     """
-    shared = (f"observe/scripts/{name}.sh" for name in ("packages", "service", "processes"))
+    shared = (f"observe/scripts/{name}.sh" for name in ("packages", "service"))
     values = {"places": " ".join(places), "texts": " ".join(TEXTS), "limit": SIZE_LIMIT, "usual_unit": UNIT}
-    functions = load_scripts(*shared, "adoption/host_facts.sh", wrappers=" ".join(WRAPPERS), **values)
+    values |= {"manifest": POD, "port": f"{CLIENT_PORT:04X}", "wrappers": " ".join(WRAPPERS)}
+    functions = load_scripts(*ANY_ETCD, *shared, "adoption/choice.sh", "adoption/host_facts.sh", **values)
     return f"{functions}\n{shell_call(function, *arguments)}"
 
 
@@ -135,6 +140,8 @@ def parse_facts(rows: Rows) -> HostFacts:
                 problem=process.problem,
             )
         )
+    others = parse_processes(b"\n".join(rows.get("other", {}).values()).decode(errors="replace"))
+    processes += [EtcdProcess({"name": other.flags.get("name", "default")}, is_chosen=False) for other in others]
     return HostFacts(
         hostname=text("fact", "hostname"),
         addresses=frozenset(text("fact", "addresses").split()),
@@ -142,6 +149,7 @@ def parse_facts(rows: Rows) -> HostFacts:
         texts=texts,
         docker=dict(line.partition(" ")[::2] for line in text("fact", "docker").splitlines()),
         processes=tuple(processes),
+        unproven=tuple(text("fact", "unproven").split()),
     )
 
 

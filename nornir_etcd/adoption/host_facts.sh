@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2094 # `row` only prints the path that it gets
 # Shows how etcd runs on a host. Each line has a kind, a name and a value in base64. The scripts in
-# observe/scripts provide `service`, `etcd_processes`, `show_process` and `packages`.
+# observe/scripts provide `service`, `all_etcds`, `show_process` and `packages`, and choice.sh `chosen_etcd`.
 : "${places?}" "${texts?}" "${limit?}" "${usual_unit?}"
 
 row() { printf '%s %s ' "$1" "$2"; head -c "$limit" | base64 | tr -d '\n'; echo; }
@@ -11,21 +11,28 @@ describe() {
     for path in $texts; do [ ! -f "$path" ] || row text "$path" <"$path"; done
     ! command -v docker >/dev/null || docker ps --format '{{.Names}} {{.Image}}' 2>/dev/null | row fact docker
     [ ! -f "$usual_unit" ] || service "$usual_unit" 2>/dev/null | row service "$usual_unit"
-    for each in $(etcd_processes); do
-        pid=${each#/proc/}
-        show_process "$each" 2>/dev/null | row process "$pid"
-        stat -c %U "$each" | row user "$pid"
-        unit=$(sed -n 's|.*/\([^/]*\.service\)$|\1|p' "$each/cgroup" | head -n 1)
-        path=$([ -z "$unit" ] || systemctl show --property=FragmentPath --value "$unit" 2>/dev/null)
-        # The file of an instance, such as etcd@main.service, is that of all instances.
-        if [ -n "$path" ] && [ "${path##*/}" = "$unit" ]; then
-            echo "$path" | row unit "$pid"
-            service "$path" 2>/dev/null | row service "$path"
-            packages "$path" "$(readlink "$each/exe")" | row package "$pid"
-        fi
-        # etcd's own builds need no libraries, so they also run outside their container.
-        "$each/exe" --version 2>/dev/null | row release "$pid"
+    etcds=$(all_etcds)
+    serving=$(echo "$etcds" | those serves_clients)
+    chosen=$(chosen_etcd "$serving")
+    for pid in $etcds; do
+        [ "$pid" = "$chosen" ] || show_process "$pid" any_config 2>/dev/null | row other "$pid"
     done
+    if [ -n "$chosen" ]; then describe_member "$chosen"; else echo "$serving" | row fact unproven; fi
+}
+# describe_member PID: only the chosen etcd is a source of paths, and only its program is run.
+describe_member() {
+    show_members "$1" | row process "$1"
+    stat -c %U "/proc/$1" | row user "$1"
+    unit=$(unit_of "$1")
+    path=$([ -z "$unit" ] || systemctl show --property=FragmentPath --value "$unit" 2>/dev/null)
+    # The file of an instance, such as etcd@main.service, is that of all instances.
+    if [ -n "$path" ] && [ "${path##*/}" = "$unit" ]; then
+        echo "$path" | row unit "$1"
+        service "$path" 2>/dev/null | row service "$path"
+        packages "$path" "$(readlink "/proc/$1/exe")" | row package "$1"
+    fi
+    # etcd's own builds need no libraries, so they also run outside their container.
+    release_of "$1" 2>/dev/null | row release "$1"
 }
 # show FILE...: prints files.
 show() { for path in "$@"; do [ ! -f "$path" ] || row text "$path" <"$path"; done; }

@@ -211,7 +211,9 @@ def _member_notes(host: str, member: ClusterMember, *, kubeadm: bool) -> Iterato
         return
     data = member.host.flags.get("data-dir")
     processes = member.host.processes
-    if not member.host.flags:
+    if member.host.unproven:
+        yield f"{host} is in the inventory, but it is unclear which of its processes is the member"
+    elif not member.host.flags:
         yield f"{host} is in the inventory, but its etcd does not run"
     elif names := [process.flags.get("name", "") for process in processes if not process.is_main]:
         yield f"{host} also runs {', '.join(names)} on other ports, which this workspace leaves out"

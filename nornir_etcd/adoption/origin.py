@@ -96,6 +96,10 @@ def _platform(host: HostFacts) -> Platform | None:
 
 
 def _without_etcd(host: HostFacts) -> str:
+    if host.unproven:
+        problem = f"no etcd on the client port (pid {', '.join(host.unproven)}) is known to be this host's member"
+        remedy = f"pass another member, or start this one from {POD} or etcd.service; remove these if they are unused"
+        return f"{problem}; {remedy}"
     if host.texts.keys() & {POD, UNIT}:
         return "its etcd is stopped; start it, or pass another member"
     if text := host.texts.get(APISERVER):

@@ -13,6 +13,8 @@ PEER_PORT = 2380
 METRICS_PORT = 2381
 PORTS = (CLIENT_PORT, PEER_PORT, METRICS_PORT)
 """All ports on which a member listens."""
+TEMPORARY_PEER_URL = "unix://localhost:2"
+"""The peer URL of this program's temporary etcds. It is a socket in their working directory, so they have no peers."""
 
 HOST = r"(?<=://)(?:\[[^\]\s]+\]|[\w.-]+)"
 """The host in a URL."""

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from nornir_etcd.runtimes.container import Container
     from nornir_etcd.settings import Settings
     from nornir_etcd.texts.pod import Mount
+    from nornir_etcd.unknown import Maybe
 
 
 class FormFile(NamedTuple):
@@ -107,9 +108,14 @@ class Form:
         """What lists the runs of etcd, and has their logs."""
         raise NotImplementedError
 
-    def runs(self, listed: tuple[Container, ...], own: Container | None) -> tuple[Container, ...]:  # noqa: ARG002
+    def runs(self, listed: tuple[Container, ...], own: Maybe[Container | None]) -> Maybe[tuple[Container, ...]]:  # noqa: ARG002
         """Return the runs of etcd, newest first, from those that `runtime` lists and the process on its ports."""
         return listed
+
+    @property
+    def find_process(self) -> tuple[str, ...]:
+        """The function of runtimes/identity.sh that finds the etcd which this form has started, with its arguments."""
+        return ()
 
     @property
     def boot_units(self) -> tuple[str, ...]:

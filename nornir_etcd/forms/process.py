@@ -4,6 +4,7 @@ from nornir_etcd.forms.base import Form
 from nornir_etcd.runtimes import Runtime, runtime
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.runtimes.processes import Processes
+from nornir_etcd.unknown import Maybe, Unknown
 
 
 class PlainProcess(Form):
@@ -22,5 +23,7 @@ class PlainProcess(Form):
     def runtime(self) -> Runtime:
         return Processes(runtime(self.settings.container_runtime))
 
-    def runs(self, listed: tuple[Container, ...], own: Container | None) -> tuple[Container, ...]:  # noqa: ARG002
+    def runs(self, listed: tuple[Container, ...], own: Maybe[Container | None]) -> Maybe[tuple[Container, ...]]:  # noqa: ARG002
+        if isinstance(own, Unknown):
+            return own
         return (own,) if own else ()

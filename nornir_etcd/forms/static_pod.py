@@ -40,6 +40,7 @@ class StaticPod(Form):
     title = "a static Pod"
     starter = "the kubelet"
     user = "root"
+    find_process = ("static_pod_etcd",)
     start_log = "journalctl --unit=kubelet"
     start_remedy = "check the kubelet's log: the image was not pulled, or a folder that the Pod needs is missing"
     move_remedy = (

@@ -67,6 +67,10 @@ class Service(Form):
         return Systemd(self.unit, runtime(self.settings.container_runtime))
 
     @property
+    def find_process(self) -> tuple[str, ...]:
+        return ("unit_etcd", self.unit)
+
+    @property
     def boot_units(self) -> tuple[str, ...]:
         return (self.unit,)
 

@@ -123,7 +123,7 @@ class MemberState(Member):
         if self.host.error is not None:
             return self.host.error
         if not self.form.can_start:
-            return Unknown("no etcd runs on its ports")
+            return Unknown(f"no etcd on its ports has {self.paths.database} open")
         if self.present is None:
             return Unknown(f"{self.paths.definition}: not there, or not readable")
         try:

@@ -164,7 +164,7 @@ class Listener(NamedTuple):
 
 
 class Process(NamedTuple):
-    """The etcd that listens on a member's ports."""
+    """The member's etcd, as runtimes/identity.sh has found it."""
 
     pid: int
     flags: Maybe[Mapping[str, str]]  # from its arguments, its environment or its configuration file; its own paths
@@ -237,7 +237,7 @@ class HostObservation:
     refuses_ssh: bool = False  # whether nothing listens on its SSH port
     boot: Maybe[Boot] = NOT_READ  # read with the host details
     other_etcds: Maybe[tuple[OtherEtcd, ...]] = NOT_READ  # not in the inventory; only read before the machine stops
-    process: Process | None = field(default=None, repr=False)  # None: no etcd is seen on its ports
+    process: Process | None = field(default=None, repr=False)  # None: no etcd on its ports is known to be the member
     failure: Refusal | None = field(default=None, compare=False)  # the parts of `error`, if the attempt has failed
     targets: tuple[
         Target, ...

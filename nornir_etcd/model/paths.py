@@ -10,6 +10,7 @@ Files of another tool (etcd_preset) stay in that tool's paths, with their names,
 from __future__ import annotations
 
 import posixpath
+import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.forms import Form, form_of, other_form
@@ -189,6 +190,11 @@ class Layout(NamedTuple):
     def database(self) -> str:
         """The file with the member's keys."""
         return f"{self.guard}/snap/db"
+
+    @property
+    def find_member(self) -> str:
+        """The command that prints the ID of the member's process, or fails. It needs runtimes/identity.sh."""
+        return shlex.join(["member_etcd", self.database, *self.form.find_process])
 
     @property
     def defragmenting(self) -> str:

@@ -13,6 +13,7 @@ from nornir.core.inventory import Host
 from nornir_etcd.etcd_client.tls import use_certificate
 from nornir_etcd.exceptions import RemoteError, StepFailed, argument
 from nornir_etcd.objects.api import Server
+from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
 
@@ -77,7 +78,7 @@ def find_control_plane(hosts: Sequence[Host], config: Config, kubeconfig: str) -
     Raises:
         StepFailed: there is none.
     """
-    script = load_scripts("objects/programs.sh", "objects/control_plane.sh", kubeconfig=kubeconfig)
+    script = load_scripts(*IDENTITY, "objects/control_plane.sh", kubeconfig=kubeconfig)
     errors = []
     for host in hosts:
         try:

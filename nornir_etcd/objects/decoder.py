@@ -18,13 +18,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.etcd.encryption import IDENTITY, KMS, encryption_of
-from nornir_etcd.etcd.urls import url_host
+from nornir_etcd.etcd.urls import TEMPORARY_PEER_URL, url_host
 from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.objects import Body, ObjectId, metadata
 from nornir_etcd.objects.api import READY_PATH, Api, Server
 from nornir_etcd.rehearsal import temporary_etcd
 from nornir_etcd.rehearsal.workplace import Workplace
+from nornir_etcd.runtimes.identity import FIND_APISERVER, LAUNCH, LAUNCHED_ROOT
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import start_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from nornir.core.configuration import Config
     from nornir.core.inventory import Host
 
+    from nornir_etcd.model.member_state import MemberState
     from nornir_etcd.objects.control_plane import ControlPlane
 
 START_SECONDS = 120.0
@@ -52,7 +54,7 @@ _ETCD_FLAGS = (
     *temporary_etcd.MEMBER_FLAGS,
     *temporary_etcd.client_tls_flags("."),
     "--data-dir=data",
-    "--listen-peer-urls=unix://localhost:2",
+    f"--listen-peer-urls={TEMPORARY_PEER_URL}",
     "--max-request-bytes=33554432",
     "--unsafe-no-fsync",  # it shares the disk with a member
     "--heartbeat-interval=20",
@@ -81,6 +83,14 @@ _APISERVER_FLAGS = (
     "--watch-cache=false",
 )
 _ENCRYPTION = "--encryption-provider-config="
+
+
+class _Program(NamedTuple):
+    """A program that is started a second time."""
+
+    name: str
+    find: str  # the command that prints the process which runs it already
+    flags: list[str]
 
 
 class Unreadable(Exception):
@@ -136,28 +146,30 @@ def plain_object(name: ObjectId, value: bytes) -> Body | None:
 
 
 @contextmanager
-def started_decoder(plane: ControlPlane, member: Host, address: str, config: Config) -> Iterator[Decoder]:
+def started_decoder(plane: ControlPlane, host: Host, member: MemberState, config: Config) -> Iterator[Decoder]:
     """Start the temporary programs, and yield them once they answer.
 
     Args:
         plane: the host of the API server.
-        member: a host on which etcd runs; if possible, the same.
-        address: of that host, for the API server on another one.
+        host: a host on which etcd runs; if possible, the same.
+        member: its member.
         config: Nornir's configuration.
 
     Raises:
         NornirEtcdError: they do not start.
     """
-    address = _LOOPBACK if member is plane.host else address
+    address = _LOOPBACK if host is plane.host else member.address
     with ExitStack() as opened:
         place = opened.enter_context(Workplace(0))
         files = temporary_etcd.one_day_certificates(place.folder, address)
         urls = [f"--{kind}-client-urls=https://{url_host(address)}:@PORT@" for kind in ("listen", "advertise")]
-        etcd_port = opened.enter_context(_serving(member, config, files, "etcd", [*_ETCD_FLAGS, *urls]))
+        program = _Program("etcd", member.paths.find_member, [*_ETCD_FLAGS, *urls])
+        etcd_port = opened.enter_context(_serving(host, config, files, program))
         flags = [*_APISERVER_FLAGS, f"--etcd-servers=https://{url_host(address)}:{etcd_port}"]
-        flags += [flag.replace(_ENCRYPTION, f"{_ENCRYPTION}@ROOT@") for flag in plane.flags]
-        port = opened.enter_context(_serving(plane.host, config, files, "kube-apiserver", flags))
-        target = opened.enter_context(closing(Tunnel(member, config))).listen(address, etcd_port)
+        flags += [flag.replace(_ENCRYPTION, f"{_ENCRYPTION}{LAUNCHED_ROOT}/") for flag in plane.flags]
+        program = _Program("kube-apiserver", FIND_APISERVER, flags)
+        port = opened.enter_context(_serving(plane.host, config, files, program))
+        target = opened.enter_context(closing(Tunnel(host, config))).listen(address, etcd_port)
         etcd = opened.enter_context(temporary_etcd.connected(files, target, timeout=START_SECONDS))
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(files["cacert"])
@@ -169,17 +181,20 @@ def started_decoder(plane: ControlPlane, member: Host, address: str, config: Con
 
 
 @contextmanager
-def _serving(host: Host, config: Config, files: dict[str, str], program: str, flags: list[str]) -> Iterator[int]:
+def _serving(host: Host, config: Config, files: dict[str, str], program: _Program) -> Iterator[int]:
     """Run a second process of a program on a host, and yield its port."""
     values = {
         "folder": f"{FOLDER}/decoder-{secrets.token_hex(4)}",
         "seconds": LIFE_SECONDS,
-        "kibibytes": MEMORY[program],
+        "kibibytes": MEMORY[program.name],
+        "find": program.find,
     }
-    functions = load_scripts("ssh/failing.sh", "objects/programs.sh", "objects/decoder.sh", work=_WORK, **values)
+    functions = load_scripts("ssh/failing.sh", *LAUNCH, "objects/decoder.sh", work=_WORK, **values)
     certificates = [Path(files[name]).read_text() for name in ("cacert", "cert", "key")]
-    script = "\n".join([functions, shell_call("serve", program, *certificates, *flags)])
-    channel, port = start_script(host, config, script, deadline=START_SECONDS, purpose=f"start a temporary {program}")
+    script = "\n".join([functions, shell_call("serve", program.name, *certificates, *program.flags)])
+    channel, port = start_script(
+        host, config, script, deadline=START_SECONDS, purpose=f"start a temporary {program.name}"
+    )
     try:
         yield int(port)
     finally:

@@ -1,6 +1,7 @@
 # shellcheck shell=sh
-# Runs a second process of a program that runs on this host, until stdin is closed or the time is over.
-: "${folder?}" "${seconds?}" "${kibibytes?}"
+# Runs a second process of a program that runs on this host, until stdin is closed or the time is over. The command
+# `find` prints the first process. It needs launch.sh.
+: "${folder?}" "${seconds?}" "${kibibytes?}" "${find?}"
 
 clean() {
     [ -z "$child" ] || kill -KILL "$child" 2>/dev/null
@@ -9,34 +10,20 @@ clean() {
     rmdir "${folder%/*}" 2>/dev/null
 }
 is_used() { grep -qi ":$(printf %04x "$1") [0:]* 0A " /proc/net/tcp /proc/net/tcp6 2>/dev/null; }
-# launch PID ARGUMENT...: replaces the shell. A program that is not linked statically needs the C library of its image.
-launch() {
-    root=/proc/$1/root program=/proc/$1/exe
-    shift
-    echo 1000 >/proc/self/oom_score_adj
-    "$program" --version >/dev/null 2>&1 && exec env -i "$program" "$@"
-    for loader in "$root"/lib*/ld-linux*.so.* "$root"/usr/lib*/*/ld-linux*.so.*; do
-        libraries=$(printf %s: "$root"/usr/lib/*-linux-* "$root"/lib/*-linux-* "$root/lib64")$root/lib
-        "$loader" --library-path "$libraries" "$program" --version >/dev/null 2>&1 &&
-            exec env -i "$loader" --library-path "$libraries" "$program" "$@"
-    done
-    exec "$program" --version
-}
 
-# serve NAME CA CERTIFICATE KEY FLAG...: prints the port once the program listens. In a flag, @PORT@ stands for it, and
-# @ROOT@ for the file system of the program that runs already.
+# serve NAME CA CERTIFICATE KEY FLAG...: prints the port once the program listens. In a flag, @PORT@ stands for it.
 serve() {
-    wanted=$1 original=$(pid_of "$1") child=
-    [ -n "$original" ] || fail "$wanted" 'it does not run'
+    wanted=$1 original=$(eval "$find") child=
+    [ -n "$original" ] || fail "$wanted" 'it does not run, or it is unclear which process it is'
     free=$(awk '/^MemAvailable:/ { print $2 }' /proc/meminfo)
     [ "${free:-$kibibytes}" -ge "$kibibytes" ] || fail "$wanted" "it needs $((kibibytes / 1024)) MiB of free memory"
     [ ! -L "${folder%/*}" ] || fail "${folder%/*}" 'is a link, but must be a directory that root owns'
     # What a host that lost its power has left.
     find "${folder%/*}" -maxdepth 1 -name 'decoder-*' -mmin +1440 -exec rm -rf {} + 2>/dev/null
-    attempt "$folder" mkdir -p "$folder"
+    attempt "$folder" mkdir -p "$folder/work"
     trap clean EXIT
     trap 'exit 129' HUP INT TERM PIPE
-    cd "$folder" || exit
+    cd "$folder/work" || exit
     printf %s "$2" >cacert.pem; printf %s "$3" >cert.pem; printf %s "$4" >key.pem
     shift 4
     port=$((20000 + $$ % 10000))
@@ -44,10 +31,10 @@ serve() {
     for flag; do
         shift
         case $flag in *@PORT@*) flag=${flag%%@PORT@*}$port ;; esac
-        case $flag in *@ROOT@*) flag=${flag%%@ROOT@*}/proc/$original/root/${flag#*@ROOT@} ;; esac
         set -- "$@" "$flag"
     done
-    launch "$original" "$@" >log 2>&1 </dev/null &
+    attempt "$folder" chown "$(ids_of "$original")" ./* .
+    launch "$original" "/proc/$original/exe" "$@" >"$folder/log" 2>&1 &
     child=$!
     until is_used "$port"; do
         check_alive
@@ -60,6 +47,6 @@ serve() {
 check_alive() { kill -0 "$child" 2>/dev/null || fail "the temporary $wanted has exited" "$(reason)"; }
 # An error in the configuration for encryption may quote a key.
 reason() {
-    if tail -n 3 log | grep -qi 'encryption'; then echo 'it rejects the configuration for encryption'
-    else tail -n 1 log | cut -c 1-400; fi
+    if tail -n 3 "$folder/log" | grep -qi 'encryption'; then echo 'it rejects the configuration for encryption'
+    else tail -n 1 "$folder/log" | cut -c 1-400; fi
 }

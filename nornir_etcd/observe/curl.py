@@ -9,6 +9,8 @@ from typing import NamedTuple
 from nornir.core.task import Task
 
 from nornir_etcd.etcd_client.https import HttpAnswer
+from nornir_etcd.observe.scripts.processes import EtcdProcess
+from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.unknown import Maybe, Unknown
@@ -27,14 +29,23 @@ class Request(NamedTuple):
     credentials: Sequence[tuple[str, str]]
 
 
-def get_on_host(task: Task, requests: Sequence[Request], purpose: str) -> list[Maybe[HttpAnswer]]:
+def get_on_host(
+    task: Task, requests: Sequence[Request], purpose: str, owner: EtcdProcess | None = None
+) -> list[Maybe[HttpAnswer]]:
     """Send requests in one round trip, and return their responses in the same order.
+
+    Args:
+        task: the Nornir task.
+        requests: the requests.
+        purpose: what they are for, as the end of "failed to ...".
+        owner: the process that has named the URLs and files. The requests only have its rights; by default, root's.
 
     Raises:
         RemoteError: the script could not be run.
     """
     token = secrets.token_hex(8)
-    functions = load_scripts("observe/curl.sh", token=token, seconds=SECONDS, limit=LIMIT)
+    process = {"owner": owner.pid, "started": owner.started} if owner else {"owner": "", "started": ""}
+    functions = load_scripts(*IDENTITY, "observe/curl.sh", token=token, seconds=SECONDS, limit=LIMIT, **process)
     calls = [shell_call("get", request.url, *chain.from_iterable(request.credentials)) for request in requests]
     attempts = sum(len(request.credentials) + 1 for request in requests)
     script = "\n".join([functions, *calls])

@@ -16,6 +16,7 @@ from nornir_etcd.model.paths import REPLACED, layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.plan.deployment.releases import running_releases
+from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.result import Completed, last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
@@ -152,7 +153,7 @@ def v2store_script(data: str) -> str:
         data: the folder `member` of the data directory.
     """
     line = f"{V2_CHECK.major}.{V2_CHECK.minor}"
-    return load_scripts("observe/v2store.sh", data=data, line=line, least=V2_CHECK.patch)
+    return load_scripts(*IDENTITY, "observe/v2store.sh", data=data, line=line, least=V2_CHECK.patch)
 
 
 def v2store_verdict(done: Completed) -> Maybe[bool]:

@@ -1,6 +1,7 @@
 """Finds the etcds on a host that are not in the inventory, and asks their clusters from that host.
 
-The controller has no certificate for them, so the host uses those of the etcd itself. Nothing is written there.
+The controller has no certificate for them, so the host uses those of the etcd itself, with the rights of that etcd's
+user. Nothing is written there.
 """
 
 import json
@@ -11,7 +12,7 @@ from nornir.core.task import Task
 
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.metrics import connected_peers, server_id
-from nornir_etcd.etcd.urls import PEER_PORT, has_url, host_in
+from nornir_etcd.etcd.urls import PEER_PORT, TEMPORARY_PEER_URL, has_url, host_in
 from nornir_etcd.etcd_client.https import HttpAnswer
 from nornir_etcd.model.machine import OtherEtcd, OtherMember
 from nornir_etcd.model.member_state import MemberState
@@ -43,7 +44,7 @@ def observe_other_etcds(task: Task, members: Sequence[MemberState]) -> tuple[Oth
     return tuple(
         OtherEtcd(process.label, _members(task, process, remote), process.starter)
         for process in processes
-        if not any(_is_of(member, process) for member in members)
+        if process.peer_urls != [TEMPORARY_PEER_URL] and not any(_is_of(member, process) for member in members)
     )
 
 
@@ -58,14 +59,15 @@ def _members(task: Task, process: EtcdProcess, addresses: set[str]) -> Maybe[tup
     """Return the members of a process's cluster. Its peer port lists them (server/etcdserver/api/etcdhttp/peer.go)."""
     if process.problem:
         return Unknown(process.problem)
-    (answer,) = get_on_host(task, [Request(f"{process.peer_urls[0]}/members", process.credentials("peer-"))], PURPOSE)
+    request = Request(f"{process.peer_urls[0]}/members", process.credentials("peer-"))
+    (answer,) = get_on_host(task, [request], PURPOSE, process)
     listed = _listed(answer)
     if isinstance(listed, Unknown):
         return listed
     started = [info for info in listed if info.client_urls and info.client_urls[0].startswith(("http://", "https://"))]
     credentials = process.credentials("", "peer-")
     urls = [f"{info.client_urls[0]}{path}" for info in started for path in (HEALTH_PATH, "/metrics")]
-    answers = get_on_host(task, [Request(url, credentials) for url in urls], PURPOSE)
+    answers = get_on_host(task, [Request(url, credentials) for url in urls], PURPOSE, process)
     probes = dict(zip(started, answers[::2], strict=True))
     metrics = {info: _metrics_of(info, answer) for info, answer in zip(started, answers[1::2], strict=True)}
     here = [info for info in listed if _is_here(info, process, addresses)]

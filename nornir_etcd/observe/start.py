@@ -6,6 +6,7 @@ from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.offline import offline_of
 from nornir_etcd.offline.base import StartReading, tools_of
+from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import Maybe, Unknown, maybe
@@ -21,7 +22,7 @@ def read_start(task: Task, state: ClusterState) -> Maybe[StartReading]:
         return Unknown("it does not answer")
     release = parse_version(member.status.version)
     values = {"database": member.paths.database, "release": release, "tools": " ".join(tools_of(release))}
-    functions = load_scripts("offline/database.sh", "offline/read.sh", **values)
+    functions = load_scripts(*IDENTITY, "offline/read.sh", **values)
     script = "\n".join([functions, offline_of(member).reading(member, release), "read_member"])
     purpose = "find out how etcd is started"
     done = maybe(lambda: run_script(task.host, task.nornir.config, script, deadline=DEADLINE, purpose=purpose))

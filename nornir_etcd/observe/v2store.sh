@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Runs `etcdutl check v2store` on the folder `data`. Requires an etcdutl of the release `line`, from the patch `least`
-# on.
+# on. It needs identity.sh.
 #
 # The tool must not get the directory of a running member: it deletes db.tmp*, which a defragmentation may be writing,
 # and renames incomplete snapshots (server/etcdserver/api/snap/snapshotter.go). So it gets a folder of links, in memory.
@@ -17,11 +17,7 @@ for snap in "$data"/snap/*.snap; do [ ! -e "$snap" ] || ln -s "$snap" "$links/me
 
 # Run the container's own tool from the host: an etcd image has no shell, and cannot see that folder.
 set --
-# shellcheck disable=SC2013 # no path has a blank in it
-for process in $(grep -lx etcd /proc/[0-9]*/comm); do
-    process=${process%/comm}
-    program=$(readlink "$process/exe") && set -- "$@" "$process/root${program%/*}/etcdutl"
-done 2>/dev/null
+if pid=$(database_holder "$data/snap/db") && tool=$(beside_program "$pid" etcdutl); then set -- "$tool"; fi
 for tool in "$@" etcdutl; do
     patch=$("$tool" version 2>/dev/null </dev/null) || continue
     patch=${patch#"etcdutl version: $line."}

@@ -65,7 +65,7 @@ class Offline(Protocol):
 
 
 def tools_of(release: Version) -> tuple[str, ...]:
-    """Return the programs that can defragment a data directory, the preferred one first.
+    """Return the programs that can restore a snapshot or defragment a data directory, the preferred one first.
 
     Some images of 3.5 have no etcdutl. Its etcdctl calls the same function; 3.6 removed that (etcd#13793).
     """

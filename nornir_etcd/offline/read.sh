@@ -1,15 +1,14 @@
 # shellcheck shell=sh
 # Shows whether the etcd that uses `database` could start again, and finds the first of `tools` that has its `release`.
-# The form provides `read_start` and `find_tool`. Each line has a kind and a value:
-#   pid ID: a process that has the database open        link PATH: the database is not a file in its folder
+# It needs identity.sh, and the form provides `read_start` and `find_tool`. Each line has a kind and a value:
+#   pid ID: the process that holds the database         link PATH: the database is not a file in its folder
 #   missing PATH: etcd needs it to start                denied PATH: etcd's user cannot open it
 #   changed PATH: since etcd has started                tool PROGRAM: on the host, or in the image of the line `image`
 : "${database?}" "${release?}" "${tools?}"
 
 words() { tr '\000' '\n' <"/proc/$pid/cmdline"; }
-variables() { tr '\000' '\n' <"/proc/$pid/environ"; }
-# shellcheck disable=SC3013 # dash and busybox have -ef
-is_contained() { [ ! "/proc/$pid/root" -ef / ]; }
+variables() { tr '\000' '\n' <"/proc/$pid/environ" | grep '^[^=]*=.'; } # etcd ignores empty ones
+is_contained() { ! has_host_files "$pid"; }
 has_release() { grep -q "ersion: $release\$"; }
 
 # values NAMES VARIABLES: prints the values of the flags and variables that match these patterns.
@@ -28,12 +27,8 @@ unchanged() {
 }
 # opens OPTION PATH: whether etcd's user may read (-r) or write (-w) a file. Capabilities and containers are not judged.
 opens() {
-    ! is_contained && command -v setpriv >/dev/null && grep -q '^CapEff:[[:space:]0]*$' "/proc/$pid/status" || return 0
-    user=$(awk '$1 == "Uid:" { printf "--reuid=%s ", $3 } $1 == "Gid:" { printf "--regid=%s ", $3 }
-        $1 == "Groups:" { $1 = ""; sub(/^ /, ""); gsub(/ /, ","); print $0 ? "--groups=" $0 : "--clear-groups" }' \
-        "/proc/$pid/status")
-    # shellcheck disable=SC2086 # options
-    ! setpriv $user true 2>/dev/null || setpriv $user test "$1" "$2"
+    ! is_contained && grep -q '^CapEff:[[:space:]0]*$' "/proc/$pid/status" || return 0
+    ! has_setpriv || ! (exec_as "$pid" true) 2>/dev/null || (exec_as "$pid" test "$1" "$2")
 }
 # needed PATH: a file that etcd reads when it starts. An absolute link in a container cannot be followed from here.
 needed() {
@@ -71,17 +66,13 @@ tool_in() {
 read_member() {
     exec 3>&1
     [ ! -L "$database" ] || echo "link $database"
-    for pid in $(holders "$database"); do
-        # A backup program may read it too.
-        case $(readlink "/proc/$pid/exe") in */etcd*) ;; *) continue ;; esac
-        echo "pid $pid"
-        # The time at which it was started, rounded up. Its name in stat may have spaces.
-        started=$(sed 's/.*) //' "/proc/$pid/stat" | awk -v now="$(date +%s)" -v up="$(cut -d ' ' -f 1 /proc/uptime)" \
-            -v ticks="$(getconf CLK_TCK 2>/dev/null || echo 100)" '{ printf "%.0f", now + 1.5 - up + $20 / ticks }')
-        read_files
-        read_start
-        find_tool
-        break
-    done
+    pid=$(database_holder "$database") || return 0
+    echo "pid $pid"
+    # The time at which it was started, rounded up.
+    started=$(start_of "$pid" | awk -v now="$(date +%s)" -v up="$(cut -d ' ' -f 1 /proc/uptime)" \
+        -v ticks="$(getconf CLK_TCK 2>/dev/null || echo 100)" '{ printf "%.0f", now + 1.5 - up + $1 / ticks }')
+    read_files
+    read_start
+    find_tool
     return 0
 }

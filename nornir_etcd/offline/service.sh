@@ -77,7 +77,7 @@ read_start() {
         image=${1-}
         [ -z "$image" ] || [ "$(docker image inspect --format '{{.Id}}' "$2" 2>/dev/null)" = "$1" ] || echo "pulls $2"
     else
-        grep -qE "/$(echo "$unit" | sed 's/[.\\]/\\&/g')(/|\$)" "/proc/$pid/cgroup" || echo 'outside yes'
+        is_in_unit "$pid" "$unit" || echo 'outside yes'
     fi
     read_sources
 }
@@ -85,8 +85,8 @@ read_start() {
 in_docker() { docker run --rm --network=none --entrypoint="$1" "$image" version; }
 # A script that starts a container is never run.
 find_tool() {
-    beside=$(running_program)
     for name in $tools; do
+        beside=$(is_contained || beside_program "$pid" "$name")
         for folder in "${beside%/*}" "$releases/$release" "$releases/$release"-* "$releases/v$release" \
             "$releases/v$release"-* /usr/local/bin /usr/bin; do
             is_binary "$folder/$name" || continue

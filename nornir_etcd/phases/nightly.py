@@ -13,7 +13,7 @@ from nornir_etcd.backups.catalogue import backup_manifest_of, backups
 from nornir_etcd.backups.manifest import BackupManifest
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.checks.nightly import maintenance, reason_not_to_change, renewal
-from nornir_etcd.exceptions import BackupError, InventoryError, NornirEtcdError, argument
+from nornir_etcd.exceptions import BackupError, BackupNotTested, InventoryError, NornirEtcdError, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.rehearsal.prove import proof_line, rehearse
 from nornir_etcd.report.model import ClusterReport, Outcome, StepStatus
@@ -137,6 +137,10 @@ def _proven(night: _Run) -> ClusterReport:
         with _PROVING, isolated(night.nr, hosts) as nr:
             announce("step-started", step=PROOF.id)
             notes = [f"{cluster.name}: {manifest.backup.id} is {proof_line(manifest, rehearse(nr, cluster, manifest))}"]
+    except BackupNotTested as obstacle:  # nothing is wrong with the cluster, so the other parts run
+        announce("step-finished", step=PROOF.id, status=StepStatus.SKIPPED.value)
+        step = PROOF.model_copy(update={"status": StepStatus.SKIPPED})
+        return report.model_copy(update={"outcome": Outcome.UNCHANGED, "plan": [step], "notes": [str(obstacle)]})
     except NornirEtcdError as failure:
         error = str(failure)
     status = StepStatus.FAILED if error else StepStatus.DONE

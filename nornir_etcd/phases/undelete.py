@@ -191,8 +191,7 @@ def _decoder(temporary: ExitStack, situation: Situation, plane: ControlPlane) ->
         raise StepFailed("no host of a healthy member can be read", remedy="see `nornir-etcd verify`")
     member = next((member for member in running if member.name == plane.host.name), running[0])
     host = situation.nr.inventory.hosts[member.name]
-    address = situation.cluster.member(member.name).address
-    return temporary.enter_context(started_decoder(plane, host, address, situation.nr.config))
+    return temporary.enter_context(started_decoder(plane, host, member, situation.nr.config))
 
 
 def _openers(situation: Situation) -> Sequence[Opener]:

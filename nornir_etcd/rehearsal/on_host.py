@@ -1,88 +1,151 @@
-"""Restores a snapshot into a temporary etcd on a host, from the image of the backup's member.
+"""Restores a snapshot into a temporary etcd on a host, so that the controller runs no program of a host.
 
-An etcd that runs there is not disturbed: the temporary one has its own folder, container and port. It listens on
-127.0.0.1 and only accepts the certificate of this run.
+The temporary etcd has its own folder and port. It listens on 127.0.0.1 and only accepts the certificate of this run. If
+the controller dies, the host removes it as soon as it notices that the session has ended.
 """
 
 from __future__ import annotations
 
-import secrets
+import re
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from nornir.core import Nornir
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
-from nornir_etcd.backups.manifest import BackupManifest
-from nornir_etcd.etcd.versions import ETCDUTL, has_feature, parse_version
-from nornir_etcd.exceptions import BackupError
+from nornir_etcd.etcd.log import quoted_message
+from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.exceptions import BackupDamaged, BackupError, BackupNotTested, NornirEtcdError
 from nornir_etcd.forms import FORMS
 from nornir_etcd.forms.static_pod import StaticPod
-from nornir_etcd.images.blob import local_file
 from nornir_etcd.images.provide import provide
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.state import cluster_state
+from nornir_etcd.observe.cluster import observe
+from nornir_etcd.offline.base import tools_of
 from nornir_etcd.rehearsal import temporary_etcd
+from nornir_etcd.rehearsal.host_scripts import RestoreJob, with_image, with_members_programs
 from nornir_etcd.runtimes import Runtime, runtime
 from nornir_etcd.runtimes.base import PULL_DEADLINE
 from nornir_etcd.runtimes.systemd import Systemd
 from nornir_etcd.settings import Settings
+from nornir_etcd.ssh.relay import RelayingTunnel
 from nornir_etcd.ssh.run import run_script, start_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
-from nornir_etcd.ssh.transfer import FOLDER, upload
-from nornir_etcd.ssh.tunnel import Tunnel
+from nornir_etcd.ssh.script import shell_call
 
 if TYPE_CHECKING:
-    from etcd3 import MultiEndpointEtcd3Client
-
     from nornir_etcd.rehearsal.workplace import Workplace
 
-RESERVE = 1024**3
-"""Bytes that stay free on the host."""
 _PURPOSE = "test-restore the backup"
 _LIST_DEADLINE = 30.0
+_DIAL_SECONDS = 30.0
+_PIECE_BYTES = 256 * 1024
+_PROBLEMS = {"restore": temporary_etcd.NOT_RESTORED, "start": temporary_etcd.NOT_STARTED}
+"""By the first word of the script's line."""
 
 
 @contextmanager
-def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
-    host: Host, config: Config, settings: Settings, manifest: BackupManifest, place: Workplace, snapshot: Path
-) -> Iterator[MultiEndpointEtcd3Client]:
-    """Restore a snapshot on a host, and yield a connection to the temporary etcd. Remove everything at the end.
-
-    If the controller dies, the host removes it as soon as it notices that the session has ended.
+def etcd_beside_member(
+    nr: Nornir, cluster: Cluster, job: RestoreJob, place: Workplace, snapshot: Path
+) -> Iterator[temporary_etcd.RestoredEtcd]:
+    """Restore a snapshot on the first member's host that can do it. The leader's host is tried last.
 
     Args:
-        host: the host.
-        config: Nornir's configuration.
-        settings: of the cluster. etcd_snapshot_timeout limits the restore, and the start of etcd.
-        manifest: of the backup.
+        nr: Nornir with exactly the hosts of the cluster.
+        cluster: the cluster.
+        job: what is restored.
         place: a private folder on the controller.
         snapshot: the file in it.
 
     Raises:
-        BackupError: the image is unknown.
-        RemoteError: the host has too little space, or cannot restore the snapshot.
+        BackupDamaged: etcd rejects the snapshot.
+        BackupNotTested: no host can do it.
     """
+    state = cluster_state(cluster, observe(nr, cluster))
+    hosts_by_reason: dict[str, list[str]] = {}
+    for member in sorted(state.members, key=lambda member: member.name == state.leader):
+        with ExitStack() as running:
+            try:
+                if member.host.error is not None:
+                    raise BackupError(member.host.error.reason)
+                host = nr.inventory.hosts[member.name]
+                functions = with_members_programs(job, member.paths)
+                restored = running.enter_context(_restored(host, nr.config, functions, job, place, snapshot))
+            except BackupDamaged:
+                raise
+            except NornirEtcdError as error:
+                hosts_by_reason.setdefault(str(error).removeprefix(f"{member.name}: "), []).append(member.name)
+                continue
+            yield restored
+            return
+    reasons = "; ".join(f"{', '.join(sorted(names))}: {reason}" for reason, names in hosts_by_reason.items())
+    programs = f"etcd and {tools_of(job.release)[0]} {job.release.major}.{job.release.minor}"
+    remedy = f"install {programs} on this machine, or set etcd_rehearsal_host"
+    raise BackupNotTested(f"no member's host can restore it ({reasons})", remedy=remedy)
+
+
+@contextmanager
+def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
+    host: Host, config: Config, settings: Settings, job: RestoreJob, place: Workplace, snapshot: Path
+) -> Iterator[temporary_etcd.RestoredEtcd]:
+    """Restore a snapshot on etcd_rehearsal_host, with the image in the cluster's settings.
+
+    Raises:
+        BackupDamaged: etcd rejects the snapshot.
+        BackupNotTested: the image has another minor release, or the host has too little space or memory.
+        NornirEtcdError: the host cannot be reached, or cannot run the image.
+    """
+    if parse_version(settings.etcd_version).line != job.release.line:
+        problem = f"it is of etcd {job.release}, but etcd_version is {settings.etcd_version}"
+        raise BackupNotTested(problem, remedy="set etcd_version to that minor release for this run")
     runtime = _runtime_on(host, settings.container_runtime)
-    timeout = settings.etcd_snapshot_timeout
-    _provide_image(host, config, runtime, manifest, settings.etcd_programs)
-    source = local_file(snapshot)
-    room = 2 * source.size + temporary_etcd.WAL_SIZE + RESERVE
-    uploaded = upload(host, config, source, room=room, purpose=_PURPOSE, tell=lambda _: None)
-    files = temporary_etcd.one_day_certificates(place.folder)
-    script = _serve_script(runtime, manifest, uploaded, files, timeout)
-    channel, port = start_script(host, config, script, deadline=2 * timeout + 60, purpose=_PURPOSE)
+    _provide_image(host, config, runtime, settings)
     try:
-        with (
-            closing(Tunnel(host, config)) as tunnel,
-            temporary_etcd.connected(files, tunnel.listen("127.0.0.1", int(port)), timeout=timeout) as client,
-        ):
-            yield client
+        with _restored(host, config, with_image(job, runtime, settings.etcd_image), job, place, snapshot) as restored:
+            yield restored
+    except BackupNotTested as error:
+        error.remedy = "correct that, or set etcd_rehearsal_host to another host"
+        raise
+
+
+@contextmanager
+def _restored(  # noqa: PLR0913, PLR0917 - as above
+    host: Host, config: Config, functions: str, job: RestoreJob, place: Workplace, snapshot: Path
+) -> Iterator[temporary_etcd.RestoredEtcd]:
+    """Send a snapshot to a script of `host_scripts`, and connect to its etcd. Remove everything at the end."""
+    files = temporary_etcd.one_day_certificates(place.folder)
+    certificates = [Path(files[name]).read_text() for name in ("cacert", "cert", "key")]
+    script = f"{functions}\n{shell_call('serve', *certificates)}"
+    with snapshot.open("rb") as file:
+        pieces = iter(partial(file.read, _PIECE_BYTES), b"")
+        deadline = 3 * job.seconds + 60
+        channel, line = start_script(host, config, script, deadline=deadline, purpose=_PURPOSE, payload=pieces)
+    try:
+        port = _port_in(line, host.name)
+        with closing(RelayingTunnel(host, config)) as tunnel:
+            with suppress(ConnectionRefusedError):  # gRPC would hide why there is no path to the port
+                tunnel.dial("127.0.0.1", port, _DIAL_SECONDS).close()
+            with temporary_etcd.connected(files, tunnel.listen("127.0.0.1", port), timeout=job.seconds) as client:
+                yield temporary_etcd.RestoredEtcd(client, host.name)
     finally:
-        channel.shutdown_write()
-        channel.status_event.wait(timeout)  # until everything is removed
+        with suppress(OSError, EOFError):  # the session has ended, and so has the script
+            channel.shutdown_write()
+        channel.status_event.wait(job.seconds)  # until everything is removed
         channel.close()
+
+
+def _port_in(line: bytes, host: str) -> int:
+    """Return the port in the line of on_host.sh, or raise the error that it reports."""
+    kind, _, rest = line.decode(errors="replace").partition(" ")
+    if kind == "port" and re.fullmatch(r"[0-9]{1,5}", rest):
+        return int(rest)
+    if kind in _PROBLEMS:
+        raise temporary_etcd.logged_error(_PROBLEMS[kind], [rest], host)
+    raise BackupNotTested(quoted_message(rest), host=host)
 
 
 def _runtime_on(host: Host, default: str) -> Runtime:
@@ -93,35 +156,12 @@ def _runtime_on(host: Host, default: str) -> Runtime:
     return runtime(name if name in {"containerd", "docker"} else default)
 
 
-def _provide_image(
-    host: Host, config: Config, runtime: Runtime, manifest: BackupManifest, programs: str | None
-) -> None:
-    if not manifest.image:
-        remedy = "unset etcd_rehearsal_host to restore it on the controller"
-        raise BackupError("it does not name the image of its member", remedy=remedy)
+def _provide_image(host: Host, config: Config, runtime: Runtime, settings: Settings) -> None:
+    image = settings.etcd_image
     listed = run_script(host, config, runtime.list_images(), deadline=_LIST_DEADLINE, purpose=_PURPOSE).stdout
-    if manifest.image in runtime.parse_digests(listed.decode(errors="replace")):
+    if image in runtime.parse_digests(listed.decode(errors="replace")):
         return
     if isinstance(runtime, Systemd):
-        provide(host, config, manifest.image, programs)
+        provide(host, config, image, settings.etcd_programs)
     else:
-        run_script(host, config, runtime.pull(manifest.image), deadline=PULL_DEADLINE, purpose=_PURPOSE)
-
-
-def _serve_script(
-    runtime: Runtime, manifest: BackupManifest, snapshot: str, files: dict[str, str], timeout: int
-) -> str:
-    token = secrets.token_hex(4)
-    folder = f"{FOLDER}/rehearsal-{token}"
-    etcd = f"etcd-{token}"
-    run = partial(runtime.run, manifest.image)
-    member = [*temporary_etcd.MEMBER_FLAGS, f"--data-dir={folder}/data"]
-    tool = "etcdutl" if has_feature(parse_version(manifest.etcd_version), ETCDUTL) else "etcdctl"
-    restore = run(f"restore-{token}", [folder], tool, "snapshot", "restore", f"{folder}/etcd.db", *member)
-    flags = [f"--{kind}-client-urls=https://127.0.0.1:PORT" for kind in ("listen", "advertise")]
-    flags += [*temporary_etcd.client_tls_flags(folder), "--logger=zap", "--listen-peer-urls=unix://localhost:2"]
-    serve = run(etcd, [folder], "etcd", *member, *flags, f"--quota-backend-bytes={manifest.quota}")
-    certificates = [Path(files[name]).read_text() for name in ("cacert", "cert", "key")]
-    values = {"work": "rehearsal", "folder": folder, "snapshot": snapshot, "seconds": timeout}
-    functions = load_scripts("ssh/failing.sh", "rehearsal/on_host.sh", **values)
-    return "\n".join([functions, shell_call("serve", restore, serve, runtime.kill(etcd), *certificates)])
+        run_script(host, config, runtime.pull(image), deadline=PULL_DEADLINE, purpose=_PURPOSE)

@@ -22,11 +22,13 @@ from nornir_etcd.backups.manifest import DATABASE, FULL, BackupManifest, Proof
 from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
+from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import BackupDamaged, BackupError, EtcdRefused, InventoryError, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.rehearsal.etcd_programs import programs_for
-from nornir_etcd.rehearsal.on_host import etcd_on_host
-from nornir_etcd.rehearsal.temporary_etcd import WAL_SIZE, restored_etcd
+from nornir_etcd.rehearsal.etcd_programs import installed_programs
+from nornir_etcd.rehearsal.host_scripts import RestoreJob
+from nornir_etcd.rehearsal.on_host import etcd_beside_member, etcd_on_host
+from nornir_etcd.rehearsal.temporary_etcd import WAL_SIZE, RestoredEtcd, restored_etcd
 from nornir_etcd.rehearsal.workplace import MAKE_ROOM, Workplace
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.usage.encryption import secrets_text
@@ -34,7 +36,7 @@ from nornir_etcd.report.usage.encryption import secrets_text
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
 
-    Restore = Callable[[Workplace, Path], AbstractContextManager[MultiEndpointEtcd3Client]]
+    Restore = Callable[[Workplace, Path], AbstractContextManager[RestoredEtcd]]
     """Restores a snapshot in a folder on the controller, and connects to the temporary etcd."""
 
 USE_ANOTHER_BACKUP = "use another backup, and find out why this one differs"
@@ -45,19 +47,19 @@ def rehearse(
 ) -> Proof:
     """Restore a backup into a temporary etcd, compare the data with its manifest, and store the result.
 
-    It is restored on the controller, or on the host that etcd_rehearsal_host names. `verify`, its metrics and `backup
-    list` show when a backup was last proven.
+    It is restored on the host that etcd_rehearsal_host names; else on the controller, if PATH has etcd of the same
+    minor release; else on a member's host. `verify`, its metrics and `backup list` show when a backup was last proven.
 
     Args:
-        nr: Nornir with the whole inventory. The cluster's hosts are only read if the controller does not have etcd of
-            the same release.
+        nr: Nornir with the whole inventory.
         cluster: the cluster (`clusters_in`).
         manifest: of the backup (`nornir_etcd.backups.catalogue.backup_manifest_of`).
         tell: called with the number of bytes of the backup that were read.
 
     Raises:
         BackupDamaged: the restored data is not that of the cluster.
-        BackupError: the backup could not be restored.
+        BackupNotTested: none of these machines can restore it.
+        BackupError: the backup could not be restored for another reason.
         InventoryError: etcd_rehearsal_host is not in the inventory.
     """
     settings = cluster.members[0].settings
@@ -65,16 +67,19 @@ def rehearse(
     timeout = settings.etcd_snapshot_timeout
     name = settings.etcd_rehearsal_host
     identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
+    job = RestoreJob(parse_version(manifest.etcd_version), _database_size(manifest), manifest.quota, timeout)
+    programs = None if name else installed_programs(job.release)
+    if programs:
+        restore: Restore = partial(restored_etcd, programs=programs, quota=manifest.quota, timeout=timeout)
+    elif not name:
+        members = {member.name for member in cluster.members}
+        restore = partial(etcd_beside_member, nr.filter(filter_func=lambda host: host.name in members), cluster, job)
+    elif name in nr.inventory.hosts:
+        restore = partial(etcd_on_host, nr.inventory.hosts[name], nr.config, settings, job)
+    else:
+        raise InventoryError(f"etcd_rehearsal_host: expected a host of the inventory, found {name!r}")
     try:
-        if not name:
-            members = {member.name for member in cluster.members}
-            programs = programs_for(nr.filter(filter_func=lambda host: host.name in members), manifest.etcd_version)
-            restore: Restore = partial(restored_etcd, programs=programs, quota=manifest.quota, timeout=timeout)
-        elif name in nr.inventory.hosts:
-            restore = partial(etcd_on_host, nr.inventory.hosts[name], nr.config, settings, manifest)
-        else:
-            raise InventoryError(f"etcd_rehearsal_host: expected a host of the inventory, found {name!r}")
-        proof = prove(store, manifest, restore, identity=identity, timeout=timeout, host=name or "", tell=tell)
+        proof = prove(store, manifest, restore, identity=identity, timeout=timeout, on_host=not programs, tell=tell)
     finally:
         nr.close_connections(on_failed=True)
     save_proof(store, manifest.backup, proof)
@@ -97,7 +102,7 @@ def prove(  # noqa: PLR0913 - backup, programs and progress
     *,
     identity: Path | None,
     timeout: float,
-    host: str = "",
+    on_host: bool = False,
     tell: Callable[[int], None] = lambda _: None,
 ) -> Proof:
     """Restore a backup into a temporary etcd, compare revision, keys and hash with its manifest, and count its values.
@@ -110,7 +115,7 @@ def prove(  # noqa: PLR0913 - backup, programs and progress
         restore: restores a snapshot in a folder on the controller, and connects to the temporary etcd.
         identity: file with the private key, if the backup is encrypted.
         timeout: seconds for each answer of etcd.
-        host: where it is restored; empty: on the controller.
+        on_host: whether that etcd runs on a host, so that the controller needs no space for its data.
         tell: called with the number of bytes that were read.
 
     Raises:
@@ -119,24 +124,29 @@ def prove(  # noqa: PLR0913 - backup, programs and progress
     """
     start = time.monotonic()
     unpacked = sum(file.size for file in manifest.files)
-    database = 0 if host else WAL_SIZE + sum(file.size for file in manifest.files if file.name == DATABASE)
+    database = 0 if on_host else WAL_SIZE + _database_size(manifest)
     try:
         with Workplace(unpacked + database) as place:
             files = archive.fetch(store, manifest, identity, place.folder / "backup", tell)
             fetched = time.monotonic()
             encryption = _counted(files[DATABASE])  # first, because a restore removes the file
             start += time.monotonic() - fetched  # a real restore does not take this time
-            with restore(place, files[DATABASE]) as client:
+            with restore(place, files[DATABASE]) as (client, host):
                 _compare(client, manifest, timeout)
                 _prove_writes(client, timeout)
     except NornirEtcdError as error:
         subject = f"backup {manifest.backup.id} of {manifest.cluster} is not proven"
         problem = ": ".join(filter(None, (subject, error.host, error.thing)))
         kind = type(error) if isinstance(error, BackupError) else BackupError
-        remedy = error.remedy or (MAKE_ROOM if "no space left on device" in error.found.lower() else "")
+        is_full = not error.host and "no space left on device" in error.found.lower()
+        remedy = error.remedy or (MAKE_ROOM if is_full else "")
         raise kind(problem, expected=error.expected, found=error.found, remedy=remedy) from error
     seconds = round(time.monotonic() - start, 1)
     return Proof(at=datetime.now(tz=timezone.utc), seconds=seconds, host=host, encryption=encryption)
+
+
+def _database_size(manifest: BackupManifest) -> int:
+    return sum(file.size for file in manifest.files if file.name == DATABASE)
 
 
 def _counted(database: Path) -> tuple[EncryptionCount, ...] | None:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.etcd.log import NO_DAMAGE, fatal_messages, quoted_message
+from nornir_etcd.etcd.urls import TEMPORARY_PEER_URL
 from nornir_etcd.exceptions import BackupDamaged, BackupError, EtcdError
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.leaf import issue, member_request
@@ -27,13 +28,14 @@ WAL_SIZE = 256 * 1024 * 1024
 """Bytes that a new etcd writes besides its database: two WAL files of 64 MB, and some reserve."""
 # All releases from 3.4 on use HOST:PORT of a unix:// URL as the name of a socket in the working directory.
 _CLIENTS = "localhost:1"
-_PEERS = "localhost:2"
 _NAME = "rehearsal"
 MEMBER_FLAGS = (
     f"--name={_NAME}",
-    f"--initial-cluster={_NAME}=unix://{_PEERS}",
-    f"--initial-advertise-peer-urls=unix://{_PEERS}",
+    f"--initial-cluster={_NAME}={TEMPORARY_PEER_URL}",
+    f"--initial-advertise-peer-urls={TEMPORARY_PEER_URL}",
 )
+NOT_RESTORED = "its snapshot cannot be restored"
+NOT_STARTED = "etcd does not start with it"
 _PAUSE = 0.05
 _CALL_TIMEOUT = 5.0
 """Seconds for one attempt to reach it. Until it has read its database, it does not answer."""
@@ -51,15 +53,22 @@ class Programs(NamedTuple):
     restore: tuple[str, ...]
 
 
+class RestoredEtcd(NamedTuple):
+    """A temporary etcd with the data of a backup."""
+
+    client: MultiEndpointEtcd3Client
+    host: str = ""  # where it runs; empty for the controller
+
+
 @contextmanager
 def restored_etcd(
     place: Workplace, snapshot: Path, programs: Programs, *, quota: int, timeout: float
-) -> Iterator[MultiEndpointEtcd3Client]:
+) -> Iterator[RestoredEtcd]:
     """Restore a snapshot, remove the file, and yield a connection to the etcd: see the next two functions."""
     restore_in_workplace(place, programs, str(snapshot), timeout=timeout)
     snapshot.unlink()  # etcd now has its own copy
     with started_etcd(place, programs, quota=quota, timeout=timeout) as client:
-        yield client
+        yield RestoredEtcd(client)
 
 
 def restore_in_workplace(place: Workplace, programs: Programs, snapshot: str, *, timeout: float) -> None:
@@ -77,7 +86,7 @@ def restore_in_workplace(place: Workplace, programs: Programs, snapshot: str, *,
     """
     command = [*programs.restore, "snapshot", "restore", snapshot, *MEMBER_FLAGS, "--data-dir=data"]
     if place.run(command, "restore.log", timeout=timeout):
-        raise _logged_error("its snapshot cannot be restored", place, "restore.log")
+        raise logged_error(NOT_RESTORED, place.lines("restore.log"))
 
 
 @contextmanager
@@ -97,12 +106,17 @@ def started_etcd(
         BackupError: it does not start for another reason, or not in time.
     """
     files = one_day_certificates(place.folder)
-    flags = [*MEMBER_FLAGS, "--data-dir=data", f"--quota-backend-bytes={quota}", f"--listen-peer-urls=unix://{_PEERS}"]
+    flags = [
+        *MEMBER_FLAGS,
+        "--data-dir=data",
+        f"--quota-backend-bytes={quota}",
+        f"--listen-peer-urls={TEMPORARY_PEER_URL}",
+    ]
     flags += [f"--listen-client-urls=unixs://{_CLIENTS}", f"--advertise-client-urls=unixs://{_CLIENTS}"]
     process = place.start([*programs.etcd, *flags, *client_tls_flags(place.folder)], "etcd.log")
 
     def exit_error() -> BackupError | None:
-        return None if process.poll() is None else _logged_error("etcd does not start with it", place, "etcd.log")
+        return None if process.poll() is None else logged_error(NOT_STARTED, place.lines("etcd.log"))
 
     try:
         with connected(files, f"unix:{place.folder}/{_CLIENTS}", timeout=timeout, exit_error=exit_error) as client:
@@ -163,10 +177,10 @@ def client_tls_flags(folder: Path | str) -> list[str]:
     return [*(f"--{flag}={folder}/{name}.pem" for flag, name in files.items()), "--client-cert-auth"]
 
 
-def _logged_error(problem: str, place: Workplace, log: str) -> BackupError:
+def logged_error(problem: str, log: list[str], host: str = "") -> BackupError:
     """Return why a program exited: its error, the message of a panic, or its last line."""
-    lines = [line for line in place.lines(log) if line.strip()]
+    lines = [line for line in log if line.strip()]
     errors = fatal_messages(lines) or [line.removeprefix("Error: ") for line in lines if line.startswith("Error: ")]
     reason = (errors or lines or ["no output"])[-1]
     kind = BackupDamaged if errors and not re.search(NO_DAMAGE, reason) else BackupError
-    return kind(problem, found=quoted_message(reason))
+    return kind(problem, host=host, found=quoted_message(reason))

@@ -29,6 +29,7 @@ from nornir_etcd.model.paths import REHEARSAL
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.data.leftovers import room_remedy
 from nornir_etcd.plan.upgrade.rehearsal import METRICS_PORT, flags_for_copy
+from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.result import Completed, last_lines
 from nornir_etcd.ssh.run import Reply, run_script
 from nornir_etcd.ssh.script import load_scripts
@@ -165,6 +166,7 @@ def _script(member: MemberState, image: str, definition: str, size: int) -> str:
     return load_scripts(
         "ssh/failing.sh",
         "ssh/finally.sh",
+        *IDENTITY,
         "rehearsal/upgrade.sh",
         work="rehearsal",
         member=paths.guard,
@@ -175,7 +177,7 @@ def _script(member: MemberState, image: str, definition: str, size: int) -> str:
         size=size,
         reserve=settings.etcd_free_data_bytes,
         start=runtime.run(image, name, [copy], "etcd", *flags, isolated=True),
-        clean=load_scripts("rehearsal/upgrade_clean.sh", copy=copy, kill=runtime.kill(name)),
+        clean=load_scripts("rehearsal/clean.sh", copy=copy, kill=runtime.kill(name)),
         port=METRICS_PORT,
         seconds=settings.etcd_start_timeout,
     )

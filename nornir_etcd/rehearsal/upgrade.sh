@@ -3,7 +3,7 @@
 # `start`. The original is only read. Its database has about `size` bytes. After the line `prompt`, stdin has a line with
 # two numbers, `head` and `size`, and then the first `head` bytes of a snapshot of `size` bytes: see upgrade.py.
 # Exits with 3 if etcd exits, with the end of its log on stdout, with 4 if it does not get through its entries, with 5 if
-# the copy is not consistent, and with 6 if there is no space for it.
+# the copy is not consistent, and with 6 if there is no space for it. It needs identity.sh.
 : "${member?}" "${wal?}" "${copies?}" "${copy?}" "${prompt?}" "${size?}" "${reserve?}" "${start?}" "${clean?}"
 : "${port?}" "${seconds?}"
 
@@ -75,13 +75,8 @@ is_replaced() {
 
 # find_etcd: stores the process that runs on the copy in `pid`. It gives way to the member, also if memory runs out.
 find_etcd() {
-    # shellcheck disable=SC2013 # the lines have no spaces
-    for line in $(grep -x etcd /proc/[0-9]*/comm 2>/dev/null); do
-        process=${line%/comm:*}
-        grep -qF -e "--data-dir=$copy" "$process/cmdline" 2>/dev/null || continue
-        pid=${process#/proc/}
-        { echo 1000 >"$process/oom_score_adj"; } 2>/dev/null
-    done
+    pid=$(database_holder "$database") || return
+    { echo 1000 >"/proc/$pid/oom_score_adj"; } 2>/dev/null
 }
 # Without a leader, etcd does not open its client port. This one is only in its own network.
 metrics() {

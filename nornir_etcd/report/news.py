@@ -20,7 +20,7 @@ def news(before: Report | None, after: Report) -> list[str]:
         before: the report of the last run; None if there was none, so that every problem is new.
         after: the report of this run.
     """
-    lines = list(work(after))
+    lines = [*work(after), *_newly_untested(before, after)]
     if before is None:
         lines += ["there is no earlier report, so all problems are new"] if after.causes or after.exit_code else []
     elif changes := list(_changes(before, after)):
@@ -42,6 +42,18 @@ def work(report: Report) -> Iterator[str]:
             lines = (*(f"{step.host or 'controller'} {step.action}: {step.reason}" for step in steps), *cluster.notes)
             yield f"done in {cluster.name}:"
             yield from (f"  {harmless(' '.join(line.split()))}" for line in lines)
+
+
+def _newly_untested(before: Report | None, after: Report) -> Iterator[str]:
+    """Yield the notes of each cluster whose backup could not be test-restored, unless the last run reported that."""
+    reported = {cluster.name for cluster in before.clusters if _is_untested(cluster)} if before else set()
+    for cluster in after.clusters:
+        if _is_untested(cluster) and cluster.name not in reported and not cluster.changed:  # `work` has those notes
+            yield from (harmless(note) for note in cluster.notes)
+
+
+def _is_untested(cluster: ClusterReport) -> bool:
+    return any(step.action == PROOF.action and step.status is StepStatus.SKIPPED for step in cluster.plan)
 
 
 def _changes(before: Report, after: Report) -> Iterator[str]:

@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Protocol
 
+from nornir_etcd.runtimes.identity import STATIC_PODS
 from nornir_etcd.ssh.script import load_scripts, shell_call
 
 if TYPE_CHECKING:
@@ -51,7 +52,10 @@ class Runtime(Protocol):
         return f"{self.client} version"
 
     def list_containers(self) -> str:
-        """Return a script that lists the containers of etcd and of an API server, including exited ones."""
+        """Return a script that lists the containers of etcd and of an API server, including exited ones.
+
+        It needs the functions of `identity.IDENTITY`.
+        """
 
     def list_images(self) -> str:
         """Return a command that lists the images on the host."""
@@ -100,7 +104,8 @@ class Runtime(Protocol):
 
     def _script(self, function: str, *arguments: str) -> str:
         """Return a script that calls one of the runtime's functions, or of await.sh."""
-        return "\n".join([load_scripts(self.functions, "runtimes/await.sh"), shell_call(function, *arguments)])
+        functions = load_scripts(STATIC_PODS, self.functions, "runtimes/await.sh")
+        return "\n".join([functions, shell_call(function, *arguments)])
 
     def log_command(self, container: str) -> str:
         """Return the command with which an operator reads a container's log."""

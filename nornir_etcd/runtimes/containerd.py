@@ -1,8 +1,8 @@
 """Queries containerd through crictl.
 
-Containers are found by their names and by the kubelet's labels. The Pod's full name is not used, because it ends with
-the node's name in Kubernetes. One call lists the containers of both etcd and an API server, because a call of crictl
-takes longer than everything else in an observation.
+Containers are found by their names and by the kubelet's labels, and only those of static Pods count. The Pod's full
+name is not used, because it ends with the node's name in Kubernetes. One call lists the containers of both etcd and an
+API server, because a call of crictl takes longer than everything else in an observation.
 """
 
 import json
@@ -13,6 +13,7 @@ from typing import Any
 
 from nornir_etcd.runtimes.base import CONTAINER_NAME, Runtime, text_in
 from nornir_etcd.runtimes.container import Container
+from nornir_etcd.ssh.script import load_scripts
 
 _NAME = r"(?m)^RuntimeName: *(\S+)"
 _STATES = ("CONTAINER_CREATED", "CONTAINER_RUNNING", "CONTAINER_EXITED", "CONTAINER_UNKNOWN")
@@ -30,7 +31,7 @@ class Containerd(Runtime):
 
     def list_containers(self) -> str:
         """Return a script that lists the containers of etcd and of an API server, including exited ones."""
-        return "crictl ps -a -o json --name '^(etcd|kube-apiserver)$' --label io.kubernetes.pod.namespace=kube-system"
+        return load_scripts("runtimes/containerd_containers.sh")
 
     def list_images(self) -> str:
         """Return a command that lists the images on the host."""
@@ -62,8 +63,10 @@ class Containerd(Runtime):
 
     def containers(self, text: str, name: str) -> list[Container]:
         """Return the containers with this name in any order. `parse_containers` explains errors."""
-        entries = _entries(text, "containers")
-        return [_container(entry) for entry in entries if text_in(entry["labels"], CONTAINER_NAME) == name]
+        listing, *lines = text.split("\nstatic ")
+        static_uids = {line.strip() for line in lines}
+        named = [entry for entry in _entries(listing, "containers") if text_in(entry["labels"], CONTAINER_NAME) == name]
+        return [_container(entry) for entry in named if _is_static(entry, static_uids)]
 
     def images(self, text: str) -> Iterator[tuple[str, str, frozenset[str]]]:
         """Return each tag, its image ID, and a set with this ID and the digests in registries."""
@@ -78,6 +81,12 @@ class Containerd(Runtime):
         if name := re.search(_NAME, text):
             return name[1]
         raise ValueError(f"expected a line RuntimeName, found {text[:60]!r}")
+
+
+def _is_static(entry: dict[str, Any], static_uids: set[str]) -> bool:
+    """Whether a container is in a static Pod. Any other Pod has a UID with dashes: see static_pods.sh."""
+    uid = text_in(entry["labels"], "io.kubernetes.pod.uid")
+    return "-" not in uid or uid in static_uids
 
 
 def _listed(entry: dict[str, Any], key: str) -> list[Any]:

@@ -10,6 +10,7 @@ from datetime import datetime, timezone
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.runtimes.base import Runtime
 from nornir_etcd.runtimes.container import Container
+from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.script import load_scripts, shell_call
 
 ETCD = "etcd"
@@ -61,7 +62,8 @@ class Systemd(Runtime):
     def run(self, image: str, name: str, folders: Sequence[str], *words: str, isolated: bool = False) -> str:
         """Return a command that runs a program of a release on the host, in the last of the folders."""
         tag = image.rpartition(":")[2]
-        find = load_scripts("runtimes/program.sh", releases=PROGRAMS, tag=tag, release=str(parse_version(tag)))
+        values = {"releases": PROGRAMS, "tag": tag, "release": parse_version(tag), "unit": self.unit}
+        find = load_scripts(*IDENTITY, "runtimes/program.sh", **values)
         network = ["--property=PrivateNetwork=yes"] if isolated else []
         options = ["--quiet", "--pipe", "--wait", "--collect", f"--unit={name}", *network]
         options += [f"--working-directory={folders[-1]}"]

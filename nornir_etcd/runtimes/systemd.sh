@@ -17,20 +17,18 @@ find_startable() {
 }
 
 # show_run: prints the properties of the service's present run, and the SHA-256 of its program. If the program was replaced
-# on disk, it also prints the release that still runs.
+# on disk, it also prints the release that still runs. It needs identity.sh and rights.sh.
 show_run() {
     shown=InvocationID,ActiveState,SubState,NRestarts,ExecMainStartTimestamp,MainPID
     run=$(TZ=UTC systemctl show --property="$shown" "$unit") || return
     pid=${run##*MainPID=}
-    exe=/proc/${pid%%[!0-9]*}/exe
+    pid=${pid%%[!0-9]*}
     # A shell that has started etcd may wait for it.
-    # shellcheck disable=SC2013 # the lines have no spaces
-    case $(readlink "$exe") in */etcd* | '') ;; *) for group in $(grep -lF "/$unit" /proc/[0-9]*/cgroup 2>/dev/null); do
-        case $(readlink "${group%/*}/exe") in */etcd | */etcd\ *) exe=${group%/*}/exe ;; esac
-    done ;; esac
+    case $(readlink "/proc/$pid/exe") in */etcd* | '') ;; *) pid=$(unit_etcd "$unit" || echo "$pid") ;; esac
+    exe=/proc/$pid/exe
     program=$(sha256sum "$exe" 2>/dev/null)
     release=
-    case $(readlink "$exe") in */etcd' (deleted)') release=$("$exe" --version | sed -n 's/^etcd Version: //p') ;; esac
+    case $(readlink "$exe") in */etcd' (deleted)') release=$(release_of "$pid" | sed -n 's/^etcd Version: //p') ;; esac
     printf '%s\nProgram=%s\nRelease=%s\n' "$run" "${program%% *}" "$release"
 }
 

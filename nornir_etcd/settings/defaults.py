@@ -234,7 +234,8 @@ class Settings(BaseModel):
     etcd_backup_warning_hours: Annotated[int, BeforeValidator(values.duration(0, 100000, "hours"))] = 0
     """`verify` warns if the newest backup is older than this. 0: it does not warn."""
     etcd_rehearsal_host: Name | None = None
-    """Inventory name of the host on which `backup check --rehearse` restores backups. Default: the controller."""
+    """Inventory name of the host on which `backup check --rehearse` restores backups. Default: the controller if it
+    has etcd's programs, otherwise a member's host."""
     # Thresholds of verify.
     etcd_cert_critical_days: Days = 7
     """A certificate with fewer days left is critical. The warning begins at etcd_renew_days."""

@@ -5,9 +5,10 @@ import re
 import select
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
+from itertools import chain
 from typing import NamedTuple
 
 import paramiko
@@ -144,8 +145,8 @@ def run_script(  # noqa: PLR0913 - all but the first three are keywords
     return completed
 
 
-def start_script(
-    host: Host, config: Config, script: str, *, deadline: float, purpose: str
+def start_script(  # noqa: PLR0913 - all but the first three are keywords
+    host: Host, config: Config, script: str, *, deadline: float, purpose: str, payload: Iterable[bytes] = ()
 ) -> tuple[paramiko.Channel, bytes]:
     """Start a POSIX sh script that keeps running beside others. Works like `run_script`, but its stdin stays open.
 
@@ -158,6 +159,7 @@ def start_script(
         script: the script's text; never logged. It must print a line when it is ready.
         deadline: time limit in seconds until that line. The time to open a new session does not count.
         purpose: what it does, as the end of "failed to ...", such as "list the images".
+        payload: pieces for its stdin, which it must read before it prints that line, unless it exits; never logged.
 
     Returns:
         Its channel, which the caller must close, and the line without its newline.
@@ -169,7 +171,8 @@ def start_script(
         run = _prepare_run(host, config, purpose, deadline)
         with _watch_limit(run), ExitStack() as opened:
             channel = opened.enter_context(closing(run.transport.open_session(timeout=deadline)))
-            line = _read_first_line(run, channel, _start(run, channel, _build_stdin(script, b"")))
+            unsent = _start(run, channel, _build_stdin(script, b""))
+            line = _read_first_line(run, channel, chain([unsent], payload))
             if line is not None:
                 opened.pop_all()  # the caller closes the channel
                 return channel, line
@@ -309,7 +312,7 @@ def _send_stdin(channel: paramiko.Channel, unsent: memoryview, *, is_last: bool)
     return unsent
 
 
-def _read_first_line(run: _Run, channel: paramiko.Channel, stream: bytes) -> bytes | None:
+def _read_first_line(run: _Run, channel: paramiko.Channel, stream: Iterable[bytes]) -> bytes | None:
     """Write stdin, leave it open, and return the script's first line; None if the script ends before that.
 
     Raises:
@@ -317,7 +320,8 @@ def _read_first_line(run: _Run, channel: paramiko.Channel, stream: bytes) -> byt
     """
     channel.settimeout(max(0.001, run.remaining))
     with suppress(OSError):  # it has already ended, or the time is over: the loop determines which
-        channel.sendall(stream)
+        for piece in stream:
+            channel.sendall(piece)
     while True:
         channel.settimeout(max(0.001, run.remaining))
         data = channel.recv(_CHUNK)

@@ -32,13 +32,10 @@ pytestmark = pytest.mark.contract
 SNAPSHOT = 10
 """Writes after which the member saves a snapshot."""
 CHECKING = [tag for tag in ARCHIVES if disks.V2_CHECK <= version_of(tag) < Version(*WITHOUT_V2, 0)]
-ALONE = 'mkdir -p "$1/$2" && mount --bind "/proc/$2" "$1/$2" && mount --rbind "$1" /proc && exec sh -c "$3"'
-"""Runs a script that sees only one process. It would also find the etcdutl of other tests' members."""
 
 
-def check(data: Path, member: Node) -> Maybe[bool]:
-    words = ["unshare", "--mount", "sh", "-c", ALONE, "sh", f"{data.parent}-proc", str(member.process.pid)]
-    done = subprocess.run([*words, disks.v2store_script(str(data))], capture_output=True, check=False)  # noqa: S603
+def check(data: Path) -> Maybe[bool]:
+    done = subprocess.run(["/bin/sh", "-c", disks.v2store_script(str(data))], capture_output=True, check=False)  # noqa: S603
     return disks.v2store_verdict(Completed(done.returncode, done.stdout, done.stderr, 0))
 
 
@@ -62,18 +59,18 @@ def test_custom_data_of_the_v2_api_are_found_and_the_running_member_keeps_its_fi
         defragmenting = data / "snap/db.tmp1"
         defragmenting.touch()
         if release not in CHECKING:
-            assert isinstance(check(data, node), Unknown), "too old"
+            assert isinstance(check(data), Unknown), "too old"
             monkeypatch.setattr(disks, "V2_CHECK", version_of(release))
-        assert check(data, node) is True
+        assert check(data) is True
         tls = ssl.create_default_context(cafile=str(one.ca.path))
         tls.load_cert_chain(one.client_files.cert, one.client_files.key)
         with closing(HTTPSConnection(node.address, node.client_port, timeout=5, context=tls)) as api:
             api.request("PUT", "/v2/keys/custom?value=1")
             assert api.getresponse().status == HTTPStatus.CREATED
         if release in CHECKING:
-            assert check(data, node) is False, "it is only in the WAL yet"
+            assert check(data) is False, "it is only in the WAL yet"
         fill()
-        assert check(data, node) is False
+        assert check(data) is False
         assert defragmenting.exists()
         assert not list(Path("/run").glob("nornir-etcd-v2store.*"))
-        assert isinstance(check(tmp_path / "else/where", node), Unknown)
+        assert isinstance(check(tmp_path / "else/where"), Unknown)

@@ -87,7 +87,7 @@ def split(blocks: list[pages.Block]) -> tuple[list[pages.Block], list[pages.Bloc
 
 def assert_nothing_is_left(plane: Plane, hosts: tuple[str, ...] = HOSTS[:1]) -> None:
     for host in hosts:
-        assert plane.lab.run(host, f"ls -A {FOLDER} 2>/dev/null; pgrep -fa '^/proc/[0-9]' || true").stdout == ""
+        assert plane.lab.run(host, f"ls -A {FOLDER} 2>/dev/null; pgrep -fa '^/proc/self/' || true").stdout == ""
     secrets = [PASSWORD, base64.b64encode(PASSWORD.encode()).decode(), key_of("key1")]
     for path in plane.workspace.directory.rglob("*"):
         if path.is_file() and "files" not in path.parts and "backups" not in path.parts:
@@ -305,7 +305,7 @@ def test_the_objects_of_a_definition_come_back_with_it_in_a_users_runbook(small:
 def test_hosts_keep_nothing_if_the_controller_is_killed(small: Plane, shop: Shop) -> None:
     secret(shop)
     shop.must("DELETE", shop.path("Secret", "db"))
-    running = "pgrep -fc '^/proc/[0-9].*--secure-port' || true"
+    running = "pgrep -fc '^/proc/self/.*--secure-port' || true"
     process = small.workspace.start("undelete", "secret/db", "-n", shop.name, "--dry-run")
     end = time.monotonic() + 60
     while small.lab.run("node-1", running).stdout.strip() == "0":

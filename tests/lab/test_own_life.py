@@ -1,4 +1,4 @@
-"""The life of a cluster that `deploy` has built, as a user types it, under one writer."""
+"""The life of a cluster that `deploy` has built, as a user types it, under one writer and beside namesakes."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import pytest
 from tests.faults.boundaries import Watched
 from tests.faults.faults import NODES, completes, nothing_is_half
 from tests.lab.databases import MIB, SMALL, fragment, safe, sizes
+from tests.lab.namesakes import namesakes
 from tests.lab.saved_images import save_image
 from tests.lab.test_maintain import WAIVED
 from tests.lab.upgrades import leader, writer
@@ -30,7 +31,7 @@ def test_every_change_of_a_running_cluster_keeps_every_write(fresh_lab: Lab, tmp
     workspace = Workspace(fresh_lab, tmp_path)
     workspace.inventory(data=safe() | SETTINGS)
     assert workspace.deploy().cluster["outcome"] == "changed"
-    with writer(workspace) as writes:
+    with namesakes(fresh_lab), writer(workspace) as writes:
         change_a_flag_and_get_killed(workspace)
         members = workspace.containers()
         for change in (add_a_name, move_the_leader, hold_a_host, load_an_image, maintain, run_the_night):

@@ -27,9 +27,11 @@ from nornir_etcd.plan.deployment.origin import is_of_a_unit, listening_process
 from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.runtimes.base import PULL_DEADLINE
 from nornir_etcd.runtimes.container import Container
+from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.runtimes.systemd import ETCD
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Unknown
 
@@ -47,7 +49,7 @@ _IS_ERROR = r'"level":"(?:error|dpanic|panic|fatal)"'
 """etcd's log is zap's JSON (--log-format=json is the default)."""
 LOG_DEADLINE = 15.0
 NO_KUBELET = "no kubelet runs on the host"
-_REQUIRE_KUBELET = f"{{ grep -qx kubelet /proc/[0-9]*/comm 2>/dev/null || echo '{NO_KUBELET}' >&2; exit 1; }}"
+_REQUIRE_KUBELET = f"{{ daemon_pids kubelet | grep -q . || echo '{NO_KUBELET}' >&2; exit 1; }}"
 HEALTH_PAUSE = 0.1
 """Seconds between checks of the member; an election takes one to two."""
 CONTAINER_PAUSE = 5.0
@@ -274,7 +276,7 @@ def await_container(task: Task, member: Member, earlier: Sequence[str], name: st
     seconds = member.settings.etcd_start_timeout
     runtime = member.form.runtime
     if_none = "exit 1" if not member.form.is_watched and name == ETCD else _REQUIRE_KUBELET
-    script = f"(\n{runtime.await_container(earlier, seconds, name)}\n) || {if_none}"
+    script = f"{load_scripts(*IDENTITY)}\n(\n{runtime.await_container(earlier, seconds, name)}\n) || {if_none}"
     deadline = seconds + LOG_DEADLINE
     purpose = f"start {name}"
     waited = run_script(task.host, task.nornir.config, script, deadline=deadline, check=False, purpose=purpose)

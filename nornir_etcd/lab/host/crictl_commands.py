@@ -33,6 +33,7 @@ def crictl_parser() -> argparse.ArgumentParser:
         ("ps", _list_containers),
         ("pods", _list_pods),
         ("images", _list_images),
+        ("inspect", _inspect_container),
         ("logs", _print_logs),
         ("pull", _pull_image),
         ("version", _print_version),
@@ -50,6 +51,7 @@ def crictl_parser() -> argparse.ArgumentParser:
     commands.choices["ps"].add_argument("-a", "--all", action="store_true")
     commands.choices["logs"].add_argument("--tail", type=int, default=-1)
     commands.choices["logs"].add_argument("id")
+    commands.choices["inspect"].add_argument("id")
     commands.choices["pull"].add_argument("image")
     return parser
 
@@ -173,6 +175,13 @@ def human_size(size: int) -> str:
         number = number / 1000
         unit = larger_unit
     return f"{number:.3g}{unit}"
+
+
+def _inspect_container(options: argparse.Namespace) -> None:
+    """Crictl inspect. Unlike the real one, it prints the times in `status` as numbers."""
+    response = call_cri("ContainerStatus", {"containerId": options.id, "verbose": True})
+    details = {name: json.loads(text) for name, text in response.get("info", {}).items()}
+    _print_lines(json.dumps({**details, "status": response["status"]}, indent=2, sort_keys=True))
 
 
 def _print_logs(options: argparse.Namespace) -> None:

@@ -1,8 +1,5 @@
 # shellcheck shell=sh
-# Shows which services start at boot.
-
-# unit_of PROCESS: prints the service that a process below /proc belongs to. A container has a cgroup below it.
-unit_of() { sed -n 's|.*/\([^/]*\.service\)$|\1|p' "$1/cgroup" 2>/dev/null | head -n 1; }
+# Shows which services start at boot. It needs identity.sh.
 
 # starts UNIT STATE DEPTH: whether a unit is enabled, or a unit that starts wants it. What a boot target wants only
 # counts for units that cannot be enabled: systemd also lists links that were removed, or that last until the next boot.
@@ -28,10 +25,7 @@ starter() {
 # starter_of PROGRAM UNIT: the same for the service that runs a program, or for UNIT if none does.
 starter_of() {
     running=
-    # shellcheck disable=SC2013 # the lines have no spaces
-    for comm in $(grep -lx "$1" /proc/[0-9]*/comm 2>/dev/null); do
-        [ -n "$running" ] || running=$(unit_of "${comm%/comm}")
-    done
+    for pid in $(daemon_pids "$1"); do [ -n "$running" ] || running=$(unit_of "$pid"); done
     starter "${running:-$2}"
 }
 

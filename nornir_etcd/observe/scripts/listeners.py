@@ -9,6 +9,7 @@ from ipaddress import IPv4Address, IPv6Address
 
 from nornir_etcd.etcd.urls import PORTS
 from nornir_etcd.model.observation import Listener
+from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.script import load_scripts
 
 MOST = 100
@@ -22,8 +23,9 @@ _IPV4_BYTES = 4
 
 
 def functions() -> str:
-    """Return the shell functions `ports` and `etcds`."""
-    return load_scripts("observe/scripts/listeners.sh", hex_ports="|".join(f"{port:04X}" for port in PORTS))
+    """Return the shell functions `ports` and `names_of`, after those of `IDENTITY`."""
+    hex_ports = "|".join(f"{port:04X}" for port in PORTS)
+    return load_scripts(*IDENTITY, "observe/scripts/listeners.sh", hex_ports=hex_ports)
 
 
 def ask_ports() -> str:
@@ -53,7 +55,7 @@ def without_ended_etcd(listeners: tuple[Listener, ...], etcds: str) -> tuple[Lis
 
     Args:
         listeners: the sockets as they were read.
-        etcds: the later output of `etcds`.
+        etcds: the later output of `names_of` for their owners.
     """
     running = {int(pid) for pid in re.findall(_PROCESS, etcds)}
     return tuple(listener for listener in listeners if listener.process != "etcd" or listener.pid in running)

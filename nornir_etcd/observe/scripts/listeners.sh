@@ -1,16 +1,7 @@
 # shellcheck shell=sh
-# Finds the processes that listen on etcd's ports: `ports` prints sockets and owners, `etcds` the processes named etcd.
+# Finds the processes that listen on etcd's ports: `ports` prints sockets and owners. It needs identity.sh.
 : "${hex_ports?}"
 
-kubelets=
-etcds=
-# shellcheck disable=SC2013 # the lines have no spaces
-for line in $(grep -xE 'kubelet|etcd' /proc/[0-9]*/comm 2>/dev/null); do
-    case $line in
-        *:kubelet) kubelets="$kubelets ${line%/comm:*}" ;;
-        *) etcds="$etcds ${line%/comm:*}" ;;
-    esac
-done
 ports() {
     [ -r /proc/net/tcp ] || return 2
     pattern="^ *[0-9]+: [0-9A-F]+:($hex_ports) [0-9A-F]+:0000 0A "
@@ -23,7 +14,8 @@ ports() {
 $listening
 END
     set -- /dev/null
-    for process in $etcds; do set -- "$@" "$process/fd"; done
+    # Listing the files of all processes is slow, so the likely ones come first.
+    for pid in $(candidates_named etcd); do set -- "$@" "/proc/$pid/fd"; done
     found=$(held "$either" "$@")
     for inode in $inodes; do
         case $found in *"socket $inode "*) ;; *) found=$(held "$either" /proc/[0-9]*/fd); break ;; esac
@@ -45,9 +37,9 @@ END
 held() {
     sockets=$1
     shift
-    # shellcheck disable=SC2012 # one process for all links
-    ls -l "$@" 2>/dev/null |
-        sed -nE "/^\/proc\//h; /socket:\[($sockets)\]\$/{s/.*:\[([0-9]+)\]\$/socket \1/; G; s/\n/ /; p;}"
+    # shellcheck disable=SC2012 # one process for all links; -q hides the line breaks in a name
+    ls -lq "$@" 2>/dev/null |
+        sed -nE "/^\/proc\//h; /^[^\/]* -> socket:\[($sockets)\]\$/{s/.*:\[([0-9]+)\]\$/socket \1/; G; s/\n/ /; p;}"
 }
 owner() {
     read -r name <"$1/comm" || return 0
@@ -56,4 +48,7 @@ owner() {
     while read -r key value _; do [ "$key" != Uid: ] || user=$value; done <"$1/status"
     printf 'owner %s|%s|%s|%s\n' "${1#/proc/}" "$user" "$name" "$groups"
 }
-etcds() { grep -xE etcd /proc/[0-9]*/comm 2>/dev/null || :; }
+# names_of PID...: prints the names of those processes that still exist.
+names_of() {
+    for pid; do ! read -r comm <"/proc/$pid/comm" || printf '/proc/%s/comm:%s\n' "$pid" "$comm"; done 2>/dev/null
+}

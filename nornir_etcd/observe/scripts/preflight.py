@@ -14,6 +14,7 @@ from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 TOOLS = (
+    "awk",
     "cat",
     "chmod",
     "date",

@@ -1,8 +1,8 @@
 # shellcheck shell=sh
 # Reads the host details that preflight checks: `preflight` prints them after the output of `survey`. The runtime's
-# script provides `ask_name`; listeners.sh provides `kubelets` and `etcds`; boot.py provides `read_boot`.
+# script provides `ask_name`; identity.sh provides `daemon_pids`; boot.py provides `read_boot`.
 : "${tools?}" "${sockets?}" "${folders?}" "${ancestors?}" "${manifests?}" "${manifest?}" "${runs_etcd?}" "${peers?}"
-: "${peer_port?}" "${probe_seconds?}" "${leftovers?}" "${kubelets?}" "${etcds?}" "${guard?}"
+: "${peer_port?}" "${probe_seconds?}" "${leftovers?}" "${members=}" "${guard?}"
 
 newline='
 '
@@ -35,7 +35,7 @@ manifests() {
 }
 kubelets() {
     [ -r /proc/self/comm ] || return 2
-    for process in $kubelets; do kubelet "$process"; done
+    for pid in $(daemon_pids kubelet); do kubelet "/proc/$pid"; done
 }
 kubelet() {
     arguments "$(tr '\000' '\n' <"$1/cmdline")"
@@ -86,9 +86,9 @@ setting() {
     value=${value%"${value##*[![:space:]]}"}
 }
 runtime() {
-    # This query takes half of the total time. If an etcd ran before the containers were listed and still runs, the list
-    # contains it if it belongs to this runtime. If it has ended by now, it may have been between two containers.
-    for process in $etcds; do [ ! -e "$process/comm" ] || return "$runs_etcd"; done
+    # This query takes half of the total time. If the member ran before the containers were listed and still runs, the
+    # list contains it if it belongs to this runtime. If it has ended by now, it may have been between two containers.
+    for pid in $members; do [ ! -e "/proc/$pid" ] || return "$runs_etcd"; done
     ask_name
 }
 told() { while IFS= read -r line; do printf '%s\n' "$line"; done; }
@@ -134,7 +134,7 @@ spare_files() {
     [ $# -gt 0 ] || return 0
     # A container may have the folder under another path, so only the names are compared.
     # shellcheck disable=SC2012 # one process for all links
-    ls -l /proc/[0-9]*/fd 2>/dev/null | sed -nE 's/.* -> .*\/(snap|wal)\/([^\/]+)$/open|\2/p'
+    ls -lq /proc/[0-9]*/fd 2>/dev/null | sed -nE 's/.* -> .*\/(snap|wal)\/([^\/]+)$/open|\2/p'
     stat -c 'file|%b|%B|%Y|%n' "$@" 2>/dev/null || :
 }
 

@@ -9,6 +9,7 @@ from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.model.machine import Starter
 from nornir_etcd.model.observation import Listener, Process
 from nornir_etcd.observe.scripts import boot
+from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.settings.addresses import ip
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.texts.pod import Mount
@@ -16,6 +17,8 @@ from nornir_etcd.texts.process import process_flags, process_mounts
 from nornir_etcd.unknown import Unknown
 
 FUNCTIONS = "observe/scripts/processes.sh"
+ANY_ETCD = (*IDENTITY, FUNCTIONS, "observe/scripts/any_etcd.sh")
+"""The files with the functions that show all etcds of a host."""
 OF_A_MEMBER = frozenset({"initial-advertise-peer-urls", "listen-peer-urls"})
 """With one of these flags, a program such as etcd-events or etcd3 is an etcd, and not a tool for it."""
 
@@ -29,6 +32,7 @@ class EtcdProcess(NamedTuple):
     mounts: tuple[Mount, ...]
     problem: str  # why its configuration file cannot be read, so that it has no flags
     is_published: bool = False  # it has a network of its own, and another process passes the host's ports on to it
+    started: str = ""  # ticks since boot, in which a later process with the same ID differs
 
     @property
     def label(self) -> str:
@@ -43,17 +47,14 @@ class EtcdProcess(NamedTuple):
         return (urls or "http://localhost:2380").split(",")
 
     def credentials(self, *prefixes: str) -> list[tuple[str, str]]:
-        """Return its certificates and keys as the host sees them, by the prefix of their flags."""
+        """Return its certificates and keys as it sees them, by the prefix of their flags."""
         pairs = [(self.flags.get(f"{prefix}cert-file"), self.flags.get(f"{prefix}key-file")) for prefix in prefixes]
-        return [(self._on_host(certificate), self._on_host(key)) for certificate, key in pairs if certificate and key]
-
-    def _on_host(self, path: str) -> str:
-        return f"/proc/{self.pid}/root{path}" if path.startswith("/") else f"/proc/{self.pid}/cwd/{path}"
+        return [(certificate, key) for certificate, key in pairs if certificate and key]
 
 
 def processes_script() -> str:
     """Return the script that shows the processes with their services."""
-    return f"{load_scripts(boot.FUNCTIONS, FUNCTIONS)}\nshow_starters"
+    return f"{load_scripts(*ANY_ETCD, boot.FUNCTIONS)}\nshow_etcds"
 
 
 def parse_processes(text: str) -> list[EtcdProcess]:
@@ -81,9 +82,8 @@ def _process(pid: int, block: str) -> EtcdProcess | None:
     if not is_etcd or is_proxy or "version" in flags or program.startswith(("etcdctl", "etcdutl")):
         return None
     starter = next(iter(boot.parse_starters(block)), None)
-    return EtcdProcess(
-        pid, flags, starter, process_mounts(lines["own"], lines["host"]), problem, bool(lines["network"])
-    )
+    mounts = process_mounts(lines["own"], lines["host"])
+    return EtcdProcess(pid, flags, starter, mounts, problem, bool(lines["network"]), "".join(lines["started"]))
 
 
 def with_published(listeners: Iterable[Listener], processes: Iterable[EtcdProcess]) -> tuple[Listener, ...]:

@@ -95,17 +95,20 @@ class Survey(NamedTuple):
             wal_head=HEAD_BYTES,
             # Our own manifests have all flags, and a kubelet applies them by itself.
             processes="yes" if paths.foreign or not paths.form.is_watched else "",
+            is_unlisted="yes" if paths.form.is_in_container else "",
             fifths=5 * min(len(self.peers) + 1, 10),
             peers=" ".join(self.peers),
             address=self.address if ip(self.address) else "",
         )
         list_containers = f"list_containers() {{\n{runtime.list_containers()}\n}}"
         list_images = f"list_images() {{ {runtime.list_images()}; }}"
+        find_member = f"find_member() {{ {paths.find_member}; }}"
         survey = "survey"
         if self.host_details:
             survey = f"{boot_script(paths)}\n{host_details_script(paths, runtime)}\npreflight"
-        script = f"{listeners.functions()}\n{functions}\n{list_containers}\n{list_images}\n{survey}"
-        return packed(script)
+        return packed(
+            f"{listeners.functions()}\n{functions}\n{list_containers}\n{list_images}\n{find_member}\n{survey}"
+        )
 
     def parse(self, host: str, stdout: bytes, times: tuple[float, float] | None = None) -> HostObservation:
         """Return a host's observation. Missing parts are unknown.
@@ -135,7 +138,7 @@ class Survey(NamedTuple):
             process = processes.process_at(self.address, running, sockets)
         containers = output.read("containers", runtime.parse_containers, "containers of the runtime")
         if not isinstance(containers, Unknown):
-            containers = paths.form.runs(containers, _run_of(process, sockets))
+            containers = paths.form.runs(containers, self._run_of(process, sockets))
         return HostObservation(
             host=host,
             uid=int(uid) if re.fullmatch("[0-9]{1,10}", uid) else -1,
@@ -161,6 +164,18 @@ class Survey(NamedTuple):
             targets=targets.targets_at(self.address, sockets, output),
         )
 
+    def _run_of(self, process: Process | None, sockets: Maybe[tuple[Listener, ...]]) -> Maybe[Container | None]:
+        """Return a process in the form of a container, for a host on which nothing else lists it."""
+        if isinstance(sockets, Unknown):
+            return None
+        if process is not None:
+            cgroup = next(socket.cgroup for socket in sockets if socket.pid == process.pid)
+            pid = str(process.pid)
+            return Container(pid, "CONTAINER_RUNNING", pod="", attempt=0, image_id="", created_ns=0, cgroup=cgroup)
+        if holders := processes.holders_at(self.address, sockets):
+            return Unknown(f"the process on its ports (pid {min(holders)}) does not have {self.paths.database} open")
+        return None
+
 
 def _listeners(output: HostOutput) -> Maybe[tuple[Listener, ...]]:
     """Return the listeners on etcd's ports, without an etcd that has ended in the meantime."""
@@ -168,14 +183,6 @@ def _listeners(output: HostOutput) -> Maybe[tuple[Listener, ...]]:
     if isinstance(sockets, Unknown) or "etcds" not in output:
         return sockets
     return listeners.without_ended_etcd(sockets, output["etcds"].stdout)
-
-
-def _run_of(process: Process | None, sockets: Maybe[tuple[Listener, ...]]) -> Container | None:
-    """Return a process in the form of a container, for a host on which nothing else lists it."""
-    if process is None or isinstance(sockets, Unknown):
-        return None
-    cgroup = next(socket.cgroup for socket in sockets if socket.pid == process.pid)
-    return Container(str(process.pid), "CONTAINER_RUNNING", pod="", attempt=0, image_id="", created_ns=0, cgroup=cgroup)
 
 
 def _sources(output: HostOutput, peers: Sequence[str]) -> Maybe[tuple[str, ...]]:

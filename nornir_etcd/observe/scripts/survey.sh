@@ -1,9 +1,11 @@
 # shellcheck shell=sh
 # Reads a host: `survey` prints parts between marker lines with a random token. The runtime's script provides
-# `list_containers` and `list_images`; listeners.sh provides `ports` and `etcds`, packages.sh `packages`,
-# service.sh `service` and `program`, processes.sh `show_processes`, and targets.sh `holders` and `show_sockets`.
+# `list_containers` and `list_images`; listeners.sh provides `ports` and `names_of`, packages.sh `packages`,
+# service.sh `service` and `program`, processes.sh `show_members`, and targets.sh `holders` and `show_sockets`.
+# `find_member` prints the member's process, with the functions of identity.sh.
 : "${token?}" "${observed?}" "${texts?}" "${limit?}" "${data?}" "${guard?}" "${wal_head?}" "${fifths?}" "${peers?}"
 : "${address?}" "${unit?}" "${user?}" "${removed?}" "${replaced?}" "${processes?}" "${all_sockets?}"
+: "${is_unlisted?}"
 
 exec 3>&1
 # part NAME COMMAND...: prints a command's stdout, then its exit code and stderr.
@@ -76,7 +78,10 @@ beside() {
     [ -z "$program" ] || grep -lE "^ExecStart=[-@:+!]*$program( |\$)" "${unit%/*}"/*.service | while read -r file; do
         [ "$file" != "$unit" ] || continue
         pid=$(systemctl show --property=MainPID --value "${file##*/}")
-        printf '%s|%s\n' "${file##*/}" "$(release "/proc/$pid/exe" 2>/dev/null)"
+        # Only the member's own program is run, or the one that it has replaced.
+        real=$(readlink -f "$program")
+        case $(readlink "/proc/$pid/exe") in "$real" | "$real (deleted)") runs=$(release_of "$pid" 2>/dev/null) ;; *) runs= ;; esac
+        printf '%s|%s\n' "${file##*/}" "$runs"
     done
 }
 # At its first start, etcd creates its database, queries its peers, and only then creates its log (bootstrap.go of 3.5).
@@ -84,13 +89,15 @@ beside() {
 # answer (BootstrapTimeoutEffective in config.go; with 2, 4 and 6 silent peers it took 2.0, 4.0 and 6.0 s).
 begun() {
     while [ "$fifths" -gt 0 ] && [ -d "$guard/snap" ] && [ ! -d "$guard/wal" ] &&
-        grep -qx etcd /proc/[0-9]*/comm 2>/dev/null; do
+        find_member >/dev/null 2>&1; do
         fifths=$((fifths - 1))
         sleep 0.2 2>/dev/null || { sleep 1 2>/dev/null && fifths=$((fifths - 4)); } || return 0
     done
 }
 owned() { stat -c %u "$data" "$guard" "$guard"/* "$guard"/snap/* "$guard"/wal/* 2>/dev/null || :; }
 listed_ports() { printf '%s\n' "$on_ports"; return "$ports_code"; }
+# If no runtime lists the member's container, its data may be inside it. Then its port shows which of root's etcds it is.
+member_pids() { find_member || [ -z "$is_unlisted" ] || etcd_candidates | those is_started_by_root; }
 routes() {
     for peer in $peers; do
         to=$peer
@@ -99,6 +106,7 @@ routes() {
     done
 }
 
+# shellcheck disable=SC2086 # IDs, one argument each
 survey() {
     part clock date +%s.%N
     part uid id -u
@@ -122,10 +130,12 @@ survey() {
     # The kernel takes 20 ms to list its sockets, so this list is used twice.
     on_ports=$(ports 2>/dev/null); ports_code=$?
     part ports listed_ports
-    [ -z "$processes" ] || part processes show_processes
-    [ -z "$all_sockets" ] || for pid in $(listed_ports | holders); do part "sockets:$pid" show_sockets "/proc/$pid"; done
+    on_ports_pids=$([ -z "$on_ports" ] || listed_ports | holders)
+    members=$([ -z "$on_ports" ] && [ "$ports_code" = 0 ] || member_pids 2>/dev/null)
+    [ -z "$processes" ] || part processes show_members $members
+    [ -z "$all_sockets" ] || for pid in $members; do part "sockets:$pid" show_sockets "/proc/$pid"; done
     part containers list_containers
     # Read this after the runtime: if an etcd has ended by now, its container may already be removed.
-    part etcds etcds
+    part etcds names_of $on_ports_pids $members
     part images list_images
 }

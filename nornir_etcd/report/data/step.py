@@ -23,7 +23,7 @@ class StepStatus(str, Enum):
     PLANNED = "planned"  # a dry run stops here
     DONE = "done"
     FAILED = "failed"
-    SKIPPED = "skipped"  # an earlier step failed or was refused
+    SKIPPED = "skipped"  # an earlier step failed or was refused, or no machine can test-restore a backup
 
     __str__ = str.__str__
 

@@ -16,6 +16,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.runtimes.container import Container
+from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.script import load_scripts
 from tests.effort import SHELLS
 
@@ -183,20 +184,23 @@ def waits(tmp_path: Path, shell: str, crictl: str, script: str) -> tuple[int, st
 @pytest.mark.parametrize("shell", SHELLS)
 def test_waiting_ends_when_there_is_a_new_container_even_one_that_has_exited(shell: str, tmp_path: Path) -> None:
     code, said, seconds = waits(
-        tmp_path, shell, f"echo {CRASHED}; echo {RUNNING}", CONTAINERD.await_container([CRASHED], 20)
+        tmp_path,
+        shell,
+        f"cat {RECORDED}/ps-all-crashed.json {RECORDED}/ps.json",
+        CONTAINERD.await_container([CRASHED], 20),
     )
     assert (code, said) == (0, "")
     assert seconds < 10
     (asked,) = (tmp_path / "asked").read_text(encoding="utf-8").splitlines()
     assert asked == (
-        "ps -a -q --name ^etcd$ --label io.kubernetes.pod.namespace=kube-system "
+        "ps -a -o json --name ^etcd$ --label io.kubernetes.pod.namespace=kube-system "
         "--label io.kubernetes.container.name=etcd"
     )
 
 
 @pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
-@pytest.mark.parametrize("crictl", [":", f"echo {RUNNING}", "echo the runtime is down >&2; exit 1"])
+@pytest.mark.parametrize("crictl", [":", f"cat {RECORDED}/ps.json", "echo the runtime is down >&2; exit 1"])
 def test_waiting_ends_in_time_if_only_known_containers_run(shell: str, crictl: str, tmp_path: Path) -> None:
     code, said, seconds = waits(tmp_path, shell, crictl, CONTAINERD.await_container([CRASHED, RUNNING], 1))
     assert code == 1
@@ -224,14 +228,19 @@ def test_the_clock_is_read_in_decimal(shell: str, uptime: str, hundredths: int, 
 
 
 def test_a_known_id_is_known_whole_and_not_as_a_part_of_another(tmp_path: Path) -> None:
-    code, _, _ = waits(tmp_path, "dash", f"echo {RUNNING[:13]}", CONTAINERD.await_container([RUNNING], 1))
+    code, _, _ = waits(
+        tmp_path,
+        "dash",
+        f"sed s/{RUNNING}/{RUNNING[:13]}/ {RECORDED}/ps.json",
+        CONTAINERD.await_container([RUNNING], 1),
+    )
     assert code == 0
 
 
-def listing(*, running: str = "", known: str = "ps-none.json", ready: str = "") -> str:
+def listing(*, running: str = "ps-none.json", known: str = "ps-none.json", ready: str = "") -> str:
     """Return a fake crictl's lines: what runs, the recorded list of all containers, and which Pods are ready."""
     return (
-        f"case $* in 'ps -q '*) printf '%s' '{running}' ;; 'ps -a -o json '*) cat {RECORDED / known} ;;\n"
+        f"case $* in 'ps -o json '*) cat {RECORDED / running} ;; 'ps -a -o json '*) cat {RECORDED / known} ;;\n"
         f"'pods -q --state ready') printf '%s' '{ready}' ;; *) exit 9 ;; esac"
     )
 
@@ -247,7 +256,7 @@ def test_waiting_for_a_stop_ends_if_nothing_runs_and_no_pod_of_it_is_ready(
     assert seconds < 10
     named = "--name ^etcd$ --label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.container.name=etcd"
     assert (tmp_path / "asked").read_text(encoding="utf-8").splitlines() == [
-        f"ps -q {named}",
+        f"ps -o json {named}",
         f"ps -a -o json {named}",
         "pods -q --state ready",
     ]
@@ -267,14 +276,14 @@ def test_a_container_that_crashes_again_and_again_has_not_stopped_while_its_pod_
 @pytest.mark.costly
 @pytest.mark.parametrize("shell", SHELLS)
 def test_waiting_for_a_stop_ends_in_time_if_a_container_runs(shell: str, tmp_path: Path) -> None:
-    crictl = listing(running=RUNNING, known="ps.json")
+    crictl = listing(running="ps.json", known="ps.json")
     code, said, seconds = waits(tmp_path, shell, crictl, CONTAINERD.await_stop(1))
     assert (code, said) == (1, f"its container {RUNNING} runs\n")
     assert seconds < 10
 
 
 @pytest.mark.parametrize("shell", SHELLS)
-@pytest.mark.parametrize("fails", ["ps -q", "ps -a", "pods"])
+@pytest.mark.parametrize("fails", ["ps -o", "ps -a", "pods"])
 def test_a_runtime_that_does_not_answer_does_not_prove_that_nothing_runs(
     shell: str, fails: str, tmp_path: Path
 ) -> None:
@@ -282,6 +291,36 @@ def test_a_runtime_that_does_not_answer_does_not_prove_that_nothing_runs(
     code, said, seconds = waits(tmp_path, shell, crictl, CONTAINERD.await_stop(20))
     assert (code, said) == (2, "the runtime is down\n")
     assert seconds < 10
+
+
+UUID = "0b6f5c1e-7a52-4c1b-9d0e-3f8a2b4c6d7e"
+SOURCE = '"kubernetes.io/config.source": '
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+@pytest.mark.parametrize(
+    ("sources", "is_ours"), [(["file"], True), (["api"], False), (["file", "api"], False), ([], False)], ids=str
+)
+def test_a_pod_with_a_uuid_only_counts_if_the_kubelet_has_read_it_from_a_file(
+    shell: str, sources: list[str], tmp_path: Path, *, is_ours: bool
+) -> None:
+    """A second source is a label, which the Pod's author has chosen."""
+    document = json.loads(recorded("ps.json"))
+    document["containers"][0]["labels"]["io.kubernetes.pod.uid"] = UUID
+    (tmp_path / "ps").write_text(json.dumps(document, indent=2, sort_keys=True))
+    assert f'{SOURCE}"file"' in recorded("pods.json")
+    lines = ",\n".join(f'{SOURCE}"{source}"' for source in sources)
+    (tmp_path / "pods").write_text(recorded("pods.json").replace(f'{SOURCE}"file"', lines))
+    crictl = f"cat {tmp_path}/$1"
+    _, listed, _ = waits(tmp_path, shell, crictl, f"{load_scripts(*IDENTITY)}\n({CONTAINERD.list_containers()}) >&2")
+    assert [container.id for container in CONTAINERD.parse_containers(listed)] == [RUNNING] * is_ours
+    assert waits(tmp_path, shell, crictl, CONTAINERD.await_container([], 0))[0] == (0 if is_ours else 1)
+    assert waits(tmp_path, shell, crictl, CONTAINERD.await_stop(0))[0] == (1 if is_ours else 0)
+    assert waits(tmp_path, shell, f'[ "$1 $2" != "pods -o" ] && {crictl}', CONTAINERD.await_stop(0))[0] == 2
+
+
+def test_a_list_in_one_line_does_not_prove_that_nothing_runs(tmp_path: Path) -> None:
+    assert waits(tmp_path, "dash", f"tr -d '\\n' <{RECORDED}/ps.json", CONTAINERD.await_stop(0))[0] == 2
 
 
 def test_an_image_is_quoted_and_the_log_is_read_from_stderr() -> None:
@@ -309,7 +348,7 @@ def test_containers_of_etcd_and_of_an_api_server_are_listed_at_once_and_distingu
 
 
 def test_waiting_for_an_api_server_asks_for_it_alone(tmp_path: Path) -> None:
-    waits(tmp_path, "dash", f"echo {RUNNING}", CONTAINERD.await_container([], 1, "kube-apiserver"))
+    waits(tmp_path, "dash", f"cat {RECORDED}/ps.json", CONTAINERD.await_container([], 1, "kube-apiserver"))
     asked = (tmp_path / "asked").read_text(encoding="utf-8")
     assert "--name ^kube-apiserver$ " in asked
     assert asked.endswith("--label io.kubernetes.container.name=kube-apiserver\n")

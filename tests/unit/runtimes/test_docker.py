@@ -17,6 +17,8 @@ from hypothesis import strategies as st
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.runtimes.docker import Docker
+from nornir_etcd.runtimes.identity import IDENTITY
+from nornir_etcd.ssh.script import load_scripts
 from tests.effort import SHELLS
 
 RECORDED = Path(__file__).parents[2] / "data" / "docker"
@@ -159,6 +161,10 @@ def test_many_brackets_are_no_answer() -> None:
         DOCKER.parse_images("[" * 100000)
 
 
+LIST = f"{load_scripts(*IDENTITY)}\n{DOCKER.list_containers()}"
+WITH_UID = '--filter label=io.kubernetes.pod.namespace=kube-system --format {{.ID}} {{.Label "io.kubernetes.pod.uid"}}'
+
+
 def runs(tmp_path: Path, shell: str, script: str, docker: str) -> tuple[int, str, str, float]:
     """Run a script beside a fake docker, which tells of its calls in a file; return how it ended.
 
@@ -190,14 +196,11 @@ def test_the_list_asks_for_both_names_at_once_and_is_read_as_it_is_printed(shell
     lines = recorded("containers-crashed.txt").splitlines()[1:]
     (tmp_path / "lines").write_text("\n".join(lines), encoding="utf-8")
     docker = f"case $1 in ps) echo one; echo two; echo three;; inspect) cat {tmp_path}/lines; echo;; esac"
-    code, out, said, _ = runs(tmp_path, shell, DOCKER.list_containers(), docker)
+    code, out, said, _ = runs(tmp_path, shell, LIST, docker)
     assert (code, said) == (0, "")
     assert DOCKER.parse_containers(out) == DOCKER.parse_containers(recorded("containers-crashed.txt"))
     listed, inspected = asked(tmp_path)
-    assert listed == (
-        "ps -a -q --no-trunc --filter name=^/?k8s_(etcd|kube-apiserver)_ "
-        "--filter label=io.kubernetes.pod.namespace=kube-system"
-    )
+    assert listed == f"ps -a --no-trunc --filter name=^/?k8s_(etcd|kube-apiserver)_ {WITH_UID}"
     assert inspected.startswith('inspect --type container --format {"id":{{json .Id}},')
     assert inspected.endswith(" one two three")
 
@@ -211,7 +214,7 @@ def test_a_container_that_is_removed_while_it_is_asked_for_spoils_nothing(shell:
         f'inspect) cat {tmp_path}/line; echo; case "$*" in *two) : >{tmp_path}/gone; '
         'echo "Error: No such container: two" >&2; exit 1;; esac;; esac'
     )
-    code, out, _, _ = runs(tmp_path, shell, DOCKER.list_containers(), docker)
+    code, out, _, _ = runs(tmp_path, shell, LIST, docker)
     assert (code, out) == (0, f"1\n{line}\n")
     assert len(asked(tmp_path)) == 4
 
@@ -219,7 +222,7 @@ def test_a_container_that_is_removed_while_it_is_asked_for_spoils_nothing(shell:
 @pytest.mark.parametrize("shell", SHELLS)
 @pytest.mark.parametrize("docker", ["echo one; exit 1", "exit 1", "case $1 in ps) echo one;; *) exit 1;; esac"])
 def test_a_docker_that_fails_is_no_list(shell: str, docker: str, tmp_path: Path) -> None:
-    code, out, said, _ = runs(tmp_path, shell, DOCKER.list_containers(), f"echo it is down >&2; {docker}")
+    code, out, said, _ = runs(tmp_path, shell, LIST, f"echo it is down >&2; {docker}")
     assert (code, out) == (1, "")
     assert "it is down" in said
 
@@ -231,10 +234,7 @@ def test_waiting_ends_when_there_is_a_new_container_even_one_that_has_exited(she
     assert (code, out, said) == (0, "", "")
     assert seconds < 10
     (one,) = asked(tmp_path)
-    assert one == (
-        "ps -a -q --no-trunc --filter name=^/?k8s_etcd_ --filter label=io.kubernetes.pod.namespace=kube-system "
-        "--filter label=io.kubernetes.container.name=etcd"
-    )
+    assert one == f"ps -a --no-trunc --filter name=^/?k8s_etcd_ {WITH_UID}"
 
 
 @pytest.mark.costly
@@ -251,7 +251,7 @@ def listing(*, running: str = "", sandbox: str = "", ready: str = "") -> str:
     """Return a fake docker's lines: what runs, the sandboxes of all its containers, and which sandboxes run."""
     return (
         f"case $* in *podsandbox*) printf '%s' '{ready}' ;; *sandbox.id*) printf '%s' '{sandbox}' ;;\n"
-        f"'ps -q '*) printf '%s' '{running}' ;; *) exit 9 ;; esac"
+        f"'ps --no-trunc '*) printf '%s' '{running}' ;; *) exit 9 ;; esac"
     )
 
 
@@ -275,11 +275,7 @@ def test_a_container_has_stopped_only_if_docker_reports_it_and_no_pod_of_it_is_r
     found, _, said, seconds = runs(tmp_path, shell, DOCKER.await_stop(1), docker)
     assert (found, said) == (code, told)
     assert seconds < 10
-    named = (
-        "--filter name=^/?k8s_etcd_ --filter label=io.kubernetes.pod.namespace=kube-system "
-        "--filter label=io.kubernetes.container.name=etcd"
-    )
-    assert asked(tmp_path)[0] == f"ps -q --no-trunc {named}"
+    assert asked(tmp_path)[0] == f"ps --no-trunc --filter name=^/?k8s_etcd_ {WITH_UID}"
 
 
 @pytest.mark.parametrize("shell", SHELLS)
@@ -302,11 +298,14 @@ def test_an_image_is_loaded_from_a_file_and_dockers_output_is_not_taken_as_the_r
     assert asked(tmp_path) == ["load --quiet --input /var/x.part"]
 
 
-def test_nothing_of_it_calls_another_runtimes_tool_and_the_log_is_read_from_both_streams() -> None:
+def test_nothing_of_it_calls_another_runtimes_tool_and_the_log_is_read_from_both_streams(tmp_path: Path) -> None:
     scripts = (
-        *(DOCKER.ask_name, DOCKER.list_containers(), DOCKER.list_images(), DOCKER.pull("x/y:1"), DOCKER.load("/x")),
-        *(DOCKER.await_container([], 1), DOCKER.await_stop(1), DOCKER.last_lines("abc", 20)),
+        *(DOCKER.ask_name, LIST, DOCKER.list_images(), DOCKER.pull("x/y:1"), DOCKER.load("/x")),
+        *(DOCKER.await_container([], 0), DOCKER.await_stop(0), DOCKER.last_lines("abc", 20)),
     )
-    assert not any("crictl" in script for script in scripts)
+    (tmp_path / "crictl").symlink_to("docker")
+    for script in scripts:
+        runs(tmp_path, "dash", script, f"echo ${{0##*/}} >>{tmp_path}/programs; echo one with-dashes")
+    assert set((tmp_path / "programs").read_text().split()) == {"docker"}
     assert DOCKER.last_lines("abc", 20) == "docker logs --tail 20 'abc' 2>&1"
     assert DOCKER.client == "docker"

@@ -37,9 +37,11 @@ def test_a_flag_is_read_in_every_form(text: str) -> None:
 
 
 def test_files_are_those_that_the_process_sees() -> None:
-    text = listing("--cert-file=/pki/a.crt", "--key-file=a.key", more="starter events.service|enabled|yes\n")
+    text = listing(
+        "--cert-file=/pki/a.crt", "--key-file=a.key", more="directory /srv\nstarter events.service|enabled|yes\n"
+    )
     (process,) = parse_processes(text)
-    assert process.credentials("", "peer-") == [("/proc/41/root/pki/a.crt", "/proc/41/cwd/a.key")]
+    assert process.credentials("", "peer-") == [("/pki/a.crt", "/srv/a.key")]
     assert process.label == "events.service (pid 41)"
 
 

@@ -1,0 +1,23 @@
+# shellcheck shell=sh
+# For on_host.sh: finds the member with the command `find`, and the first of `tools` that has the minor release `line`.
+# `releases` is the folder with the programs of each release. It needs launch.sh.
+: "${find?}" "${tools?}" "${line?}" "${releases?}"
+
+# has_release PROGRAM ARGUMENT: a script that starts a container is never run.
+has_release() { head -c 4 "$1" | grep -q ELF && (launch "$member" "$@") | grep -q "^etcd.* [Vv]ersion: ${line}[.]"; } 2>/dev/null
+
+# shellcheck disable=SC2034 # on_host.sh reads `owner`, and rights.sh GOMAXPROCS
+find_programs() {
+    member=$(eval "$find") || unfit 'its member does not run, or it is unclear which process that is'
+    owner=$(ids_of "$member")
+    # The member comes first. A priority only counts within a cgroup, so the programs also keep to one core.
+    renice -n 10 -p $$ >/dev/null 2>&1
+    GOMAXPROCS=1
+    has_release "/proc/$member/exe" --version || unfit "its member's program does not run as etcd $line"
+    for name in $tools; do
+        for tool in "$(beside_program "$member" "$name")" "$releases"/*/"$name" "/usr/local/bin/$name" "/usr/bin/$name"; do
+            ! has_release "$tool" version || return 0
+        done
+    done
+    unfit "it has no ${tools%% *} $line"
+}
