@@ -89,7 +89,7 @@ def find_additions(
         trust: decides about new host keys.
 
     Raises:
-        InventoryError: the inventory is invalid.
+        InventoryError: the inventory is invalid, or the name or peer URL of a new member is.
         NornirEtcdError: a cluster does not answer.
     """
     hosts = dict[str, ClusterMember]()

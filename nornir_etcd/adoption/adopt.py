@@ -8,7 +8,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-from nornir_etcd.adoption.members import ClusterMember, adoption_notes, inventory_of
+from nornir_etcd.adoption.members import ClusterMember, adoption_notes, check_name, inventory_of
 from nornir_etcd.adoption.origin import Origin
 from nornir_etcd.adoption.reading import Credentials, for_all_members, read_refusal, with_ca_key
 from nornir_etcd.adoption.search import AnsibleHost, read_ansible_hosts, search
@@ -116,10 +116,12 @@ def _refusal_notes(
 
 def _name(directory: Path, origin: Origin, members: Mapping[str, ClusterMember]) -> str:
     """Return the cluster's name: that of the directory. Our own clusters have theirs in their token."""
-    flags = next(member.host.flags for member in members.values() if not member.problem)
-    token = flags.get("initial-cluster-token", "")
+    host = next(host for host, member in members.items() if not member.problem)
+    token = members[host].host.flags.get("initial-cluster-token", "")
     if origin.preset == "cfssl" and token.startswith(TOKEN):
-        return token.removeprefix(TOKEN)
+        name = token.removeprefix(TOKEN)
+        check_name(host, "the cluster's name in --initial-cluster-token", name)  # it names a folder on the controller
+        return name
     return re.sub(r"[^A-Za-z0-9._-]+", "-", directory.resolve().name).strip("-._") or "etcd"
 
 

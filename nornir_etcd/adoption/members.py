@@ -2,7 +2,7 @@
 
 import posixpath
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from nornir_etcd.adoption.host_facts import POD, HostFacts
@@ -21,9 +21,9 @@ from nornir_etcd.model.definition import hidden_by
 from nornir_etcd.model.in_place import replaced_by_packages
 from nornir_etcd.plan.access import WORKING
 from nornir_etcd.plan.deployment.origin import REPLACE
-from nornir_etcd.settings.addresses import ip, is_loopback
-from nornir_etcd.settings.problems import Unwanted
-from nornir_etcd.settings.values import member_name
+from nornir_etcd.settings.addresses import ip, is_loopback, member_address
+from nornir_etcd.settings.problems import Unwanted, printable, shortened
+from nornir_etcd.settings.values import member_name, simple_name
 
 REPLACED = ("etcd_preset", "etcd_pki_dir", "etcd_general_ca", "etcd_client_certificates")
 """Variables that describe the files of the Ansible role, which `deploy` replaces."""
@@ -77,6 +77,8 @@ def addresses_of(info: MemberInfo, near: str = "") -> list[str]:
     """Return the addresses in a member's peer URLs that settings can describe, the most similar to `near` first."""
     expected = rf"https?://(\[[^\]]+\]|[^:/]+):{PEER_PORT}/?"
     addresses = [address_of(url) for url in info.peer_urls if re.fullmatch(expected, url)]
+    # An address gets into an ssh config, a ProxyCommand and known_hosts before any setting is checked.
+    addresses = [address for address in addresses if _is_valid(member_address, address)]
     return sorted(addresses, key=lambda address: _distance(address, near))
 
 
@@ -97,7 +99,10 @@ def check_urls(members: Iterable[MemberInfo]) -> None:
     """
     if invalid := {member.label: ", ".join(member.peer_urls) for member in members if not addresses_of(member)}:
         text = f"expected a peer URL https://ADDRESS:{PEER_PORT}"
-        raise InventoryError(*(f"member {label}: {text}, found {url}" for label, url in invalid.items()))
+        remedy = "if it is wrong, correct it with `etcdctl member update`"
+        raise InventoryError(
+            *(f"member {printable(label)}: {text}, found {printable(url)}; {remedy}" for label, url in invalid.items())
+        )
 
 
 def by_host_name(members: Sequence[ClusterMember], taken: Collection[str] = ()) -> dict[str, ClusterMember]:
@@ -109,8 +114,8 @@ def by_host_name(members: Sequence[ClusterMember], taken: Collection[str] = ()) 
     """
     named: dict[str, ClusterMember] = {}
     for member in members:
-        names = (*_names(member), re.sub(r"[^\w-]", "-", member.address))
-        named[next(name for name in names if _is_valid(name) and name not in {*named, *taken})] = member
+        names = (*_names(member), re.sub(r"[^\w-]", "-", member.address), f"member-{member.info.id:x}")
+        named[next(name for name in names if _is_valid(member_name, name) and name not in {*named, *taken})] = member
     return dict(sorted(named.items(), key=lambda item: _natural_sort_key(item[0])))
 
 
@@ -128,9 +133,9 @@ def _names(member: ClusterMember) -> Iterable[str]:
     yield member.info.name
 
 
-def _is_valid(name: str) -> bool:
+def _is_valid(check: Callable[[object], str], value: str) -> bool:
     try:
-        return bool(member_name(name))
+        return bool(check(value))
     except Unwanted:
         return False
 
@@ -144,7 +149,7 @@ def inventory_of(cluster: str, members: Mapping[str, ClusterMember], origin: Ori
         origin: who built it.
 
     Raises:
-        InventoryError: the release of a member is unknown.
+        InventoryError: the release of a member is unknown, or its host reports a value that no variable may have.
     """
     running = {name: member for name, member in members.items() if member.host.flags}
     if unknown := {
@@ -164,11 +169,29 @@ def inventory_of(cluster: str, members: Mapping[str, ClusterMember], origin: Ori
 
 
 def name_and_address(host: str, member: ClusterMember) -> dict[str, Any]:
-    """Return the variables for a member's name and address, unless they are those of its host."""
+    """Return the variables for a member's name and address, unless they are those of its host.
+
+    Raises:
+        InventoryError: its name is invalid.
+    """
+    if member.info.name:
+        check_name(host, "the member's name", member.info.name)
     data = {"etcd_name": member.info.name} if member.info.name not in {host, ""} else {}
     if is_loopback(member.address):  # on the controller, another etcd may have that address
         data["etcd_via"] = "ssh"
     return data | ({"etcd_address": member.address} if member.address != member.connection.hostname else {})
+
+
+def check_name(host: str, subject: str, name: str) -> None:
+    """Check a name that a host has reported. The settings would only check what Jinja makes of it.
+
+    Raises:
+        InventoryError: it is invalid.
+    """
+    try:
+        simple_name(name)
+    except Unwanted as error:
+        raise InventoryError(f"{host}: {subject}: {error.against(shortened(name))}; correct it on the host") from None
 
 
 def adoption_notes(

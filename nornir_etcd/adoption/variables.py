@@ -10,12 +10,14 @@ from nornir_etcd.adoption.origin import ROLE, Origin, version_and_image
 from nornir_etcd.adoption.tls import tls_variables
 from nornir_etcd.etcd.transport import scheme_of, tls_in
 from nornir_etcd.etcd.urls import CLIENT_PORT
+from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.in_place import FLAGS
 from nornir_etcd.model.paths import key_beside
 from nornir_etcd.settings.layers import HostVariables
 from nornir_etcd.settings.load import check_hosts
+from nornir_etcd.settings.problems import shortened
 
 NAME = "{{ inventory_hostname }}"
 
@@ -27,6 +29,9 @@ def member_variables(name: str, host: HostFacts, origin: Origin) -> dict[str, An
         name: the host's name in the inventory. Paths with it get a template, so that they are equal on all hosts.
         host: what the host shows; its etcd runs.
         origin: who built the cluster.
+
+    Raises:
+        InventoryError: a value of the host would be a template.
     """
     (tag, image) = version_and_image(host)
     etcd = host.etcd
@@ -44,10 +49,19 @@ def member_variables(name: str, host: HostFacts, origin: Origin) -> dict[str, An
         expected["container_runtime"] = "docker"
     if etcd.unit:
         expected |= {"etcd_unit_path": etcd.unit, "etcd_user": etcd.user}
+    _refuse_templates(name, {"etcd_image": image, **expected})
     for key, value in expected.items():
         if value and _default(name, chosen, key) != _comparable(value):
             chosen[key] = _with_template(value, name)
     return {key: value for key, value in chosen.items() if value and (key, value) != ("etcd_preset", "cfssl")}
+
+
+def _refuse_templates(name: str, values: Mapping[str, Any]) -> None:
+    """Refuse values that every run would render with Jinja. No valid path, image, user or number has a brace."""
+    for key, value in values.items():
+        if "{" in str(value):
+            problem = f"expected a value without braces for {key}, found {shortened(value)}"
+            raise InventoryError(f"{name}: {problem}; correct how etcd is started on the host")
 
 
 def _files(host: HostFacts, origin: Origin) -> dict[str, Any]:

@@ -87,6 +87,12 @@ def test_a_member_that_joins_moves_or_was_removed_is_reported_and_not_added(
     )
 
 
+@pytest.mark.parametrize("name", ["{{ deploy_name }}", "a b"])
+def test_a_member_with_an_invalid_name_is_refused(name: str, hosts: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with pytest.raises(InventoryError, match=r"^192-0-2-3: the member's name: expected at most 63 letters"):
+        found(hosts, [member(1), member(2), member(3, name=name)], monkeypatch)
+
+
 def test_an_inventory_of_another_form_is_not_damaged(hosts: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     hosts.write_text("{node-1: {hostname: 192.0.2.1, groups: [etcd]}}\n")
     more = found(hosts, [member(1), member(3)], monkeypatch)
