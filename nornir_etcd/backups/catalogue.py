@@ -13,8 +13,10 @@ from nornir_etcd.backups.files import ABANDONED
 from nornir_etcd.backups.line import History, Start, lines_of
 from nornir_etcd.backups.manifest import NEWEST, Backup, BackupManifest, Proof, as_written
 from nornir_etcd.backups.store import Store
+from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.settings.defaults import Settings
+from nornir_etcd.settings.problems import shortened
 
 _AHEAD = timedelta(minutes=5)
 """By how much the clock of another controller may be ahead."""
@@ -91,6 +93,14 @@ def backup_manifest_of(store: Store, backup: Backup) -> BackupManifest:
         actual = f"that of {manifest.cluster} {manifest.backup.id}"
         remedy = "the file was renamed or replaced: use another backup"
         raise BackupDamaged(path, expected=expected, found=actual, remedy=remedy)
+    # Anyone who writes to the store can compute the checksum. These two values select a file and etcd's programs.
+    remedy = "use another backup, and check who can write to the store"
+    archive = backup.archive(encrypted=bool(manifest.recipients)).rpartition("/")[2]
+    if manifest.archive.name != archive:
+        actual = shortened(manifest.archive.name)
+        raise BackupDamaged(path, expected=f"the archive {archive}", found=actual, remedy=remedy)
+    if version_or_none(manifest.etcd_version) is None:
+        raise BackupDamaged(path, expected="a release of etcd", found=shortened(manifest.etcd_version), remedy=remedy)
     return manifest
 
 

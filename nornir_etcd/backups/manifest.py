@@ -30,6 +30,7 @@ NEWEST = "newest"
 """Names the newest backup of a cluster, wherever an ID can be passed."""
 
 _TIME = "%Y%m%dT%H%M%SZ"
+_ID = "[0-9]{8}T[0-9]{6}Z"
 _REMEDIES = {"CORRUPT": ": its data may be damaged, so prefer an older backup", "NOSPACE": f": {FULL}"}
 _DAMAGED = "the file is damaged: use another backup"
 
@@ -69,7 +70,7 @@ class Backup(NamedTuple):
         """Return the backup that a file of any kind belongs to, by its name; None if it belongs to none."""
         begun = name.partition(".")[0]
         with suppress(ValueError):
-            if re.fullmatch("[0-9]{8}T[0-9]{6}Z", begun):
+            if re.fullmatch(_ID, begun):
                 return cls(cluster, datetime.strptime(begun, _TIME).replace(tzinfo=timezone.utc))
         return None
 
@@ -107,7 +108,8 @@ class BackedUpMember(_Part):
 class Break(_Part):
     """A cluster does not continue the data of a backup, and no restore or recovery of this program explains that."""
 
-    after: str  # ID of that backup, the last one of the former line
+    # The pattern matters, because a remedy has this value in a command.
+    after: str = Field(pattern=f"^{_ID}$")  # ID of that backup, the last one of the former line
     reason: str  # what shows it
 
 

@@ -1,7 +1,7 @@
 """Reads the files that a new machine needs to take a host's place: CAs with their keys, manifests, encryption keys."""
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from nornir.core.configuration import Config
@@ -64,6 +64,11 @@ def files_of_controller(cluster: Cluster) -> list[PrivateFile]:
     return [PrivateFile(f"{CONTROLLER}/{name}", 0o600, pem) for name, pem in files.items() if pem]
 
 
+def is_ca_file(name: str) -> bool:
+    """Return whether a path below the controller's folder is one that `files_of_controller` saves."""
+    return name == TRUST or re.sub("^authorities/[^/]+/", "", name) in {CA_CERTIFICATES[0], CA_KEYS[0]}
+
+
 def files_of_hosts(hosts: Mapping[str, Host], config: Config, cluster: Cluster) -> tuple[list[PrivateFile], list[str]]:
     """Read the files of a cluster's hosts in parallel.
 
@@ -120,13 +125,16 @@ def _files_of_host(host: Host, config: Config, member: Member) -> tuple[dict[str
     return files, [f"{member.name}: the backup lacks the API server's encryption keys: {problem}"]
 
 
-def _read_files(host: Host, config: Config, paths: Iterable[str]) -> dict[str, tuple[int, bytes]]:
+def _read_files(host: Host, config: Config, paths: Sequence[str]) -> dict[str, tuple[int, bytes]]:
     """Return mode and content of each file that exists, by path."""
     functions = load_scripts("ssh/failing.sh", "apply/data/host_files.sh", work="backup")
     script = "\n".join((functions, *(shell_call("show", path) for path in paths)))
     output = run_script(host, config, script, deadline=DEADLINE, purpose="read the host's files").stdout
     parts = re.split(rb"^file ([0-7]+) (.+)\n", output, flags=re.MULTILINE)[1:]
+    # A path names a file in the archive. With another one, a host could add a file in the name of another host.
+    requested = {path.encode() for path in paths}
     return {
         path.decode(): (int(mode, 8), bytes.fromhex(text.decode()))
         for mode, path, text in zip(parts[::3], parts[1::3], parts[2::3], strict=True)
+        if path in requested
     }

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
+from nornir_etcd.apply.data.host_files import is_ca_file
 from nornir_etcd.backups.archive import fetch
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.manifest import CONTROLLER, DATABASE
@@ -26,6 +27,7 @@ from nornir_etcd.images.provide import platform_of
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import RESTORED, layout
 from nornir_etcd.plan.data.restoration import BUMP, Restoration
+from nornir_etcd.settings.problems import shortened
 from nornir_etcd.signers import private_files
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.transfer import upload, upload_path, use_upload
@@ -65,7 +67,7 @@ def restore_cas(cluster: Cluster) -> None:
     """Put the CAs of the fetched backup into the controller's folder, which has none.
 
     Raises:
-        BackupError: they cannot be read.
+        BackupError: they cannot be read, or the backup has another file for that folder. Then nothing is written.
         PkiError: the folder cannot be written.
     """
     source = _fetched_backup(cluster) / CONTROLLER
@@ -75,6 +77,16 @@ def restore_cas(cluster: Cluster) -> None:
         files = {directory / path.relative_to(source): path.read_bytes() for path in paths}
     except OSError as error:
         raise BackupError(f"the backup's CAs in {source} cannot be read", found=error.strerror or "") from error
+    # The folder also has cfssl and the rules that keep its keys out of Git.
+    for path in paths:
+        name = str(path.relative_to(source))
+        if not is_ca_file(name):
+            raise BackupError(
+                f"the backup's files for {directory}",
+                expected="only CAs",
+                found=shortened(name),
+                remedy="use another backup, and check who can write to the store",
+            )
     with private_files.writing(*dict.fromkeys((directory, *(path.parent for path in files)))):
         private_files.write_private_files(*files.items())
 

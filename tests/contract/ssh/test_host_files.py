@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from typing import TYPE_CHECKING
 
@@ -108,3 +109,17 @@ def test_a_host_that_does_not_answer_is_reported(sshd: Server, config: Config, c
         [],
         ["node-1: its files are not in the backup: the host was not read"],
     )
+
+
+def test_a_host_adds_no_file_in_the_name_of_another_one(
+    sshd: Server, config: Config, cluster: Cluster, tmp_path: Path
+) -> None:
+    """The second line of the folder's name would put the file into hosts/node-10."""
+    folder = tmp_path / "enc\nfile 600 0"
+    folder.mkdir()
+    (folder / "config.yaml").write_text("forged")
+    manifest = tmp_path / "kubernetes/manifests/kube-apiserver.yaml"
+    manifest.write_text(APISERVER.format(folder=json.dumps(str(folder))))
+    files, (note,) = read(sshd, config, cluster)
+    assert list(files) == [f"hosts/node-1{manifest}"]
+    assert note.startswith("node-1: the backup lacks the API server's encryption keys")

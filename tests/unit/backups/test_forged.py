@@ -1,0 +1,73 @@
+"""A forged backup has valid checksums. It still chooses no path or command."""
+
+from pathlib import Path
+
+import pytest
+
+from nornir_etcd.apply.data.restore_data import fetch_backup, restore_cas
+from nornir_etcd.backups.archive import SourceFile, save_archive
+from nornir_etcd.backups.catalogue import backup_manifest_of, history_of, save_start
+from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.backups.line import Start
+from nornir_etcd.backups.manifest import Break, File, KeySample, Line
+from nornir_etcd.exceptions import BackupDamaged, BackupError
+from nornir_etcd.model.cluster import Cluster, load_clusters
+from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.settings import HostVariables
+from tests.unit.backups.samples import database, manifest, stored
+
+GAP = Break.model_construct(after="20260102T030405Z; id", reason="")
+CAS = ("trust.json", "ca.pem", "ca-key.pem", "authorities/etcd-1/ca.pem", "authorities/etcd-1/ca-key.pem")
+
+
+@pytest.mark.parametrize(
+    ("field", "value", "problem"),
+    [
+        ("archive", File(name="../west/20260102T030405Z.tar.zst", size=1, sha256=""), "expected the archive"),
+        ("archive", File(name="20250102T030405Z.tar.zst", size=1, sha256=""), "expected the archive"),
+        ("etcd_version", "3.5.16/../..", "expected a release of etcd"),
+        ("line", Line(breaks=(GAP,), raft_index=1, sample=KeySample()), "cannot be read as the manifest"),
+    ],
+)
+def test_a_manifest_with_a_path_or_a_command_is_damaged(
+    field: str, value: object, problem: str, tmp_path: Path
+) -> None:
+    store = FolderStore(tmp_path)
+    earlier = stored(store, hours=-1, content=database(512))
+    forged = stored(store, content=database(512)).model_copy(update={field: value})
+    store.put(forged.backup.manifest, forged.to_bytes())
+    with pytest.raises(BackupDamaged, match=problem):
+        backup_manifest_of(store, forged.backup)
+    assert history_of(store, "east").manifests == (earlier,)
+
+
+def test_the_record_of_a_start_with_a_command_is_ignored(tmp_path: Path) -> None:
+    store = FolderStore(tmp_path)
+    save_start(store, "east", Start(cluster_id="cd", after="20260102T030405Z", former_id="ab", breaks=(GAP,)))
+    assert not history_of(store, "east").starts
+
+
+def fetched(folder: Path, *names: str) -> Cluster:
+    """Return a cluster without CAs, after a backup with these files for the controller was fetched."""
+    data = {"etcd_backup_store": str(folder / "backups"), "generate_certs_dir": str(folder / "certs")}
+    (cluster,), _ = load_clusters([HostVariables("node-1", "192.0.2.11", (("group etcd", data),))])
+    files = [SourceFile(f"controller/{name}", 0o4755, 1, [b"x"]) for name in names]
+    saved = save_archive(FolderStore(folder / "backups"), manifest(), files, ())
+    fetch_backup(cluster, Restoration("backup", "", 0, "", saved), lambda *_: None)
+    return cluster
+
+
+@pytest.mark.costly
+def test_cas_are_restored_as_private_files(tmp_path: Path) -> None:
+    restore_cas(fetched(tmp_path, *CAS))
+    assert {(tmp_path / "certs" / name).stat().st_mode & 0o7777 for name in CAS} == {0o600}
+
+
+@pytest.mark.costly
+@pytest.mark.parametrize("name", ["cfssl/cfssl", ".gitignore", ".git/config", "authorities/a/b/ca.pem"])
+def test_no_other_file_gets_into_the_workspace(name: str, tmp_path: Path) -> None:
+    cluster = fetched(tmp_path, *CAS, name)
+    with pytest.raises(BackupError, match=f"expected only CAs, found '{name}'; use another backup"):
+        restore_cas(cluster)
+    assert {path.name for path in (tmp_path / "certs").iterdir()} == {".gitignore", ".lock", "restore"}
+    assert (tmp_path / "certs/.gitignore").read_text() == "*\n"
