@@ -1,5 +1,6 @@
 """Objects of Kubernetes: their names in etcd, in the API and for kubectl. Pure: no I/O."""
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -42,11 +43,21 @@ class ObjectId(NamedTuple):
         """Return its key in etcd. `prefix` is --etcd-prefix, between slashes."""
         return folder_of(prefix, self.resource, self.namespace) + self.name.encode()
 
+    def is_name_of(self, body: Body) -> bool:
+        """Whether a stored value is this object. A plan shows the key, but the value decides what the API creates."""
+        fields = body.get("metadata")
+        if not self.name or not isinstance(fields, dict) or fields.get("name") != self.name:
+            return False
+        group, _, version = str(body.get("apiVersion")).rpartition("/")
+        has_group = not self.is_custom or group == self.resource.partition(".")[2]
+        return has_group and bool(re.fullmatch("[a-z][a-z0-9-]*", version))
+
     def url(self, api_version: str) -> str:
         """Return its path in the API; that of its collection if it has no name."""
-        root = f"/apis/{api_version}" if "/" in api_version else f"/api/{api_version}"
+        group, _, version = api_version.rpartition("/")
+        root = "/apis" if group else "/api"
         within = [NAMESPACES, self.namespace] if self.namespace else []
-        parts = [*within, self.resource.partition(".")[0], self.name]
+        parts = [group, version, *within, self.resource.partition(".")[0], self.name]
         return "/".join([root, *(quote(part, safe="") for part in parts if part)])
 
 

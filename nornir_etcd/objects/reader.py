@@ -5,7 +5,7 @@ from typing import NamedTuple, TypeVar
 
 from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId, Stored, defined_by
+from nornir_etcd.model.objects import DEFINITIONS, Body, Catalogue, ObjectId, Stored, defined_by
 from nornir_etcd.objects.api import THREADS
 from nornir_etcd.objects.decoder import Decoder, Unreadable, plain_object
 from nornir_etcd.objects.source import Source, Version
@@ -105,12 +105,20 @@ class Reader:
     def _decode(self, source: Source, name: ObjectId, value: bytes) -> Stored:
         self._check()
         if body := plain_object(name, value):
-            return Stored(name, source.name, body)
+            return _checked(source, name, body)
         resource = self.catalogue.named(name.resource)
         api_version = self._stored_versions[name.resource] if name.is_custom else resource and resource.api_version
         if not api_version:
             return Stored(name, source.name, problem=f"the API server cannot read {name.resource}")
         try:
-            return Stored(name, source.name, self._decoder().read(name, value, api_version))
+            return _checked(source, name, self._decoder().read(name, value, api_version))
         except Unreadable as error:
             return Stored(name, source.name, problem=str(error))
+
+
+def _checked(source: Source, name: ObjectId, body: Body) -> Stored:
+    """Return an object, which is unreadable if it is not what its key says. No API server stores such a value."""
+    if name.is_name_of(body):
+        return Stored(name, source.name, body)
+    problem = "its name or apiVersion does not match its key in etcd; use another backup"
+    return Stored(name, source.name, problem=problem)

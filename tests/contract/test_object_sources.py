@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import random
 from typing import TYPE_CHECKING
 
@@ -11,9 +12,10 @@ from nornir_etcd.etcd_client.lease import grant
 from nornir_etcd.etcd_client.maintenance_rpc import compact
 from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.exceptions import EtcdRefused
-from nornir_etcd.model.objects import ObjectId
+from nornir_etcd.model.objects import Catalogue, ObjectId
 from nornir_etcd.objects.history import FINE, History, probes
 from nornir_etcd.objects.listing import deleted_objects
+from nornir_etcd.objects.reader import Reader
 from nornir_etcd.objects.saved import Saved
 from tests.contract.backups import TIMEOUT, database
 from tests.contract.etcd_cluster import EtcdCluster
@@ -85,6 +87,37 @@ def test_a_large_folder_is_read_whole_and_its_deleted_keys_are_listed(tmp_path: 
         deleted = [ObjectId("configmaps", "shop", key.rpartition(b"/")[2].decode()) for key in (keys[0], keys[-1])]
         assert list(deleted_objects(history, history, b"/registry/", "")) == deleted
         assert list(deleted_objects(history, history, b"/registry/", "other")) == []
+
+
+def test_a_value_that_is_not_what_its_key_says_is_unreadable(tmp_path: Path) -> None:
+    """Otherwise a plan would show a widget, and the API would create something else."""
+    changes = {
+        "real": {},
+        "group": {"apiVersion": "rbac.authorization.k8s.io/v1"},
+        "path": {"apiVersion": "rbac.authorization.k8s.io/v1/clusterrolebindings?a="},
+        "version": {"apiVersion": "example.com/.."},
+        "no-version": {"apiVersion": None},
+        "name": {"metadata": {"name": "another"}},
+        "no-name": {"metadata": ["a"]},
+    }
+    names = [ObjectId("widgets.example.com", "shop", name) for name in changes]
+    with EtcdCluster(tmp_path) as etcd, client_of(etcd) as client:
+        for name in names:
+            body = {"apiVersion": "example.com/v1beta1", "metadata": {"name": name.name}} | changes[name.name]
+            client.put(name.key(b"/registry/"), json.dumps(body))
+        with stored(database(client), tmp_path) as values:
+            source = Saved("file", values)
+            reader = Reader(b"/registry/", Catalogue(), source, pytest.fail, lambda: None)
+            real, *forged = reader.at(source, names, source.revision)
+    assert (real.body["metadata"], real.problem) == ({"name": "real"}, "")
+    problem = "its name or apiVersion does not match its key in etcd; use another backup"
+    assert [(entry.body, entry.problem) for entry in forged] == [({}, problem)] * 6
+
+
+def test_a_version_cannot_end_the_path_of_a_request() -> None:
+    name = ObjectId("widgets.example.com", "", "a")
+    assert name.url("example.com/v1") == "/apis/example.com/v1/widgets/a"
+    assert name.url("apps/v1/daemonsets?a=") == "/apis/apps%2Fv1/daemonsets%3Fa%3D/widgets/a"
 
 
 def test_few_revisions_are_sampled_and_none_is_far_from_the_next() -> None:
