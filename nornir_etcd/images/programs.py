@@ -16,14 +16,13 @@ from contextlib import closing
 from functools import partial
 from pathlib import Path
 from threading import Lock
-from urllib.parse import urljoin, urlsplit
 
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import documents
 from nornir_etcd.images.archive import digest_of
 from nornir_etcd.images.blob import Blob, local_file, unreadable_file
 from nornir_etcd.images.reference import Reference
-from nornir_etcd.images.registry import ANSWER_LIMIT, Registry, RegistryAnswer, path_and_query
+from nornir_etcd.images.registry import ANSWER_LIMIT, Registry, RegistryAnswer, named_url, path_and_query
 
 NAMES = ("etcd", "etcdctl", "etcdutl")
 """The programs. Releases before 3.5 have no etcdutl."""
@@ -147,7 +146,7 @@ def _get(registry: Registry, target: str, headers: Mapping[str, str]) -> Registr
     for _ in range(REDIRECTS):
         if not answer.is_redirect:
             break
-        url = urlsplit(urljoin(answer.url, str(answer.headers.get("Location", ""))))
+        url = named_url(answer.url, str(answer.headers.get("Location", "")))
         plain = url.scheme == "http" and answer.url.startswith("http:")
         with closing(Registry(url.netloc, plain_http=plain)) as storage:
             answer = storage.ask("GET", path_and_query(url), headers=headers)

@@ -14,7 +14,7 @@ import ssl
 import time
 from base64 import b64encode
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from email.message import Message
 from functools import partial
@@ -28,6 +28,7 @@ from nornir_etcd.etcd_client.connection import FILES, load_pem_file
 from nornir_etcd.etcd_client.https import Bounded
 from nornir_etcd.exceptions import ImageError, PkiError
 from nornir_etcd.pki.certificate import only_certificates
+from nornir_etcd.settings.problems import shortened
 
 TIMEOUT = 60.0
 """Seconds to wait for data from a registry."""
@@ -260,7 +261,7 @@ class Registry:
         Raises:
             ImageError: it redirects to another host.
         """
-        url = urlsplit(urljoin(f"{self.base}{target}", location))
+        url = named_url(f"{self.base}{target}", location)
         if url.hostname != urlsplit(self.base).hostname:
             raise _refused(self.base, "an upload to the same host", f"one to {url.scheme}://{url.netloc}")
         return path_and_query(url)
@@ -283,9 +284,11 @@ class Registry:
 
     def _token(self, url: str, challenge: Mapping[str, str]) -> str:
         """Return a token from the service that the registry names."""
-        realm = urlsplit(challenge.get("realm", ""))
-        if realm.scheme != "https" and not (realm.scheme == "http" and self.base.startswith("http:")):
-            raise _refused(url, "a token service over https", realm.geturl() or "none")
+        location = challenge.get("realm", "")
+        scheme = location.partition("://")[0].lower()
+        if scheme != "https" and not (scheme == "http" and self.base.startswith("http:")):
+            raise _refused(url, "a token service over https", location or "none")
+        realm = named_url(url, location)
         query = urlencode({name: challenge[name] for name in ("service", "scope") if name in challenge})
         target = f"{realm.path or '/'}?{'&'.join(filter(None, (realm.query, query)))}"
         headers = {"Authorization": self._login.basic} if self._login else {}
@@ -323,6 +326,19 @@ def _context(ca: Path | None) -> ssl.SSLContext:
         raise ImageError(f"--ca {ca}", expected="certificates as PEM", found=str(error.reason)) from error
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     return context
+
+
+def named_url(asked: str, location: str) -> SplitResult:
+    """Return the URL that a registry names in its answer to a request for another one.
+
+    Raises:
+        ImageError: it is not that of a web server. The message has no query, which may be signed.
+    """
+    with suppress(ValueError):  # of an invalid port or IPv6 address
+        url = urlsplit(urljoin(asked, location))
+        if url.scheme in {"http", "https"} and re.fullmatch(r"[\w.:-]+", url.hostname or "") and url.port != 0:
+            return url
+    raise _refused(asked.partition("?")[0], "an HTTP or HTTPS URL", shortened(location.partition("?")[0]))
 
 
 def path_and_query(url: SplitResult) -> str:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.exceptions import ImageError
+from nornir_etcd.images.programs import _get
 from nornir_etcd.images.reference import parse_reference
 from nornir_etcd.images.registry import Interrupted, Registry, RegistryLogin
 
@@ -45,6 +46,10 @@ class Handler(BaseHTTPRequestHandler):
         elif name == "moved":  # as Go's http.Redirect answers
             page = '<a href="/v2/">Temporary Redirect</a>.'
             self.answer(307, page, Location="/v2/", **{"Content-Type": "text/html; charset=utf-8"})
+        elif name == "redirect":
+            self.answer(307, {}, Location=self.headers["Named"])
+        elif name == "realm":
+            self.answer(401, {}, **{"WWW-Authenticate": f'Bearer realm="{self.headers["Named"]}"'})
         elif name == "page":
             self.answer(200, "<title>Sign in</title>")
         else:
@@ -126,3 +131,21 @@ def test_what_is_no_answer_of_a_registry_is_refused_in_a_line(registry: Registry
     with pytest.raises(ImageError, match="expected an upload to the same host, found one to http://other"):
         registry.local("/v2/", "http://other/v2/")
     assert registry.local("/v2/a/", "b?c=d") == "/v2/a/b?c=d"
+
+
+@pytest.mark.parametrize("url", ["http://127.0.0.1:port/", "http://127.0.0.1:99999/", "http://[::1/", "http://a b/"])
+def test_an_invalid_url_in_an_answer_is_refused_in_a_line(registry: Registry, url: str) -> None:
+    problem = r"^[^?]*: expected an HTTP or HTTPS URL, found [^?]*$"
+    for target in ("/redirect", "/realm"):
+        with pytest.raises(ImageError, match=problem):
+            _get(registry, target, {"Named": f"{url}?signature=secret"})
+    with pytest.raises(ImageError, match=problem):
+        registry.local("/v2/?state=secret", url)
+
+
+def test_a_redirect_gets_no_login_and_leads_to_no_other_protocol(registry: Registry, address: str) -> None:
+    assert registry.ask("GET", "/basic").status == 404
+    with pytest.raises(ImageError, match="expected a login, found none"):
+        _get(registry, "/redirect", {"Named": f"http://{address}/basic"})
+    with pytest.raises(ImageError, match="expected an HTTP or HTTPS URL"):
+        _get(registry, "/redirect", {"Named": f"ftp://{address}/a"})
