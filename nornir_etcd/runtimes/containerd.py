@@ -39,7 +39,7 @@ class Containerd(Runtime):
 
     def pull(self, image: str) -> str:
         """Return a command that pulls an image and then lists the images on the host."""
-        return f"crictl pull '{image}' >&2 && {self.list_images()}"
+        return f"crictl pull {shlex.quote(image)} >&2 && {self.list_images()}"
 
     def load(self, path: str) -> str:
         """Return a command that loads an image under the name in its archive, a file on the host.

@@ -45,7 +45,7 @@ class Docker(Runtime):
 
     def pull(self, image: str) -> str:
         """Return a command that pulls an image and then lists the images on the host."""
-        return f"docker pull --quiet '{image}' >&2 && {self.list_images()}"
+        return f"docker pull --quiet {shlex.quote(image)} >&2 && {self.list_images()}"
 
     def load(self, path: str) -> str:
         """Return a command that loads an image under the name in its archive, a file on the host."""

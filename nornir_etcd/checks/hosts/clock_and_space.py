@@ -1,6 +1,7 @@
 """Is the host fit to run its member: clock, space, kubelet, ports?"""
 
 import posixpath
+import shlex
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.hosts import fitness, kubelet, network
@@ -88,7 +89,7 @@ def _leftovers(check: Check, member: MemberState) -> Finding:
         return check.ok("kubeadm has left no large copies of the database", bytes=total)
     copies = "one copy" if len(sizes) == 1 else f"{len(sizes)} copies"
     message = f"{posixpath.dirname(min(sizes))} has {size(total)} in {copies} from earlier upgrades by kubeadm"
-    delete = f"on {member.name}, run `rm -r {' '.join(sorted(sizes))}`"
+    delete = f"on {member.name}, run `rm -r {shlex.join(sorted(sizes))}`"
     remedy = f"run `nornir-etcd backup create`, which saves the data; then {delete}"
     if check.state.life != "live" or member.name not in check.state.healthy:
         remedy = "keep them until the cluster is healthy: they contain its data"

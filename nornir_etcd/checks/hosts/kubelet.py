@@ -2,6 +2,7 @@
 
 import posixpath
 import re
+import shlex
 
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState, started_by_kubelet, started_hosts
 
@@ -77,7 +78,7 @@ def judge_folder(check: Check, member: MemberState, suspect: str) -> Finding:
         remedy = f"find out which file the running etcd comes from, and move the others out of {path}"
         return check.critical(f"{fault}; the kubelet runs every file there", remedy)
     if suspects := [name for name in manifests.files if re.search(suspect, name) and name != moving]:
-        files = " ".join(f"{path}/{name}" for name in suspects)
+        files = shlex.join(f"{path}/{name}" for name in suspects)
         remedy = f"if no Pod runs from it: on {member.name}, run `mv {files} {member.paths.staging}/`"
         return check.warning(f"{path} holds {', '.join(suspects)}, which the kubelet also treats as a Pod", remedy)
     return check.ok(f"{path} holds no second etcd")
