@@ -24,7 +24,7 @@ from nornir_etcd.backups.store import Store
 from nornir_etcd.backups.stream import CHUNK
 
 COPY = "manifest.json"
-"""The copy of the manifest at the end of the archive, for people who unpack it by hand."""
+"""The copy of the manifest at the end of the archive. It serves those who unpack it by hand, and names its cluster."""
 _END = 2 * tarfile.BLOCKSIZE
 """Bytes that end a tar."""
 _ZSTD: dict[int, int] = {CompressionParameter.compression_level: 3, CompressionParameter.checksum_flag: 1}

@@ -1,5 +1,6 @@
 """Unpacks the archive of a backup while it arrives, and verifies each file."""
 
+import json
 import sys
 import tarfile
 from collections.abc import Callable, Generator, Iterator
@@ -22,6 +23,7 @@ else:
 _Write: TypeAlias = Callable[[memoryview], object]
 _CHUNK = 1024 * 1024
 """Maximum number of bytes to decompress at once: a few bytes can become gigabytes."""
+_MAX_COPY_BYTES = 16 * _CHUNK
 
 
 def header(name: str, mode: int, size: int, time: datetime) -> bytes:
@@ -64,6 +66,7 @@ class Unpacking:
         self._folder = folder
         self._paths: dict[str, Path] = {}
         self._is_complete = self._is_verified = False
+        self._cluster_in_copy = ""
         self._zstd = ZstdDecompressor()
         self._parts = self._parts_of_tar()
         self._missing, self._consume = next(self._parts)
@@ -86,10 +89,14 @@ class Unpacking:
         """Return the files by name.
 
         Raises:
-            BackupError: some are missing.
+            BackupError: some are missing, or they are of another cluster.
         """
         if not self._is_complete or not self._zstd.eof:
             raise damaged(self._name, f"{len(self._manifest.files)} files", "a truncated archive")
+        # Anyone who writes to the store can put an encrypted archive under the name of another cluster, whose hosts
+        # would then get its data. They cannot change the copy of the manifest inside it.
+        if self._manifest.recipients and self._cluster_in_copy != self._manifest.cluster:
+            raise damaged(self._name, "an archive of this cluster", "that of another one")
         self._is_verified = True
         return self._paths
 
@@ -129,8 +136,21 @@ class Unpacking:
             if file.name == DATABASE and not checksum.is_snapshot:
                 raise damaged(f"{file.name} in {self._name}", "", "the snapshot does not match its own SHA-256")
             yield len(padding(file.size)), len
+        if self._manifest.recipients:
+            yield from self._parts_of_copy()
         self._is_complete = True
         yield 0, len
+
+    def _parts_of_copy(self) -> Generator[tuple[int, _Write]]:
+        """Yield the parts of the manifest's copy, which follows the files, and keep the name of its cluster."""
+        block = bytearray()
+        content = bytearray()
+        yield tarfile.BLOCKSIZE, block.extend
+        with suppress(tarfile.HeaderError):
+            size = tarfile.TarInfo.frombuf(bytes(block), "utf-8", "replace").size
+            yield max(0, min(size, _MAX_COPY_BYTES)), content.extend
+        with suppress(ValueError, TypeError, KeyError, RecursionError):
+            self._cluster_in_copy = json.loads(content)["cluster"]
 
     @contextmanager
     def _created(self, name: str) -> Iterator[_Write]:

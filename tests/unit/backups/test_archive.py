@@ -55,6 +55,18 @@ def test_what_is_stored_comes_back_for_its_owner_alone(store: FolderStore, tmp_p
     assert {path.stat().st_mode & 0o777 for path in found_files if path.is_file()} == {0o600}
 
 
+@pytest.mark.parametrize("files", [1, None], ids=["only the database", "all files"])
+def test_an_encrypted_archive_cannot_pose_as_that_of_another_cluster(
+    store: FolderStore, tmp_path: Path, files: int | None
+) -> None:
+    saved = stored(store, [key_file(tmp_path / "key")])
+    shutil.copytree(tmp_path / "backups/east", tmp_path / "backups/west")
+    forged = saved.model_copy(update={"cluster": "west", "files": saved.files[:files]})
+    with pytest.raises(BackupDamaged, match="expected an archive of this cluster"):
+        fetch(store, forged, tmp_path / "key", tmp_path / "out", silent)
+    assert [path for path in (tmp_path / "out").rglob("*") if path.is_file()] == []
+
+
 def test_a_manifest_that_appears_after_an_error_keeps_its_archive(tmp_path: Path) -> None:
     """As when a store has done its work, and its answer is lost."""
 
