@@ -64,6 +64,7 @@ FILES = Budgeted(
         "tests/contract/test_backup_create.py": 49,
         "tests/contract/test_etcd_rpc.py": 26,
         "tests/contract/test_etcd_tls.py": 2,
+        "tests/contract/test_identity.py": 8,
         "tests/contract/test_reading.py": 1,
         "tests/contract/test_restore_data.py": 6,
         "tests/unit/test_advice.py": 34,

@@ -5,9 +5,8 @@
 
 # client_addresses PID: prints the addresses, as /proc/net/tcp has them, at which a process has the client port.
 client_addresses() {
-    # shellcheck disable=SC2012 # one process for all links
     {
-        ls -lq "/proc/$1/fd" | sed -nE 's/^[^/]* -> socket:\[([0-9]+)\]$/\1/p'
+        list_links "/proc/$1/fd" | sed -nE 's/^[^/]* -> socket:\[([0-9]+)\]$/\1/p'
         grep -hE ":$port [0:]+ 0A " "/proc/$1/net/tcp" "/proc/$1/net/tcp6"
     } 2>/dev/null | awk 'NF == 1 { own[$1]; next } $10 in own { print $2 }'
 }

@@ -5,6 +5,9 @@
 # is what they cannot imitate: the lock on the member's database, a unit of the system, the container of a static Pod, or
 # all rights of root. Functions take and print process IDs. static_pods.sh provides `container_pids`.
 
+# list_links PATH...: lists links in one process. A line break in a target could forge a line about another process, so it
+# is hidden. busybox always does that, and has no option for it.
+list_links() { if ls -dq / >/dev/null 2>&1; then ls -lq "$@"; else ls -l "$@"; fi; }
 # candidates_named NAME: prints the processes with that name. Nothing of theirs may be trusted.
 candidates_named() {
     # shellcheck disable=SC2013 # the lines have no spaces
@@ -15,8 +18,7 @@ candidates_named() {
 }
 # etcd_candidates: prints the processes of a program such as etcd or etcd-events, but not of a script with such a name.
 etcd_candidates() {
-    # shellcheck disable=SC2012 # one process for all links; -q hides the line breaks in a name
-    ls -lq /proc/[0-9]*/exe 2>/dev/null |
+    list_links /proc/[0-9]*/exe 2>/dev/null |
         sed -nE '/\/etcd[cu]tl[^\/]*$/d; s|^[^/]* /proc/([0-9]+)/exe -> .*/etcd[^/]*$|\1|p'
 }
 # those TEST [ARGUMENT]: reads processes, and prints those for which `TEST PID ARGUMENT` holds.

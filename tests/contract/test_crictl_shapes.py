@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import yaml
 
+from nornir_etcd.runtimes.identity import STATIC_PODS
+from nornir_etcd.ssh.script import load_scripts
 from tests.contract.releases import DEBIAN
 from tests.lab.conftest import lab_of
 
@@ -245,3 +247,11 @@ def test_a_runtime_that_is_down_gives_the_recorded_message(lab: Lab) -> None:
     finally:
         lab.kill(NODE)
         lab.start(NODE)
+
+
+def test_the_process_of_a_container_is_read_from_both(running: Lab) -> None:
+    functions = load_scripts(STATIC_PODS)
+    assert running.run(NODE, f"{functions}\ncontainer_pids etcd").stdout == running.run(NODE, "pgrep -x etcd").stdout
+    for name in ("ps", "inspect"):
+        running.node(NODE).write(f"/root/{name}", (DATA / f"{name}.json").read_text())
+    assert running.run(NODE, f"{functions}\ncrictl() {{ cat /root/$1; }}\ncontainer_pids etcd").stdout == "255\n"

@@ -124,6 +124,7 @@ def test_an_operator_gets_backups_in_the_workspace_metrics_and_one_mail_for_each
     assert "prove-backup" in first.get_content()
     assert "nornir_etcd_backup_proven_timestamp_seconds{" in operator.type(f"cat {METRICS}")
     (saved,) = json.loads(operator.type("nornir-etcd backup list --format json"))
+    assert json.loads(operator.type("cat backups/example/*pro*"))["host"] == MEMBER
     assert f"{saved['id']}" in operator.type(*BLOCKS["Every night"]).rpartition("example PLANNED")[2], "in the plan"
     assert operator.mails_of("nightly") == [], "nothing is due, and the warning is known"
     operator.set(etcd_ca_warning_days=4000, etcd_cert_days=800, etcd_renew_days=400)

@@ -13,6 +13,7 @@ import pytest
 
 from nornir_etcd import clusters_in
 from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.cli.backup import NOT_CHECKED
 from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.rehearsal.host_scripts import IN_MEMORY
 from tests.contract import backups
@@ -115,7 +116,7 @@ def test_a_backup_of_another_minor_release_names_what_is_needed(workspace: Works
     store_backup(workspace, etcd_version="3.4.23")
     for place, remedy in zip(PLACES, ("install etcd and etcdctl 3.4", "set etcd_version"), strict=True):
         run = rehearse(workspace, *place)
-        assert (run.code, len(run.err.splitlines()), remedy in run.err) == (2, 1, True), run.err
+        assert (run.code, len(run.err.splitlines()), remedy in run.err) == (NOT_CHECKED, 1, True), run.err
 
 
 def test_a_database_that_etcd_rejects_is_damaged(workspace: Workspace) -> None:
@@ -163,7 +164,6 @@ def test_without_room_the_backup_is_saved_and_the_night_continues(fresh_lab: Lab
         for name in ("node-2", "node-3"):
             fresh_lab.run(name, "mount -t tmpfs -o size=64m tmpfs /dev/shm")
         first = workspace.run("nightly", *MAIL)
-        print(first.out, workspace.run("nightly").out)
         assert (first.code, [step["status"] for step in first.cluster["plan"]]) == (0, ["done", "skipped"])
         for part in ("is not proven", "memory, found 200 MiB", "/dev/shm, found 64 MiB", "etcd_rehearsal_host"):  # noqa: S108
             assert part in first.out
@@ -171,7 +171,7 @@ def test_without_room_the_backup_is_saved_and_the_night_continues(fresh_lab: Lab
         fragment(fresh_lab)
         run = workspace.run("nightly", *DUE)
         assert run.code == 0, run.out
-        assert {"save-backup", "defragment", "issue-certificate"} <= set(actions(run))
+        assert {"save-backup", "defragment", "issue-certificate"} <= {step["action"] for step in run.cluster["plan"] if step["status"] == "done"}
         assert rehearse(workspace, *PLACES[1]).code == 0, "the remedy works"
     finally:
         fresh_lab.run("node-1", "umount /proc/meminfo")

@@ -5,8 +5,7 @@
 # all_etcds: prints their processes. A container with a network of its own counts as another host, unless it is published.
 all_etcds() { etcd_candidates | those has_data | those is_on_this_host; } 2>/dev/null
 # has_data PID: whether it has a database open, unlike a proxy, a tool, or a program that only has the name.
-# shellcheck disable=SC2010 # one process for all links
-has_data() { ls -lq "/proc/$1/fd" | grep -qE '/snap/[^/]*db[^/]*$'; }
+has_data() { list_links "/proc/$1/fd" | grep -qE '/snap/[^/]*db[^/]*$'; }
 is_on_this_host() { shares "$1" net || is_published "$1"; }
 # is_published PID: whether its peers reach it at an address or the name of this host, as with `docker run -p`.
 is_published() {

@@ -37,8 +37,7 @@ END
 held() {
     sockets=$1
     shift
-    # shellcheck disable=SC2012 # one process for all links; -q hides the line breaks in a name
-    ls -lq "$@" 2>/dev/null |
+    list_links "$@" 2>/dev/null |
         sed -nE "/^\/proc\//h; /^[^\/]* -> socket:\[($sockets)\]\$/{s/.*:\[([0-9]+)\]\$/socket \1/; G; s/\n/ /; p;}"
 }
 owner() {

@@ -133,8 +133,7 @@ spare_files() {
     done
     [ $# -gt 0 ] || return 0
     # A container may have the folder under another path, so only the names are compared.
-    # shellcheck disable=SC2012 # one process for all links
-    ls -lq /proc/[0-9]*/fd 2>/dev/null | sed -nE 's/.* -> .*\/(snap|wal)\/([^\/]+)$/open|\2/p'
+    list_links /proc/[0-9]*/fd 2>/dev/null | sed -nE 's/.* -> .*\/(snap|wal)\/([^\/]+)$/open|\2/p'
     stat -c 'file|%b|%B|%Y|%n' "$@" 2>/dev/null || :
 }
 

@@ -77,15 +77,18 @@ class Service(Tree):
 @pytest.mark.parametrize("shell", SHELLS)
 def test_another_service_with_the_same_program_is_found_with_what_it_runs(shell: str, tmp_path: Path) -> None:
     tree = Service(
-        tmp_path, shell=shell, tools=(*TOOLS, "awk", "head", "sed", "sort", "tail", "tr"), before=f"{tmp_path}/before"
+        tmp_path, shell=shell, tools={*TOOLS, "env", "head", "sed", "sort", "tail", "tr"}, before=f"{tmp_path}/before"
     )
     for name, program in (("etcd", "etcd"), ("etcd-events", "etcd"), ("other", "etcd-other")):
-        tree.write(f"{tmp_path}/system/{name}.service", f"[Service]\nExecStart=/opt/{program}\n".encode())
-    with subprocess.Popen(["sleep", "60"]) as running:  # noqa: S607 - any program that prints its release
-        tree.write(f"{tmp_path}/before/systemctl", f"#!/bin/sh\necho {running.pid}\n".encode(), 0o755)
-        release = subprocess.check_output(["sleep", "--version"], text=True).split("\n")[0].split()[-1]  # noqa: S607
-        assert tree.survey().beside == {"etcd-events.service": release}
-        running.kill()
+        tree.write(f"{tmp_path}/system/{name}.service", f"[Service]\nExecStart={tmp_path}/{program}\n".encode())
+    shutil.copy("/bin/sleep", tmp_path / "etcd")  # any program that prints its release
+    release = subprocess.check_output(["/bin/sleep", "--version"], text=True).split("\n")[0].split()[-1]
+    for program, expected in ((tmp_path / "etcd", release), ("/bin/sleep", "")):  # no other program is run
+        with subprocess.Popen([program, "60"]) as running:  # noqa: S603 - as above
+            tree.write(f"{tmp_path}/before/systemctl", f"#!/bin/sh\necho {running.pid}\n".encode(), 0o755)
+            beside = tree.survey().beside
+            running.kill()
+        assert beside == {"etcd-events.service": expected}
 
 
 @pytest.mark.costly
