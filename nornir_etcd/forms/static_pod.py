@@ -152,6 +152,6 @@ class StaticPod(Form):
 
 
 def _variables(text: str) -> list[str]:
-    """Return the variables of etcd's container that have their value in the manifest, each as NAME=VALUE."""
+    """Return the variables of etcd's container, each as NAME=VALUE. One without a value overrides earlier ones too."""
     variables = mappings_in(container(pod(text), "etcd"), "env")
-    return [f"{variable.get('name')}={variable['value']}" for variable in variables if variable.get("value")]
+    return [f"{variable.get('name')}={variable.get('value') or ''}" for variable in variables]

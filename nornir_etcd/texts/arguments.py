@@ -31,9 +31,11 @@ def given_flags(arguments: Sequence[str], assignments: Iterable[str]) -> dict[st
 
     Args:
         arguments: the words of the command after the program. They override the environment.
-        assignments: the environment, each variable as NAME=VALUE. The last one of a name counts.
+        assignments: the environment, each variable as NAME=VALUE. The last one of a name counts. If that is empty, it
+            sets nothing (setFlagFromEnv in pkg/flags/flag.go), while an argument without a value turns a switch on.
     """
-    flags = {flag_name(assignment): assignment.partition("=")[2] for assignment in assignments}
+    variables = {flag_name(assignment): assignment.partition("=")[2] for assignment in assignments}
+    flags = {name: value for name, value in variables.items() if value}
     for word, following in pairwise([*arguments, "-"]):
         if word.startswith("-"):
             name, equals, value = word.lstrip("-").partition("=")

@@ -67,10 +67,13 @@ def _in_config(text: str, path: str, changes: Mapping[str, str | None]) -> str:
 
 
 def _in_unit_and_environment(text: str, present: Mapping[str, str], changes: Mapping[str, str | None]) -> str:
-    expected = {name: value for name, value in {**present, **changes}.items() if value is not None}
-    added = {name: value for name, value in expected.items() if name not in present}
+    # An empty variable sets no flag, but etcd does not start with that flag beside it (verifyEnv in pkg/flags/flag.go).
+    # So the variable gets the value.
+    written = _with_empty_variables(text, present)
+    expected = {name: value for name, value in {**written, **changes}.items() if value is not None}
+    added = {name: value for name, value in expected.items() if name not in written}
     edits: dict[str, list[Edit]] = defaultdict(list)
-    changed = {name: value for name, value in changes.items() if name in present and present[name] != value}
+    changed = {name: value for name, value in changes.items() if name in written and written[name] != value}
     for name, value in changed.items():
         for path, edit in _edits(text, name, value):
             edits[path].append(edit)
@@ -78,8 +81,14 @@ def _in_unit_and_environment(text: str, present: Mapping[str, str], changes: Map
         path, edit = _addition(text, added)
         edits[path].append(edit)
     result = joined({path: yaml_text.apply_edits(content, edits[path]) for path, content in parts(text).items()})
-    yaml_text.require_expected(unit_flags(result), expected, "a service")
+    yaml_text.require_expected(_with_empty_variables(result, unit_flags(result)), expected, "a service")
     return result
+
+
+def _with_empty_variables(text: str, flags: Mapping[str, str]) -> dict[str, str]:
+    """Return the flags of a text, and an empty value for each flag that only has an empty variable."""
+    names = (flag_name(variable.value) for variable in environment_variables(text))
+    return {**dict.fromkeys(filter(None, names), ""), **flags}
 
 
 def _edits(text: str, name: str, value: str | None) -> Iterator[tuple[str, Edit]]:

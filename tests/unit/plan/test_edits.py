@@ -155,7 +155,8 @@ def test_an_upgrade_is_refused_for_an_unknown_flag_beside_a_configuration_file()
 def test_an_upgrade_keeps_a_switch_on_and_an_empty_variable_off() -> None:
     files = {VARIABLES: "ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=\n"}
     text = service(f"{ETCD} --experimental-memory-mlock", READS, files=files)
-    expected = service(ETCD, READS, files={VARIABLES: "ETCD_MEMORY_MLOCK=true\n"}).replace("3.5.16", "3.7.1")
+    variables = f"{files[VARIABLES]}ETCD_MEMORY_MLOCK=true\n"
+    expected = service(ETCD, READS, files={VARIABLES: variables}).replace("3.5.16", "3.7.1")
     assert kept(member(text, etcd_version="3.7.1-0")) == expected
 
 
