@@ -10,6 +10,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+from nornir_etcd.etcd.transport import ATTEMPT_NAME
+
 SHOWN = 200
 """Maximum characters to quote from a line."""
 LAST = 20
@@ -158,6 +160,11 @@ def unnamed_addresses(lines: Iterable[str]) -> dict[str, set[str]]:
         if name and matches:
             addresses[name].add(address.rpartition(":")[0].strip("[]"))
     return dict(addresses)
+
+
+def is_own_attempt(line: str) -> bool:
+    """Whether a line only shows that etcd has rejected one of our attempts to read without a certificate."""
+    return _REJECTED in line and f'"{ATTEMPT_NAME}"' in line
 
 
 def begins_dump(line: str) -> bool:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from nornir_etcd.etcd.log import begins_dump, zap_fields
+from nornir_etcd.etcd.log import begins_dump, is_own_attempt, zap_fields
 
 LOST = "peer became inactive"
 """Logged once when a member loses a peer (server/etcdserver/api/rafthttp/peer_status.go)."""
@@ -50,9 +50,11 @@ class LogEntry(NamedTuple):
 
 
 def entries(lines: Iterable[str]) -> Iterator[LogEntry]:
-    """Yield the entries of a log. The stacks after a panic, and the usage after a wrong flag, are left out."""
+    """Yield a log's entries, without the stacks after a panic, the usage after a wrong flag, and our own attempts."""
     in_dump = False
     for line in lines:
+        if is_own_attempt(line):
+            continue
         if entry := _entry(line):
             in_dump = False
             yield entry

@@ -12,6 +12,8 @@ signed itself, and that nobody verifies. none: plain HTTP."""
 
 WITH_FILES: tuple[Tls, ...] = ("mutual", "server")
 """In these, flags name the port's certificate and key."""
+ATTEMPT_NAME = "nornir-etcd.invalid"
+"""The server name of our attempts without a certificate. etcd ignores it, but logs it if it rejects the connection."""
 _PREFIXES = {"client": "", "peer": "peer-"}
 _ADVERTISED = {"client": "advertise-client-urls", "peer": "initial-advertise-peer-urls"}
 _DEFAULT_URLS = {"client": "http://localhost:2379", "peer": "http://localhost:2380"}

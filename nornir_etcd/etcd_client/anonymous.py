@@ -8,12 +8,14 @@ from contextlib import AbstractContextManager, closing
 from http import HTTPStatus
 from typing import NamedTuple
 
+from nornir_etcd.etcd.transport import ATTEMPT_NAME
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client import https, tls
 from nornir_etcd.etcd_client.connection import Etcd
 from nornir_etcd.etcd_client.errors import refusal_cause
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdTlsError
 from nornir_etcd.model.exposure import Answer, Scheme
+from nornir_etcd.settings.addresses import ip
 
 KEY = b"health"
 """The key that `etcdctl endpoint health` reads. It is only counted, by the member alone, so no quorum is needed."""
@@ -67,7 +69,10 @@ class Reader(NamedTuple):
     def _session(self) -> AbstractContextManager[https.Session]:
         if self.scheme == "http":
             return https.plain_session(self.address, self.number, timeout=self.timeout, dial=self.dial)
-        return https.session(self.address, self.number, {}, timeout=self.timeout, verify=False, dial=self.dial)
+        name = ATTEMPT_NAME if ip(self.address) else self.address  # a proxy may need the real name to find the member
+        return https.session(
+            self.address, self.number, {}, timeout=self.timeout, server_name=name, verify=False, dial=self.dial
+        )
 
     def _with_grpc(self) -> Answer | None:
         from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU

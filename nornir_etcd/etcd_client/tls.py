@@ -95,7 +95,7 @@ def served_certificate(address: str, port: int, *, timeout: float, dial: Dial = 
 
 def certificate_on(plain: socket.socket, address: str, port: int, *, timeout: float) -> bytes:
     """Do the work of `served_certificate` on a new connection to its address and port, and close that."""
-    tls = SSL.Connection(_anonymous(), plain)
+    tls = SSL.Connection(without_certificate(), plain)
     failure = ""
     with plain:
         try:
@@ -114,7 +114,7 @@ def certificate_on(plain: socket.socket, address: str, port: int, *, timeout: fl
 
 
 @cache
-def _anonymous() -> SSL.Context:
+def without_certificate() -> SSL.Context:
     """Return a context that only looks at certificates.
 
     Unlike the module ssl, pyOpenSSL shows them after a failed handshake. Its OpenSSL also takes half the time of 3.0.
@@ -163,7 +163,7 @@ def use_certificate(context: ssl.SSLContext, certificate: bytes, key: bytes) -> 
 
 
 def presenting(certificate: bytes, key: bytes) -> SSL.Context:
-    """Return a context of pyOpenSSL that sends a certificate, and accepts any. See `_anonymous` and `use_certificate`.
+    """Return a context of pyOpenSSL that sends a certificate, and accepts any. See `use_certificate`.
 
     Raises:
         SSL.Error: the certificate is unreadable, or does not match the key.

@@ -13,6 +13,8 @@ serves neither clients nor peers."""
 Scheme = Literal["http", "https"]
 SCHEMES: tuple[Scheme, ...] = ("http", "https")
 """In this order: a port with TLS ends a plain request at once, while a plain one may wait for the end of a line."""
+TLS_FIRST: tuple[Scheme, ...] = ("https", "http")
+"""For a port that should require a certificate: its alert then makes the second attempt unnecessary."""
 
 
 class Target(NamedTuple):
@@ -22,8 +24,9 @@ class Target(NamedTuple):
         address: as etcd has bound it; if its host was not read, the member's.
         number: the TCP port.
         port: whom it serves; None if it is not configured for clients or peers.
-        schemes: those to try. None are needed if its flags prove that it is closed.
+        schemes: those to try. There are none for a socket that only serves metrics.
         expected: how it is protected according to its configuration; None if that is unknown.
+        answer: what its port has answered while the host was read; None if it has yet to be tried.
     """
 
     address: str
@@ -31,6 +34,7 @@ class Target(NamedTuple):
     port: Port | None
     schemes: tuple[Scheme, ...]
     expected: Tls | None = None
+    answer: Maybe[Answer] | None = None
 
     @property
     def is_everywhere(self) -> bool:

@@ -1,14 +1,15 @@
 """Decides where a member is read without a certificate. Pure: no I/O."""
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from nornir_etcd.etcd.transport import Port, https_in, is_plain, listen_urls
 from nornir_etcd.etcd.urls import host_in, normal_host
-from nornir_etcd.model.exposure import SCHEMES, Target, is_wildcard
+from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST, Answer, Target, is_wildcard
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import Listener
 from nornir_etcd.settings.addresses import ip, is_loopback
+from nornir_etcd.unknown import Maybe
 
 PORTS: tuple[Port, ...] = ("client", "peer")
 
@@ -33,7 +34,7 @@ def _target(address: str, number: int, flags: Mapping[str, str] | None) -> Targe
         if urls := [url for url in _urls(flags, port) if _is_bound(url, address, number)]:
             # etcd serves both schemes on one socket if two URLs differ only in that (configureClientListeners).
             expected = "none" if any(map(is_plain, urls)) else https_in(flags, port)
-            schemes = {"none": SCHEMES[:1], "mutual": ()}.get(expected, SCHEMES[1:])
+            schemes = {"none": SCHEMES[:1], "mutual": TLS_FIRST}.get(expected, SCHEMES[1:])
             return Target(address, number, port, schemes if is_proof else SCHEMES, expected)
     if any(_is_bound(url, address, number) for url in flags.get("listen-metrics-urls", "").split(",")):
         return Target(address, number, None, () if is_proof else SCHEMES, "mutual")
@@ -53,6 +54,31 @@ def _is_bound(url: str, address: str, number: int) -> bool:
     if host == "localhost":
         return is_loopback(address)
     return host == address or ((not host or is_wildcard(host)) and is_wildcard(address))
+
+
+def with_answers(
+    targets: Sequence[Target], address: str, answers: Mapping[int, Maybe[Answer] | None]
+) -> tuple[Target, ...]:
+    """Return the targets with the answers that were given before the sockets were known.
+
+    etcd has one TLS configuration for all https:// URLs of clients, and one for those of peers (ClientTLSInfo and
+    PeerTLSInfo in server/embed/config.go). So one socket answers for the others, but only if the flags agree with it.
+
+    Args:
+        targets: all sockets of a member.
+        address: where it was tried.
+        answers: by TCP port; None if the attempt has shown nothing.
+    """
+    protected = [target for target in targets if target.schemes == TLS_FIRST]
+    tried = [target for target in protected if target.number in answers and _serves(target, address)]
+    by_port = {target.port: answers[target.number] for target in tried}
+    answered = {target: target._replace(answer=by_port.get(target.port)) for target in protected}
+    return tuple(answered.get(target, target) for target in targets)
+
+
+def _serves(target: Target, address: str) -> bool:
+    """Whether a socket accepts the connections to a member's address. Only the host knows what a name stands for."""
+    return target.is_everywhere or ip(address) in {None, ip(target.address)}
 
 
 def known_targets(member: MemberState) -> Iterator[Target]:

@@ -58,7 +58,7 @@ def observe_exposure(task: Task, state: ClusterState, *, ssh: bool) -> Exposure:
             return Exposure((), SILENT)  # another program may have its ports
         targets = tuple(known_targets(member))
     access = partial(_access, task, member, has_host=has_host)
-    if not any(target.schemes for target in targets):  # the usual case: its flags prove that all are closed
+    if all(target.answer is not None or not target.schemes for target in targets):  # the usual case needs no threads
         return Exposure(tuple(map(access, targets)), is_complete)
     with ThreadPool(max_workers=AT_ONCE) as pool:
         return Exposure(tuple(pool.map(access, targets)), is_complete)
@@ -66,6 +66,8 @@ def observe_exposure(task: Task, state: ClusterState, *, ssh: bool) -> Exposure:
 
 def _access(task: Task, member: MemberState, target: Target, *, has_host: bool) -> Access:
     """Read from a target with its schemes, until it speaks one."""
+    if target.answer is not None:
+        return Access(target, target.port, "https", target.answer)
     for scheme in target.schemes:
         try:
             port, answer = _read_anywhere(task, member, target, scheme, has_host=has_host)
@@ -76,8 +78,9 @@ def _access(task: Task, member: MemberState, target: Target, *, has_host: bool) 
         if answer is not None:
             return Access(target, port, scheme, answer)
     # The alert of a port that requires a certificate can get lost. Any other port must have answered.
-    is_closed = target.expected == "mutual" or target.schemes == SCHEMES
-    return Access(target, target.port, (target.schemes or SCHEMES)[-1], "closed" if is_closed else CUT_OFF)
+    if target.expected == "mutual" or target.schemes == SCHEMES:
+        return Access(target, target.port, "https", "closed")
+    return Access(target, target.port, target.schemes[-1], CUT_OFF)
 
 
 def _read_anywhere(
@@ -95,9 +98,16 @@ def _read_anywhere(
                 return read(reader(address, dial=tunnel.dial, listen=tunnel.listen), target.port)
         except NornirEtcdError:
             is_members = target.is_everywhere or target.address == member.address
-            if not is_members or is_loopback(member.address) or member.endpoint.via == "ssh":
+            if not is_members or not _may_reach(member, target.number):
                 raise
     return read(reader(member.address), target.port)
+
+
+def _may_reach(member: MemberState, number: int) -> bool:
+    """Whether a connection from here is worth the wait. The observation has tried the member's two ports already."""
+    endpoint = member.endpoint
+    tried = {member.client_port: endpoint.client_port, member.peer_port: endpoint.peer_port}
+    return not is_loopback(member.address) and endpoint.via != "ssh" and not isinstance(tried.get(number), Unknown)
 
 
 def read(reader: Reader, port: Port | None) -> tuple[Port | None, Answer | None]:

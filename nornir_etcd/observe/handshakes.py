@@ -95,7 +95,7 @@ def _rejection(tunnel: Tunnel, context: SSL.Context, peer: Member, dial_seconds:
         return None
     rejection = f"{peer.name} does not accept its certificate"
     try:
-        is_answered = _answers(channel, context, time.monotonic() + peer.settings.etcd_timeout)
+        is_answered = answers(channel, context, time.monotonic() + peer.settings.etcd_timeout)
     except SSL.ZeroReturnError:
         is_answered = False
     except SSL.Error as error:  # with OpenSSL's errors, each as library, function and reason
@@ -108,7 +108,7 @@ def _rejection(tunnel: Tunnel, context: SSL.Context, peer: Member, dial_seconds:
     return "" if is_answered or not channel.get_transport().is_active() else f"{rejection} from this host's address"
 
 
-def _answers(channel: paramiko.Channel, context: SSL.Context, deadline: float) -> bool:
+def answers(channel: paramiko.Channel, context: SSL.Context, deadline: float, server_name: str = "") -> bool:
     """Shake hands and send a request. Return whether an answer comes before the connection ends.
 
     Raises:
@@ -117,6 +117,8 @@ def _answers(channel: paramiko.Channel, context: SSL.Context, deadline: float) -
     """
     tls = SSL.Connection(context, None)  # it reads and writes buffers, since a channel is no socket
     tls.set_connect_state()
+    if server_name:
+        tls.set_tlsext_host_name(server_name.encode())
     is_sent = False
     while (seconds := deadline - time.monotonic()) > 0:
         with suppress(SSL.WantReadError):

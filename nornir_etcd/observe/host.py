@@ -18,6 +18,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import CLOCK_LIMIT, ClockOffset, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.observe.attempts import with_attempts
 from nornir_etcd.observe.handshakes import with_handshakes
 from nornir_etcd.observe.scripts.preflight import clock_offset
 from nornir_etcd.observe.scripts.survey import READ_CLOCK, Survey
@@ -54,7 +55,7 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
         host_details: also read what preflight checks.
         further: addresses of peers to probe besides those in the inventory.
         handshakes: with `host_details`, also find out whether the peers accept the member's certificate.
-        sockets: also list all sockets on which the member listens.
+        sockets: also list all sockets on which the member listens, and try its ports without a certificate.
 
     Returns:
         A `HostObservation`. If the host does not answer, its `error` has the reason.
@@ -65,6 +66,8 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
     token = secrets.token_hex(8)
     survey = Survey(layout(member.settings), runtime, token, member.address, peers, host_details, sockets)
     read = partial(_read, task, survey)
+    if sockets:
+        read = partial(with_attempts, task, member, read)
     try:
         host = with_handshakes(task, cluster, read) if handshakes and host_details else read()
     except NornirEtcdError as error:

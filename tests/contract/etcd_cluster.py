@@ -157,6 +157,7 @@ class Node:
     arguments: list[str] = field(default_factory=list)
     binary: Path | None = None  # another than etcd_binary()
     process: subprocess.Popen[bytes] | None = None
+    variables: dict[str, str] = field(default_factory=dict)
 
     @property
     def _host(self) -> str:
@@ -185,7 +186,7 @@ class Node:
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                env={"PATH": os.defpath},
+                env={"PATH": os.defpath, **self.variables},
             )
 
     def stop(self, sig: signal.Signals = signal.SIGTERM) -> None:

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import subprocess
+import time
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 import pytest
 import yaml
 
-from nornir_etcd import verify
+from nornir_etcd import MemberLog, verify
 from nornir_etcd.cli.endpoints import nornir_for
+from nornir_etcd.etcd_client import tls
 from nornir_etcd.etcd_client.anonymous import Reader
-from nornir_etcd.model.exposure import SCHEMES
+from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST
 from nornir_etcd.observe.exposure import read
 from nornir_etcd.observe.scripts import processes, targets
 from nornir_etcd.report.model import Severity
@@ -78,7 +80,7 @@ def test_only_the_plain_urls_of_a_member_with_mutual_tls_are_open(tmp_path: Path
     with member(tmp_path, release, *flags) as cluster:
         (node,) = cluster.nodes
         schemes = {number: target.schemes for number, target in targets_of(node).items()}
-        assert schemes == {2379: (), 2380: (), 2381: (), 4001: ("http",), 7001: ("http",)}
+        assert schemes == {2379: TLS_FIRST, 2380: TLS_FIRST, 2381: (), 4001: ("http",), 7001: ("http",)}
         assert opened(node) == {4001: ("client", "http"), 7001: ("peer", "http")}
 
 
@@ -87,7 +89,7 @@ def test_a_trusted_ca_requires_certificates_by_itself(tmp_path: Path, release: s
     flags = ("--auto-tls", "--peer-auto-tls")  # ignored beside certificate files
     with member(tmp_path, release, *flags, without=("--client-cert-auth", "--peer-client-cert-auth")) as cluster:
         (node,) = cluster.nodes
-        assert [target.schemes for target in targets_of(node).values()] == [(), ()]
+        assert [target.schemes for target in targets_of(node).values()] == [TLS_FIRST, TLS_FIRST]
         assert opened(node) == {}
         files = cluster.client_files
         nr = nornir_for([node.address], cacert=cluster.ca.path, cert=files.cert, key=files.key)
@@ -102,6 +104,34 @@ def test_tls_that_requires_no_certificate_is_open(tmp_path: Path, release: str) 
         (node,) = cluster.nodes
         assert [target.expected for target in targets_of(node).values()] == ["server", "auto"]
         assert opened(node) == {2379: ("client", "https"), 2380: ("peer", "https")}
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_an_empty_variable_requires_no_certificate(tmp_path: Path, release: str) -> None:
+    with member(tmp_path, release, without=("--client-cert-auth", "--trusted-ca-file")) as cluster:
+        (node,) = cluster.nodes
+        node.stop()
+        node.variables = {"ETCD_CLIENT_CERT_AUTH": "", "ETCD_OF_ANOTHER_RELEASE": ""}
+        node.start()
+        cluster.wait_healthy()
+        assert targets_of(node)[2379].expected == "server"
+        assert opened(node) == {2379: ("client", "https")}
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_log_shows_other_rejections_but_not_our_attempts(tmp_path: Path, release: str) -> None:
+    error = "provide a certificate"
+    with member(tmp_path, release) as cluster:
+        (node,) = cluster.nodes
+        for number in (2379, 2380):
+            assert Reader("https", node.address, number, 10).as_peer() != "open"
+        tls.served_certificate(node.address, 2379, timeout=10)
+        deadline = time.monotonic() + 30
+        while node.log.read_text().count(error) < 3:
+            assert time.monotonic() < deadline, node.log.read_text()
+            time.sleep(0.1)
+    log = MemberLog(node.name, node.log.read_text().splitlines(), last=1000)
+    assert [row["count"] for row in log if error in row["message"] + row["error"]] == [1]
 
 
 def test_a_url_only_for_http_and_one_only_for_grpc_are_both_open(tmp_path: Path) -> None:

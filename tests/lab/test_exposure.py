@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.etcd.transport import ATTEMPT_NAME
 from nornir_etcd.lab.clusters import build
 from tests.lab.in_place import vary_group
 from tests.lab.test_adopt import adopt, wrong
@@ -62,3 +63,23 @@ def test_open_urls_are_found_and_stop_no_command(fresh_lab: Lab, tmp_path: Path)
     for name, (_, url) in ADDED.items():
         edit(fresh_lab, name, f"s#{url},##", f"! {ANSWERS}")
     assert wrong(workspace.verify("--check", "cis")) == set()
+
+
+def test_the_port_decides_whatever_the_flags_seem_to_say(fresh_lab: Lab, tmp_path: Path) -> None:
+    build(fresh_lab, "kubeadm")
+    done = adopt(fresh_lab, tmp_path)
+    assert done.code == 0, done.err
+    workspace = Workspace(fresh_lab, tmp_path / "etcd")
+    serves = "curl -skf --noproxy '*' https://127.0.0.1:2379/version"
+    no_flags = "/- --client-cert-auth/d; /- --trusted-ca-file/d"
+    # Go takes the second word as the value of the first, so it only looks like a flag.
+    ignored = r"s|^\( *\)image: .*|&\n\1args: [--initial-cluster-token, --client-cert-auth=true]|"
+    empty = r's|^\( *\)image: .*|&\n\1env: [{name: ETCD_CLIENT_CERT_AUTH, value: ""}]|'
+    edit(fresh_lab, "node-2", f"{no_flags}; {ignored}", serves)
+    edit(fresh_lab, "node-3", f"{no_flags}; {empty}", serves)
+
+    count = f"crictl logs $(crictl ps -q --name '^etcd$') 2>&1 | grep -cF {ATTEMPT_NAME} || true"
+    before = int(fresh_lab.run("node-1", count).stdout)
+    audit = workspace.verify("--check", "cis.2", code=1)
+    assert sorted(audit.amiss) == [("critical", "tls.open.client", name) for name in ("node-2", "node-3")]
+    assert int(fresh_lab.run("node-1", count).stdout) - before == 2

@@ -42,10 +42,10 @@ def _is_read(facts: ClusterFacts, member: str, port: Port) -> bool:
 def _clients(check: Check, member: MemberState) -> Finding:
     """Does the member refuse clients that have neither a certificate nor a password?
 
-    It takes every TCP socket of etcd's process. Unless the process's own arguments prove that a socket requires a
-    certificate or serves only metrics, it counts one key there without a certificate. A refusal by etcd's
-    authentication is not open. Without SSH, it only knows the member's address and the URLs that it advertises there.
-    This finding stops no command.
+    It connects without a certificate, whatever etcd's flags say. If the port requires one, that holds for all its
+    https:// URLs. On every other TCP socket of etcd's process, except those for metrics, it counts one key. A refusal
+    by etcd's authentication is not open. Without SSH, it only knows the member's address and the URLs that it
+    advertises there. This finding stops no command.
 
     Severity: critical if the address is not loopback, whatever a firewall does; warning on loopback.
 
@@ -106,6 +106,8 @@ def _closed(check: Check, exposure: Exposure, port: Port) -> Finding:
     accesses = [access for access in exposure.accesses if access.port == port]
     has_users = any(access.answer == "authenticates" for access in accesses)
     message = f"{port}s need a certificate{' or a password' if has_users else ''}"
+    if accesses and all(isinstance(access.answer, Unknown) for access in accesses):
+        message = f"the port could not be tried; as it is configured, {message}"
     limit = "" if exposure.is_complete else " at the known URLs; the sockets were not listed"
     return check.ok(f"{message}{limit}", urls=",".join(access.url for access in accesses))
 

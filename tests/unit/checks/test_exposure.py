@@ -10,9 +10,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.checks.nightly import reason_not_to_change
-from nornir_etcd.model.exposure import SCHEMES, Access, Exposure, Target
+from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST, Access, Exposure, Target
 from nornir_etcd.model.observation import Listener
-from nornir_etcd.model.targets import known_targets, listening_targets
+from nornir_etcd.model.targets import known_targets, listening_targets, with_answers
 from nornir_etcd.plan.rollout import Tally
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.run.fleet import _counted
@@ -46,11 +46,11 @@ def exposed(*accesses: Access, is_complete: Maybe[bool] = True) -> World:
 @pytest.mark.parametrize(
     ("flags", "address", "schemes"),
     [
-        ({"listen-client-urls": "https://10.0.0.1:2379", **MUTUAL}, "10.0.0.1", ()),
-        ({"listen-client-urls": "https://0.0.0.0:2379", **MUTUAL}, "::", ()),
-        ({"listen-client-urls": "https://localhost:2379", **MUTUAL}, "::ffff:127.0.0.1", ()),
-        ({"listen-client-urls": "https://[FD00:0::1]:2379/", **MUTUAL}, "fd00::1", ()),
-        ({"listen-client-urls": "https://10.0.0.1:2379,http://127.0.0.1:2379", **MUTUAL}, "10.0.0.1", ()),
+        ({"listen-client-urls": "https://10.0.0.1:2379", **MUTUAL}, "10.0.0.1", TLS_FIRST),
+        ({"listen-client-urls": "https://0.0.0.0:2379", **MUTUAL}, "::", TLS_FIRST),
+        ({"listen-client-urls": "https://localhost:2379", **MUTUAL}, "::ffff:127.0.0.1", TLS_FIRST),
+        ({"listen-client-urls": "https://[FD00:0::1]:2379/", **MUTUAL}, "fd00::1", TLS_FIRST),
+        ({"listen-client-urls": "https://10.0.0.1:2379,http://127.0.0.1:2379", **MUTUAL}, "10.0.0.1", TLS_FIRST),
         ({"listen-client-urls": "https://10.0.0.1:2379,http://127.0.0.1:2379", **MUTUAL}, "127.0.0.1", ("http",)),
         ({"listen-client-urls": "https://0.0.0.0:2379,http://0.0.0.0:2379", **MUTUAL}, "::", ("http",)),
         ({"listen-client-urls": "https://10.0.0.1:2379", "cert-file": "a"}, "10.0.0.1", ("https",)),
@@ -62,7 +62,7 @@ def exposed(*accesses: Access, is_complete: Maybe[bool] = True) -> World:
         (None, "10.0.0.1", SCHEMES),
     ],
 )
-def test_a_socket_is_read_unless_flags_prove_it_closed(
+def test_a_socket_is_read_unless_it_only_serves_metrics(
     flags: dict[str, str] | None, address: str, schemes: tuple[str, ...]
 ) -> None:
     assert [target.schemes for target in listening_targets([Listener(2379, address)], flags)] == [schemes]
@@ -72,6 +72,37 @@ def test_a_socket_is_read_unless_flags_prove_it_closed(
 def test_no_url_hides_a_socket_of_an_etcd_without_a_ca(urls: str, address: object) -> None:
     (target,) = listening_targets([Listener(2379, str(address))], {"listen-client-urls": urls, "cert-file": "a"})
     assert target.schemes
+
+
+@pytest.mark.parametrize(
+    ("flags", "address", "answer", "expected"),
+    [
+        (MUTUAL, "10.0.0.1", "closed", ["closed", "closed", None, None]),
+        (MUTUAL, "10.0.0.1", None, [None] * 4),
+        (MUTUAL, "10.0.0.2", "closed", [None] * 4),
+        ({"cert-file": "a"}, "10.0.0.1", "closed", [None] * 4),
+        ({"config-file": "c", **MUTUAL}, "10.0.0.1", "closed", [None] * 4),
+    ],
+)
+def test_a_refusal_only_counts_for_the_sockets_with_the_same_tls(
+    flags: dict[str, str], address: str, answer: Answer | None, expected: list[str | None]
+) -> None:
+    clients = {"listen-client-urls": "https://10.0.0.1:2379,https://[::1]:2379,http://127.0.0.1:2379"}
+    peers = {"listen-peer-urls": "https://10.0.0.1:2380", "peer-cert-file": "a", "peer-trusted-ca-file": "b"}
+    sockets = [Listener(2379, host) for host in ("10.0.0.1", "::1", "127.0.0.1")]
+    targets = listening_targets([*sockets, Listener(2380, "10.0.0.1")], flags | clients | peers)
+    assert [target.answer for target in with_answers(targets, address, {2379: answer})] == expected
+
+
+@pytest.mark.parametrize(
+    ("answer", "severity", "start"),
+    [("open", CRITICAL, "anyone"), ("closed", OK, "clients need"), (NO_FORWARDING, OK, "the port could not be tried")],
+)
+def test_flags_only_count_if_the_port_gives_no_answer(answer: Maybe[Answer], severity: Severity, start: str) -> None:
+    access = Access(Target("10.0.0.1", 2379, "client", TLS_FIRST, "mutual"), "client", "https", answer)
+    finding = found(exposed(access), "tls.open.client")
+    assert finding.severity is severity
+    assert finding.message.startswith(start)
 
 
 def test_without_the_host_no_other_address_than_the_members_is_read() -> None:
