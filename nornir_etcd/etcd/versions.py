@@ -137,6 +137,9 @@ DEFRAGMENT: Final = (Version(3, 4, 38), Version(3, 5, 23), Version(3, 6, 5))
 Older ones are defragmented while they are stopped. Their other faults also need a member that runs: a crash in between
 (etcd#14733), a panic after an error (etcd#18842), and options that the new file loses (etcd#13701)."""
 
+AUTH_BYPASS_FIXED: Final = (Version(3, 4, 42), Version(3, 5, 28), Version(3, 6, 9))
+"""The first releases whose authentication also guards the member list, alarms and leases (CVE-2026-33413)."""
+
 PROGRESS_NOTIFY: Final = (Version(3, 4, 11), Version(3, 5, 0))  # etcd#12216
 COMPACT_HASH_CHECK: Final = (Version(3, 5, 5),)  # etcd#14039; never in 3.4
 FEATURE_GATES: Final = (Version(3, 6, 0),)  # experimental flags became gates; 3.7 knows no such flags (etcd#19959)

@@ -4,7 +4,7 @@ import base64
 import json
 import ssl
 from collections.abc import Callable
-from contextlib import AbstractContextManager, closing
+from contextlib import AbstractContextManager, closing, suppress
 from http import HTTPStatus
 from typing import NamedTuple
 
@@ -13,7 +13,7 @@ from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client import https, tls
 from nornir_etcd.etcd_client.connection import Etcd
 from nornir_etcd.etcd_client.errors import refusal_cause
-from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdTlsError
+from nornir_etcd.exceptions import EtcdError, EtcdRefused, EtcdTimeout, EtcdTlsError, NornirEtcdError
 from nornir_etcd.model.exposure import Answer, Scheme
 from nornir_etcd.settings.addresses import ip
 
@@ -65,6 +65,12 @@ class Reader(NamedTuple):
         if _NO_USER in response.body:
             return "authenticates"
         return self._with_grpc() or "closed"
+
+    def release(self) -> str:
+        """Return etcd's release; empty after any error. Unlike a member's status, it never needs a user."""
+        with suppress(NornirEtcdError, ValueError, RecursionError, TypeError, KeyError), self._session() as session:
+            return str(json.loads(session.get("/version").body)["etcdserver"])
+        return ""
 
     def _session(self) -> AbstractContextManager[https.Session]:
         if self.scheme == "http":

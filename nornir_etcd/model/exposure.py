@@ -53,6 +53,7 @@ class Access(NamedTuple):
     port: Port | None  # whom it has turned out to serve
     scheme: Scheme
     answer: Maybe[Answer]
+    release: str = ""  # as a port reports it that only etcd's authentication protects
 
     @property
     def url(self) -> str:

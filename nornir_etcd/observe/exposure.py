@@ -70,22 +70,20 @@ def _access(task: Task, member: MemberState, target: Target, *, has_host: bool) 
         return Access(target, target.port, "https", target.answer)
     for scheme in target.schemes:
         try:
-            port, answer = _read_anywhere(task, member, target, scheme, has_host=has_host)
+            access = _read_anywhere(task, member, target, scheme, has_host=has_host)
         except NornirEtcdError as error:
             return Access(target, target.port, scheme, Unknown(str(error)))
         except ConnectionRefusedError:
             return Access(target, target.port, scheme, Unknown("connection refused"))
-        if answer is not None:
-            return Access(target, port, scheme, answer)
+        if access is not None:
+            return access
     # The alert of a port that requires a certificate can get lost. Any other port must have answered.
     if target.expected == "mutual" or target.schemes == SCHEMES:
         return Access(target, target.port, "https", "closed")
     return Access(target, target.port, target.schemes[-1], CUT_OFF)
 
 
-def _read_anywhere(
-    task: Task, member: MemberState, target: Target, scheme: Scheme, *, has_host: bool
-) -> tuple[Port | None, Answer | None]:
+def _read_anywhere(task: Task, member: MemberState, target: Target, scheme: Scheme, *, has_host: bool) -> Access | None:
     """Read through the host, which no firewall keeps out. Its sshd may forward nothing: then read from here.
 
     From here, any address but the member's may be that of another machine.
@@ -95,12 +93,21 @@ def _read_anywhere(
         address = "127.0.0.1" if target.is_everywhere else target.address
         try:
             with closing(Tunnel(task.host, task.nornir.config)) as tunnel:
-                return read(reader(address, dial=tunnel.dial, listen=tunnel.listen), target.port)
+                return _read_target(reader(address, dial=tunnel.dial, listen=tunnel.listen), target)
         except NornirEtcdError:
             is_members = target.is_everywhere or target.address == member.address
             if not is_members or not _may_reach(member, target.number):
                 raise
-    return read(reader(member.address), target.port)
+    return _read_target(reader(member.address), target)
+
+
+def _read_target(reader: Reader, target: Target) -> Access | None:
+    """Return what a target serves; None if it does not speak the reader's scheme."""
+    port, answer = read(reader, target.port)
+    if answer is None:
+        return None
+    release = reader.release() if answer == "authenticates" else ""
+    return Access(target, port, reader.scheme, answer, release)
 
 
 def _may_reach(member: MemberState, number: int) -> bool:

@@ -20,7 +20,7 @@ from nornir_etcd.observe.scripts import processes, targets
 from nornir_etcd.report.model import Severity
 from nornir_etcd.ssh.script import load_scripts
 from tests.contract.etcd_cluster import EtcdCluster, Node, etcd_binary
-from tests.contract.releases import DEBIAN, RELEASES, need_debian, programs
+from tests.contract.releases import DEBIAN, RELEASES, need_debian, programs, version_of
 from tests.contract.test_without_tls import PATIENT, running
 
 if TYPE_CHECKING:
@@ -164,8 +164,9 @@ def test_a_configuration_file_that_was_corrected_without_a_restart_hides_nothing
 
 
 @pytest.mark.parametrize("gateway", ["true", "false"])
-def test_a_refusal_by_etcds_authentication_is_not_open(tmp_path: Path, gateway: str) -> None:
-    with running(tmp_path, "none") as cluster:
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_password_is_enough_only_if_it_guards_more_than_keys(tmp_path: Path, release: str, gateway: str) -> None:
+    with running(tmp_path, "none", programs(release, tmp_path) / "etcd") as cluster:
         (node,) = cluster.nodes
         node.stop()
         node.arguments.append(f"--enable-grpc-gateway={gateway}")
@@ -175,6 +176,10 @@ def test_a_refusal_by_etcds_authentication_is_not_open(tmp_path: Path, gateway: 
             words = [str(etcd_binary().with_name("etcdctl")), *patient, *command.split()]
             subprocess.run(words, check=True, capture_output=True, timeout=60)  # noqa: S603 - arguments of our own
         assert answers(node)[2379] == ("client", "http", "authenticates")
+        assert Reader("http", node.address, 2379, 10).release() == str(version_of(release))
+        words = [words[0], *patient, "lease", "grant", "60"]
+        lease = subprocess.run(words, check=False, capture_output=True, timeout=60)  # noqa: S603 - as above
+        expected = Severity.OK if lease.returncode else Severity.WARNING
         findings = verify(nornir_for([node.client_url]), ssh=False, check="tls", overrides=PATIENT).findings
     severities = {finding.code: finding.severity for finding in findings}
-    assert (severities["tls.open.client"], severities["tls.missing"]) == (Severity.OK, Severity.WARNING)
+    assert (severities["tls.open.client"], severities["tls.missing"]) == (expected, Severity.WARNING)

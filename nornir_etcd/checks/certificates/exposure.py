@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from nornir_etcd.checks.certificates.transport import RULES
 from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState
+from nornir_etcd.etcd.versions import AUTH_BYPASS_FIXED, has_feature, version_or_none
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
@@ -47,7 +48,9 @@ def _clients(check: Check, member: MemberState) -> Finding:
     by etcd's authentication is not open. Without SSH, it only knows the member's address and the URLs that it
     advertises there. This finding stops no command.
 
-    Severity: critical if the address is not loopback, whatever a firewall does; warning on loopback.
+    Severity: critical if the address is not loopback, whatever a firewall does; warning on loopback. Also a warning if
+    only a password protects the port, and etcd is older than 3.4.42, 3.5.28 or 3.6.9: these releases serve some calls
+    without one (CVE-2026-33413), until you upgrade them.
 
     Cause: A client URL has http://, for which etcd ignores all flags for TLS. Or etcd has `--auto-tls`, or neither
     `--trusted-ca-file` nor `--client-cert-auth`. Or it was not restarted since that was corrected.
@@ -91,8 +94,30 @@ def _judge(check: Check, member: MemberState, port: Port) -> Finding:
     if opened:
         message = f"every user and process of the host can {RISKS[port]} at {_urls(opened)}, without a certificate"
         return check.measuring("open on loopback").warning(message, _remedy(member, port, opened[0]))
+    if port == "client" and (bypass := _password_bypass(check, member, exposure)):
+        return bypass
     check.require(exposure.is_complete)
     return _closed(check, exposure, port)
+
+
+def _password_bypass(check: Check, member: MemberState, exposure: Exposure) -> Finding | None:
+    """Return a finding if only a password protects a port, unless the release is known to have the fix."""
+    accesses = [access for access in exposure.accesses if access.answer == "authenticates"]
+    if not accesses:
+        return None
+    reported = [access.release for access in accesses]
+    if member.status is not None:
+        reported.append(member.status.version)
+    release = next(filter(None, map(version_or_none, reported)), None)
+    protection = f"only a password protects {_urls(accesses)}"
+    if release is None:
+        return check.unknown(f"{protection}, and etcd does not report its release, which may have CVE-2026-33413")
+    if has_feature(release, AUTH_BYPASS_FIXED):
+        return None
+    fixed = min(version for version in AUTH_BYPASS_FIXED if version > release)
+    message = f"{protection}, and etcd {release} lets anyone raise alarms and use leases there (CVE-2026-33413)"
+    remedy = f"upgrade etcd to {fixed} or later, or require client certificates ({RULES})"
+    return check.measuring("only a password").warning(message, remedy)
 
 
 def _may_be_open(access: Access, port: Port) -> bool:

@@ -19,7 +19,7 @@ from nornir_etcd.run.fleet import _counted
 from nornir_etcd.run.outcome import with_harm
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import deployed
-from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING, bad, explained, findings, found
+from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING, bad, explained, findings, found, status
 
 if TYPE_CHECKING:
     from nornir_etcd.etcd.transport import Port
@@ -33,7 +33,7 @@ NO_FORWARDING = Unknown("sshd forwards no connections")
 
 
 def plain(address: str, answer: Maybe[Answer] = "open", port: Port = "client") -> Access:
-    return Access(Target(address, 4001, port, ("http",), "none"), port, "http", answer)
+    return Access(Target(address, 4001, port, ("http",), "none"), port, "http", answer, "3.5.28")
 
 
 def exposed(*accesses: Access, is_complete: Maybe[bool] = True) -> World:
@@ -133,6 +133,25 @@ def test_the_address_decides_the_severity(port: Port, address: str, severity: Se
 )
 def test_only_a_read_that_was_served_is_open(accesses: list[Access], severity: Severity) -> None:
     assert found(exposed(*accesses), "tls.open.client").severity is severity
+
+
+@pytest.mark.parametrize(("before", "fixed"), [("3.4.41", "3.4.42"), ("3.5.27", "3.5.28"), ("3.6.8", "3.6.9")])
+def test_a_password_alone_is_a_warning_before_the_fix(before: str, fixed: str) -> None:
+    access = plain("10.0.0.1", "authenticates")
+    finding = found(exposed(access._replace(release=before)), "tls.open.client")
+    assert finding.severity is WARNING
+    assert finding.remedy.startswith(f"upgrade etcd to {fixed} or later")
+    assert bad(exposed(access._replace(release=fixed))) == {}
+    assert bad(exposed(access._replace(release="3.7.0"))) == {}
+    assert bad(exposed(access._replace(release=before, answer="closed"))) == {}
+
+
+def test_a_port_that_reports_no_release_is_judged_by_the_members_status() -> None:
+    world = exposed(plain("10.0.0.1", "authenticates")._replace(release=""))
+    status(world, "master-1", version="3.5.27")
+    assert found(world, "tls.open.client").severity is WARNING
+    status(world, "master-1", version="")
+    assert found(world, "tls.open.client").severity is UNKNOWN
 
 
 def test_sockets_that_could_not_be_listed_follow_from_the_host() -> None:
