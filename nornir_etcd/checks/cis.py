@@ -2,8 +2,8 @@
 
 from typing import NamedTuple
 
-VERSION = "1.10"
-"""The numbers are those of this version, as kube-bench has them in cfg/cis-1.10."""
+VERSION = "2.0.1"
+"""It has the same recommendations as 1.12 (aquasecurity/kube-bench#2126), which kube-bench has in cfg/cis-1.12."""
 
 
 class Recommendation(NamedTuple):
@@ -21,8 +21,12 @@ RECOMMENDATIONS = {
     "1.1.11": Recommendation("The data directory has mode 700 or less.", ("file.data",)),
     "1.1.12": Recommendation("The data directory belongs to etcd:etcd.", ("file.data",)),
     "1.1.19": Recommendation("Certificates, keys and their folder belong to root:root.", ("file.pki",)),
-    "1.1.20": Recommendation("Certificates have mode 600 or less.", ("file.pki",)),
+    "1.1.20": Recommendation("Certificates have mode 644 or less.", ("file.pki",)),
     "1.1.21": Recommendation("Keys have mode 600.", ("file.pki", "file.mode", "cert.exposed")),
+    "1.2.23": Recommendation("The API server has a client certificate for etcd.", ("apiserver.tls",)),
+    "1.2.26": Recommendation("The API server verifies etcd with a CA.", ("apiserver.tls",)),
+    "1.2.27": Recommendation("The API server has an EncryptionConfiguration.", ("encryption.plain",)),
+    "1.2.28": Recommendation("Its providers encrypt the Secrets.", ("encryption.plain",)),
     "2.1": Recommendation("Clients connect with TLS.", _CLIENTS),
     "2.2": Recommendation("Clients need a certificate.", _CLIENTS),
     "2.3": Recommendation("The certificate for clients is not self-signed (`--auto-tls`).", _CLIENTS),

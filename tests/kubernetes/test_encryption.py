@@ -87,6 +87,8 @@ def test_keys_are_judged_as_the_api_servers_use_them(plane: Plane) -> None:
     plane.adopt()
     plane.kubectl("create secret generic db --from-literal password=first")
     assert list(found(plane)) == [("plain", "")]
+    audit = run(plane, "verify", "--check", "cis.1.2")
+    assert (len(audit.findings("apiserver.tls", "ok")), len(audit.findings("encryption.plain", "advice"))) == (2, 1)
 
     load_keys(plane, BOTH, OLD, PLAIN)
     assert "still stored in plain text" in found(plane)["plain", ""]

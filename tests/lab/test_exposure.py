@@ -47,7 +47,7 @@ def test_open_urls_are_found_and_stop_no_command(fresh_lab: Lab, tmp_path: Path)
         ("critical", "tls.open.peer", "node-3"),
         ("warning", "tls.open.client", "node-2"),
     ]
-    assert [len(audit.findings(code, "advice")) for code in ("file.manifest", "file.data", "file.pki")] == [0, 3, 3]
+    assert [len(audit.findings(code, "advice")) for code in ("file.manifest", "file.data", "file.pki")] == [0, 3, 0]
     assert workspace.verify("--no-ssh", "--check", "tls").amiss == []  # no member advertises them
 
     workspace.deploy()

@@ -1,11 +1,14 @@
-"""Do the API servers keep answering while a member restarts?"""
+"""Do the API servers keep answering while a member restarts, and do they reach etcd with TLS?"""
 
 from nornir_etcd.checks.facts import ClusterFacts
-from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState
+from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, Findings, MemberState, declared
+from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.plan.apiserver.reliance import apiserver_on, improvable, overridden, pause, stopping
 
 MIRROR_POD = "https://github.com/kubernetes/kubernetes/issues/139502"
+TLS_FLAGS = {"etcd-certfile": "1.2.23", "etcd-keyfile": "1.2.23", "etcd-cafile": "1.2.26"}
+"""The number under which the CIS benchmark asks for each flag."""
 
 check = Checks()
 
@@ -41,3 +44,31 @@ def _endpoints(check: Check, member: MemberState) -> Finding:
     name = sole[member.name]
     message = f"its API server stops when {'its own member' if name == member.name else name} does"
     return check.advice(message + pause(check.state, {member.name: name}), remedy, member=name)
+
+
+def _requested(facts: ClusterFacts, name: str) -> bool:
+    """Only if `--check` selects it, on hosts with an API server in a static Pod."""
+    return facts.has_selection and declared(facts, name)
+
+
+@check.member("apiserver.tls", HOST, "advice", only=_requested)
+def _tls(check: Check, member: MemberState) -> Findings:
+    """Does the API server on the host connect to etcd with TLS, a CA and a client certificate?
+
+    It reads the manifest. `tls.open.client` reports whether etcd accepts a client without a certificate.
+
+    Cause: The API server has an endpoint with http://, or lacks `--etcd-cafile`, `--etcd-certfile` or `--etcd-keyfile`.
+
+    Remedy: Once etcd has mutual TLS, give the API server these flags and https:// endpoints, one host at a time.
+    """
+    apiserver = check.require(apiserver_on(member))
+    if apiserver is None:
+        return ()
+    faults = [f"CIS {number} expects --{flag}" for flag, number in TLS_FLAGS.items() if not apiserver.files.get(flag)]
+    if plain := [url for urls in apiserver.etcd_lists for url in urls if is_plain(url)]:
+        faults.append(f"{plain[0]} has no TLS")
+    if not faults:
+        return check.ok("its API server connects to etcd with mutual TLS")
+    message = f"the API server lacks mutual TLS to etcd: {', '.join(faults)}"
+    # Reports show only the remedy of an advice.
+    return check.advice(message, f"{message}; once etcd has mutual TLS, correct {member.paths.apiserver_manifest}")

@@ -74,18 +74,17 @@ def _pki(check: Check, member: MemberState) -> Finding:
 
     It covers the files of etcd and of its known clients, not the other files of Kubernetes.
 
-    Cause: Certificates are public, so most tools give them the mode 644. A service that does not run as root owns its
-    keys.
+    Cause: The tool that wrote them has set other modes. A service that does not run as root owns its keys.
 
-    Remedy: If your policy requires it, run `chmod 600` and `chown root:root` for them, unless etcd's user could then no
-    longer read them. A renewal may set the modes again.
+    Remedy: If your policy requires it, run `chmod 644` for certificates, `chmod 600` for keys and `chown root:root` for
+    both, unless etcd's user could then no longer read them. A renewal may set the modes again.
     """
     paths = present_layout(member)
     secret = (*paths.keys, *paths.pairs.values(), *paths.ca_keys.values())
     files = _existing(check, member, [paths.etcd, *paths.certificates, *secret])
     certificates = {path: state for path, state in files.items() if path in paths.certificates}
     keys = {path: state for path, state in files.items() if path in secret}
-    faults = [*_not_roots("1.1.19", files), *_modes("1.1.20", certificates, 0o600), *_modes("1.1.21", keys, 0o600)]
+    faults = [*_not_roots("1.1.19", files), *_modes("1.1.20", certificates, 0o644), *_modes("1.1.21", keys, 0o600)]
     return _judge(check, files, faults)
 
 
