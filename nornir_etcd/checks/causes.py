@@ -76,6 +76,7 @@ FOLLOWS: dict[str, tuple[str, ...]] = {
         "member.unhealthy",
         "tls.peer_scheme",
     ),
+    "encryption.unloaded": ("encryption.unreadable",),
     "flags.unequal": ("manifest.drift", "container.down"),
     "image.digest": ("container.image", "container.down"),
     "version.skew": ("member.version",),

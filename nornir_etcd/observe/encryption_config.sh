@@ -3,7 +3,10 @@
 : "${salt?}" "${path?}"
 
 [ -f "$path" ] || { echo 'there is no such file' >&2; exit 1; }
-stat -L -c %Z -- "$path" || exit
+# The time of the last change also shows that an older file was moved here, or that a link now points to one.
+of_file=$(stat -L -c %Z -- "$path") || exit
+of_link=$(stat -c %Z -- "$path") || exit
+echo "$((of_link > of_file ? of_link : of_file))"
 # Prints a salted SHA-256 for each secret, an empty line, and the file with their positions in place of the secrets.
 # Of the rest, only punctuation, field names, key names and resources are printed: comments may have former keys.
 # If it meets anything that it does not know, it prints nothing of the file.

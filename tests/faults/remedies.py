@@ -55,6 +55,7 @@ BY_HAND = {
     "container.second": "people decide which of two files is to start etcd",
     "encryption.backup": "people decide where a former key is kept; the next proven backup ends the warning",
     "encryption.keys": "the API servers' keys belong to Kubernetes, and only people have a lost one",
+    "encryption.unloaded": "only people know whether the changed keys are the intended ones",
     "encryption.unreadable": "the API servers' keys belong to Kubernetes, and only people have a lost one",
     "host.clock": "the host's time service has to be repaired",
     "host.kubelet": "the kubelet belongs to Kubernetes",

@@ -100,7 +100,7 @@ def test_keys_are_judged_as_the_api_servers_use_them(plane: Plane) -> None:
     write_keys(plane, SECOND, NEW)
     pending = found(plane)
     assert kubectl(plane, SECOND, "get secrets --all-namespaces")
-    assert set(pending) == {("unreadable", SECOND), ("keys", "")}
+    assert set(pending) == {("unreadable", SECOND), ("unloaded", SECOND), ("keys", "")}
     assert all(text.startswith("warning") for text in pending.values())
     lack = f"would be unreadable: the API server on {SECOND} lacks the aescbc key old"
     assert lack in "\n".join(run(plane, "restore", "--dry-run").cluster["notes"])
@@ -115,6 +115,11 @@ def test_keys_are_judged_as_the_api_servers_use_them(plane: Plane) -> None:
     rewrite(plane)
     load_keys(plane, (FIRST,), NEW)
     assert found(plane) == {}
+
+    # The key is replaced under its name, which does no harm until the restart.
+    write_keys(plane, SECOND, NAMESAKE, OLD)
+    assert kubectl(plane, SECOND, "get secret db")
+    assert set(found(plane)) == {("unloaded", SECOND), ("keys", "")}
 
     load_keys(plane, (SECOND,), NAMESAKE)
     assert not kubectl(plane, SECOND, "get secret db")

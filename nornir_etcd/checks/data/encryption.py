@@ -92,6 +92,32 @@ def _cannot_read(check: Check, server: ServerKeys, values: Sequence[StoredValue]
     return check.critical(f"{fault}: it answers HTTP 500", remedy)
 
 
+def _with_file(facts: ClusterFacts, name: str) -> bool:
+    """Only in `verify` and `nightly`, if the EncryptionConfiguration of the host's API server was read."""
+    servers = facts.encryption.servers if facts.encryption else ()
+    return any(server.host == name and server.path and not isinstance(server.config, Unknown) for server in servers)
+
+
+@check.member("encryption.unloaded", HOST, "warning", only=_with_file, rule=RULE)
+def _unloaded(check: Check, member: MemberState) -> Finding:
+    """Has the API server on the host started since its EncryptionConfiguration last changed?
+
+    Until then, nothing shows that a key was replaced under its old name, and afterwards no Secret can be listed. An API
+    server with `--encryption-provider-config-automatic-reload` needs no restart, and gets no warning.
+
+    Cause: The file was written or replaced, or got another mode or owner, after the API server's container was created.
+
+    Remedy: Compare the file with an earlier copy, and put back each key that stored values still need. Only then
+    restart the API servers, one at a time.
+    """
+    server = next(server for server in _seen(check).servers if server.host == member.name)
+    if not server.is_outdated:
+        return check.ok(f"no change of {server.path} waits for a restart of the API server")
+    fault = f"{server.path} has changed since the API server started, and may no longer open the stored values"
+    remedy = "check that it still has each key in use, with the same secret; only then restart one API server at a time"
+    return check.warning(fault, remedy)
+
+
 @check.cluster("encryption.keys", HOST, "critical", only=_with_secrets, rule=RULE)
 def _keys(check: Check) -> Findings:
     """Can each API server read what the others write?

@@ -21,9 +21,11 @@ from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.model.encryption import EncryptionState, ServerKeys, StoredValue
 from nornir_etcd.model.encryption_config import Key
 from nornir_etcd.model.observation import ApiServerState
+from nornir_etcd.observe.encryption import _is_outdated
 from nornir_etcd.plan.apiserver.storage import storing_servers
 from nornir_etcd.plan.data.restore_keys import key_warnings
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome
+from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
 from tests.unit.builders import NOW, deployed
@@ -72,7 +74,7 @@ def amiss(found: Sequence[Finding]) -> dict[str, Severity]:
 @pytest.mark.costly
 @examples(500)
 @given(st.permutations([PLAIN, OLD, NEW, OTHER, KMS]), st.lists(st.permutations(HOSTS), min_size=3, max_size=3))
-def test_no_moment_of_a_correct_rotation_has_a_problem(keys: list[Key], orders: list[list[str]]) -> None:
+def test_a_correct_rotation_only_warns_until_each_restart(keys: list[Key], orders: list[list[str]]) -> None:
     old, new = keys[:2]
     servers = {host: server(old, host=host) for host in HOSTS}
     stages = (((old, new), [old]), ((new, old), [old, new]), ((new,), [new]))
@@ -81,7 +83,8 @@ def test_no_moment_of_a_correct_rotation_has_a_problem(keys: list[Key], orders: 
             for is_outdated in (True, False):
                 servers[host] = server(*listed, host=host, is_outdated=is_outdated)
                 found = findings(list(servers.values()), [value(key) for key in stored], row(stored[0]))
-                assert amiss(found) == ({"plain": ADVICE} if PLAIN in stored else {})
+                waiting = {"unloaded": WARNING} if is_outdated else {}
+                assert amiss(found) == waiting | ({"plain": ADVICE} if PLAIN in stored else {})
 
 
 @given(st.permutations([PLAIN, OLD, NEW, OTHER]), st.permutations(HOSTS))
@@ -167,6 +170,27 @@ def test_the_flag_for_reloading_takes_no_further_word(end: str, reloads: bool) -
     flags = (f"--encryption-provider-config-automatic-reload{end}", "--encryption-provider-config=/keys")
     apiserver = parse_apiserver(manifest(*flags))
     assert (apiserver.reloads_encryption, apiserver.encryption_config) == (reloads, "/keys")
+
+
+@pytest.mark.parametrize(
+    ("changed_at", "reloads", "state", "expected"),
+    [
+        (1001, "false", "CONTAINER_RUNNING", {"unloaded": WARNING}),
+        (1000, "false", "CONTAINER_RUNNING", {}),
+        (1001, "true", "CONTAINER_RUNNING", {}),
+        (1001, "false", "CONTAINER_EXITED", {}),
+    ],
+)
+def test_a_file_that_is_newer_than_its_api_server_is_a_warning(
+    changed_at: int, reloads: str, state: str, expected: dict[str, Severity]
+) -> None:
+    world = deployed()
+    apiserver = parse_apiserver(manifest(f"--encryption-provider-config-automatic-reload={reloads}"))
+    container = Container("a", state, pod="", attempt=0, image_id="", created_ns=1000_500_000_000)
+    world[1].apiserver = ApiServerState(apiserver, (container,))
+    is_outdated = _is_outdated(evidence(world).state.members[0], changed_at)
+    reader = server(OLD._replace(fingerprint="z"), is_outdated=is_outdated, answers={value(OLD).name: True})
+    assert amiss(findings([reader], [value(OLD)])) == expected
 
 
 def test_every_built_in_resource_has_its_group() -> None:

@@ -7,6 +7,7 @@ import hashlib
 import json
 import shutil
 import subprocess
+import time
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -188,3 +189,14 @@ def test_a_resource_comes_before_its_group_and_that_before_all() -> None:
     resources = ("events", "secrets", "deployments.apps", "jobs.batch")
     assert [keys_for(config, resource)[0].name for resource in resources] == list(config)
     assert keys_for({"deployments": config["*"], "*": config["*"]}, "deployments.apps") == (Key(),)
+
+
+@pytest.mark.costly
+def test_a_new_link_to_an_older_file_is_a_change(tmp_path: Path) -> None:
+    older = tmp_path / "older"
+    older.write_text("resources: [{resources: [secrets], providers: [{identity: {}}]}]")
+    time.sleep(1.1)
+    link = tmp_path / "keys"
+    link.symlink_to(older)
+    done = subprocess.run(["/bin/sh"], input=config_script(str(link), SALT).encode(), capture_output=True, check=True)
+    assert parse_output(done.stdout)[1] == int(link.lstat().st_ctime) > older.stat().st_ctime
