@@ -34,7 +34,7 @@ pytestmark = pytest.mark.contract
 
 def targets_of(node: Node) -> dict[int, Target]:
     assert node.process is not None
-    script = f"{load_scripts(processes.FUNCTIONS, targets.FUNCTIONS)}\nshow_sockets /proc/{node.process.pid}"
+    script = f"{load_scripts(*processes.ANY_ETCD, targets.FUNCTIONS)}\nshow_sockets /proc/{node.process.pid}"
     done = subprocess.run(["/bin/sh"], input=script, capture_output=True, text=True, check=True, timeout=60)
     return {target.number: target for target in targets.parse_targets(done.stdout)}
 

@@ -19,7 +19,7 @@ from nornir_etcd.rehearsal.host_scripts import IN_MEMORY
 from tests.contract import backups
 from tests.lab.databases import fragment
 from tests.lab.releases import each_release, version_setting
-from tests.lab.test_maintain import actions, deployed
+from tests.lab.test_maintain import deployed
 from tests.lab.test_nightly import DUE, MAIL, QUOTA
 from tests.lab.upgrades import leader
 from tests.lab.workspace import ONE_LEADER, Run, Workspace
@@ -171,7 +171,9 @@ def test_without_room_the_backup_is_saved_and_the_night_continues(fresh_lab: Lab
         fragment(fresh_lab)
         run = workspace.run("nightly", *DUE)
         assert run.code == 0, run.out
-        assert {"save-backup", "defragment", "issue-certificate"} <= {step["action"] for step in run.cluster["plan"] if step["status"] == "done"}
+        assert {"save-backup", "defragment", "issue-certificate"} <= {
+            step["action"] for step in run.cluster["plan"] if step["status"] == "done"
+        }
         assert rehearse(workspace, *PLACES[1]).code == 0, "the remedy works"
     finally:
         fresh_lab.run("node-1", "umount /proc/meminfo")
