@@ -61,7 +61,7 @@ class HostFacts(NamedTuple):
     Attributes:
         places: those of the requested files and folders that exist.
         texts: the content of files, by path.
-        docker: the image of each running Docker container, by the container's name.
+        docker: the image of the member's Docker container, if it has one, by the container's name.
         certificates: content by path; it may contain a private key.
         keys: paths of private keys.
         unproven: the IDs of the etcds on the client port, if none of them is known to be the host's member.

@@ -9,7 +9,6 @@ describe() {
     ip -o address show | awk '{ sub("/.*", "", $4); print $4 }' | row fact addresses
     for place in $places; do [ ! -e "$place" ] || row place "$place" </dev/null; done
     for path in $texts; do [ ! -f "$path" ] || row text "$path" <"$path"; done
-    ! command -v docker >/dev/null || docker ps --format '{{.Names}} {{.Image}}' 2>/dev/null | row fact docker
     [ ! -f "$usual_unit" ] || service "$usual_unit" 2>/dev/null | row service "$usual_unit"
     etcds=$(all_etcds)
     serving=$(echo "$etcds" | those serves_clients)
@@ -23,6 +22,7 @@ describe() {
 describe_member() {
     show_members "$1" | row process "$1"
     stat -c %U "/proc/$1" | row user "$1"
+    has_host_files "$1" || docker_container_of "$1" 2>/dev/null | row fact docker
     unit=$(unit_of "$1")
     path=$([ -z "$unit" ] || systemctl show --property=FragmentPath --value "$unit" 2>/dev/null)
     # The file of an instance, such as etcd@main.service, is that of all instances.
@@ -33,6 +33,12 @@ describe_member() {
     fi
     # etcd's own builds need no libraries, so they also run outside their container.
     release_of "$1" 2>/dev/null | row release "$1"
+}
+# docker_container_of PID: prints the name and the image of the container that a process is in, if Docker runs it.
+docker_container_of() {
+    # shellcheck disable=SC2046 # IDs, one argument each
+    docker inspect --format '{{.State.Pid}} {{.Name}} {{.Config.Image}}' $(docker ps -q) |
+        while read -r init name image; do ! is_in_containers "$1" "$init" || echo "${name#/} $image"; done
 }
 # show FILE...: prints files.
 show() { for path in "$@"; do [ ! -f "$path" ] || row text "$path" <"$path"; done; }

@@ -48,7 +48,9 @@ def with_members_programs(job: RestoreJob, paths: Layout) -> str:
     folder = f"{IN_MEMORY}-{secrets.token_hex(8)}"
     line = f"{job.release.major}.{job.release.minor}"
     values = {"find": paths.find_member, "tools": " ".join(tools_of(job.release)), "line": line, "releases": PROGRAMS}
-    clean = load_scripts("rehearsal/clean.sh", copy=folder, kill=f'kill -KILL "$(cat {folder}/pid)"')
+    # If the program has ended by itself, its ID may now be that of another process.
+    kill = f'pid=$(cat {folder}/pid) && [ "/proc/$pid/cwd" -ef {folder}/work ] && kill -KILL "$pid"'
+    clean = load_scripts("rehearsal/clean.sh", copy=folder, kill=kill)
     # The kernel counts the member's cached database as available, but the member needs it.
     memory = job.space + job.size + MEMORY_RESERVE_BYTES
     parts = (

@@ -320,7 +320,12 @@ def _read_first_line(run: _Run, channel: paramiko.Channel, stream: Iterable[byte
     """
     channel.settimeout(max(0.001, run.remaining))
     with suppress(OSError):  # it has already ended, or the time is over: the loop determines which
-        for piece in stream:
+        for piece in filter(None, stream):
+            # After `start_command`, the window is below zero until the host opens it. paramiko only waits at zero.
+            while not channel.send_ready():
+                if run.remaining <= 0:
+                    raise TimeoutError
+                time.sleep(_WINDOW_POLL)
             channel.sendall(piece)
     while True:
         channel.settimeout(max(0.001, run.remaining))

@@ -5,6 +5,8 @@ from __future__ import annotations
 import shutil
 from typing import TYPE_CHECKING
 
+from nornir_etcd.lab.clusters import DEFAULT_VERSION
+from tests.contract.releases import programs
 from tests.lab.in_place import vary_group
 from tests.lab.test_adopt import adopt, wrong
 
@@ -55,7 +57,9 @@ def results_without_change(workspace: Workspace, release: str) -> dict[object, t
 def change_everything(workspace: Workspace, release: str, planned: dict[object, tuple[object, ...]]) -> None:
     """Run the commands that change a cluster. Each succeeds, unless its dry run was refused."""
     for words in changes(release):
-        run = workspace.run(*words, timeout=900)
+        tag = release if words[0] == "upgrade" else DEFAULT_VERSION
+        source = f"etcd_programs={programs(tag, workspace.directory.parent / tag)}"  # only services use it
+        run = workspace.run(*words, "--set", source, timeout=900)
         assert run.code == (3 if planned[words][2] else 0), f"{words}\n{run.out}\n{run.err}"
         assert all(step["status"] == "done" for step in run.cluster["plan"]), run.out
         if words[0] == "upgrade" and not run.code:

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.lab.clusters import DEFAULT_VERSION, KINDS
-from nornir_etcd.lab.clusters.hand_made import PKI
+from nornir_etcd.lab.clusters import KINDS
+from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
 from nornir_etcd.lab.provision import PAUSE_IMAGE
 from tests.contract.releases import newer_patch
 from tests.lab import in_place
@@ -15,7 +15,6 @@ from tests.lab.conftest import lab_of
 from tests.lab.databases import MIB, fill, is_repaired
 from tests.lab.every_command import APPLY, change_everything, results_without_change
 from tests.lab.namesakes import AS_NOBODY, FOLDER, forget_use, install_etcd, namesakes, start, start_hidden_etcd
-from tests.lab.saved_images import save_image
 from tests.lab.test_adopt import adopt, wrong
 from tests.lab.test_several_urls import succeed
 from tests.lab.test_ways_to_start import WAYS, adopted
@@ -43,10 +42,6 @@ def compare_every_command(workspace: Workspace, directory: Path) -> None:
 def test_every_command_gives_the_same_result_beside_namesakes(tmp_path: Path, kind: str) -> None:
     with lab_of("-namesakes", systemd=KINDS[kind].systemd, docker=3 * KINDS[kind].docker) as lab:
         workspace = in_place.adopted(lab, kind, tmp_path)
-        if KINDS[kind].systemd:
-            for tag in (DEFAULT_VERSION, newer_patch()):
-                save_image(tag, f"quay.io/coreos/etcd:{tag}", tmp_path / "archives")
-            in_place.vary_group(workspace, etcd_programs=str(tmp_path / "archives"))
         compare_every_command(workspace, tmp_path)
 
 
@@ -57,7 +52,7 @@ def test_so_it_does_if_a_supervisor_starts_the_members(systemd_lab: Lab, tmp_pat
 
 def test_disasters_are_repaired_beside_namesakes(systemd_lab: Lab, tmp_path: Path) -> None:
     lab = systemd_lab
-    etcdctl = KINDS["systemd"].client.etcdctl
+    etcdctl = CLIENT.etcdctl
     lose_data = "systemctl stop etcd && rm -rf /var/lib/etcd/member"
     with namesakes(lab):
         for node in lab.nodes:
@@ -100,7 +95,7 @@ def test_verify_and_backups_continue_if_it_is_unclear_which_process_is_the_membe
     workspace, _ = adopted(systemd_lab, WAYS["supervisor"], tmp_path)
     in_place.vary_group(workspace, etcd_data_dir="/var/lib/elsewhere")
     verified = workspace.run("verify")
-    print(verified.out)
+    assert ("correct the inventory" in verified.out, "members apply" in verified.out) == (True, False), verified.out
     assert [member["healthy"] for member in verified.cluster["members"]] == [True] * 3
     assert "does not have /var/lib/elsewhere/member/snap/db open" in str(verified.report)
     night = workspace.run("nightly")

@@ -228,6 +228,11 @@ def _other_address(member: MemberState) -> Refusal | None:
 def data_elsewhere(member: MemberState) -> Fault | None:
     """Return that inventory and manifest have different data directories; None if they are the same."""
     expected = member.paths.data
+    lacks_data = not isinstance(member.data, Unknown) and not member.has_data
+    if lacks_data and member.status and member.host.process is None and not member.form.can_start:
+        # Without its database, nothing shows which process it is, nor where that keeps its data.
+        remedy = "if etcd keeps it in another folder, correct the inventory"
+        return Fault(f"etcd answers, but etcd_data_dir ({expected}) has no data", remedy)
     known = (flags for flags in (member.flags, member.written_flags) if not isinstance(flags, Unknown))
     directory = next((flags["data-dir"] for flags in known if flags.get("data-dir", expected) != expected), expected)
     if directory == expected:

@@ -170,7 +170,8 @@ def facts(state: ClusterState, definitions: Mapping[str, str]) -> Facts:
         name: reported_release(name, "cluster version", endpoint.cluster_version) for name, endpoint in endpoints
     }
     proven = {member.name for member in state.members if _already_runs(member, definitions.get(member.name))}
-    untried = {name: text for name, text in definitions.items() if name not in proven}
+    # A member that this program cannot start has no text.
+    untried = {name: text for name, text in definitions.items() if text and name not in proven}
     return Facts(
         expected_flags={name: command_flags(text) for name, text in untried.items() if not hidden_by(text)},
         auth=_agreed({name: endpoint.auth for name, endpoint in endpoints}),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import shutil
 import signal
@@ -13,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.exceptions import CommandFailed, CommandMissing, CommandTimeout, ConnectionLost, RemoteError
-from nornir_etcd.ssh.run import Reply, _build_stdin, run_script
+from nornir_etcd.ssh.run import Reply, _build_stdin, run_script, start_script
 from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.sudo import AS_LOGIN, by_sudo
 from tests import proc
@@ -45,6 +46,19 @@ def test_a_reply_is_only_created_when_the_script_asks_for_it(on_host: Run, tmp_p
     done = on_host(f"sleep 0.3; echo late >{tmp_path}/file; echo now; cat", payload=b"early ", reply=reply)
     assert done.stdout == b"now\nearly late\n"
     assert on_host("exit 3", reply=Reply(b"now\n", pytest.fail), check=False).exit_status == 3
+
+
+def test_a_started_script_gets_all_pieces_unless_it_ends_before(sshd: Server, config: Config) -> None:
+    host = sshd.host()
+    pieces = [os.urandom(2**18) for _ in range(20)]
+    digest = hashlib.sha256(b"".join(pieces)).hexdigest()
+    try:
+        for script, expected in [(f"head -c {20 * 2**18} | sha256sum; cat", f"{digest}  -"), ("echo no", "no")] * 3:
+            channel, line = start_script(host, config, script, deadline=30, purpose="a test", payload=pieces)
+            channel.close()
+            assert line.decode() == expected
+    finally:
+        host.close_connections()
 
 
 def test_streams_are_binary_and_apart(on_host: Run) -> None:
