@@ -44,11 +44,11 @@ class Systemd(Runtime):
     def list_containers(self) -> str:
         """Return a script that shows the service, and lists the containers of an API server."""
         pods = f"! command -v {self.pods.client} >/dev/null || {{\n{self.pods.list_containers()}\n}}"
-        return f"{self._script('show_run')} && printf '{_PODS.encode('unicode_escape').decode()}' && {pods}"
+        return f"{self._query('show_run')} && printf '{_PODS.encode('unicode_escape').decode()}' && {pods}"
 
     def list_images(self) -> str:
         """Return a command that lists the releases whose programs are on the host."""
-        return self._script("show_releases", PROGRAMS)
+        return self._query("show_releases", PROGRAMS)
 
     def pull(self, image: str) -> str:
         """Return `list_images`: programs are uploaded from the controller, see `nornir_etcd.images.provide`."""
@@ -124,10 +124,12 @@ class Systemd(Runtime):
             raise ValueError(f"expected the version of systemd, found {text[:60]!r}")
         return "systemd"
 
+    def _query(self, function: str, *arguments: str) -> str:
+        """Return a script that calls one of the runtime's own functions."""
+        return "\n".join([load_scripts(self.functions, unit=self.unit), shell_call(function, *arguments)])
+
     def _script(self, function: str, *arguments: str) -> str:
-        return "\n".join(
-            [load_scripts(self.functions, "runtimes/await.sh", unit=self.unit), shell_call(function, *arguments)]
-        )
+        return "\n".join([load_scripts("runtimes/await.sh"), self._query(function, *arguments)])
 
     def _present_run(self, properties: Mapping[str, str]) -> Container:
         """Return a run of the service in the form of a container."""

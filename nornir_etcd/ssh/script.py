@@ -24,6 +24,6 @@ def shell_call(function: str, *arguments: str) -> str:
 
 @cache
 def _read_script(path: str) -> str:
-    """Return a script without its comment lines, which the host does not need."""
-    lines = (_PACKAGE / path).read_text(encoding="utf-8").splitlines()
-    return "\n".join(line for line in lines if not line.lstrip().startswith("#"))
+    """Return a script without its comment lines and its indentation, which the host does not need."""
+    lines = map(str.lstrip, (_PACKAGE / path).read_text(encoding="utf-8").splitlines())
+    return "\n".join(line for line in lines if not line.startswith("#"))

@@ -20,7 +20,9 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from nornir_etcd.forms import FORMS
 from nornir_etcd.model.observation import DataDirectory, FileState, HostObservation
+from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.scripts.survey import Survey
 from nornir_etcd.runtimes import runtime
 from nornir_etcd.unknown import Unknown
@@ -130,6 +132,14 @@ class Tree:
         began = time.time()
         output = self.output()
         return self.asked.parse("node-1", output, (began, time.time()))
+
+
+@pytest.mark.parametrize("mode", FORMS)
+def test_the_script_fits_into_the_packet_that_follows_its_request(mode: str) -> None:
+    """A longer one waits a round trip: see `Transport.start_command`. 2 KiB are left for sudo and for longer paths."""
+    settings = make_layout("/etc/kubernetes/pki", "/etc/kubernetes", "/var/lib/etcd").form.settings
+    paths = layout(settings.model_copy(update={"etcd_deploy_mode": mode, "container_runtime": "docker"}))
+    assert len(Survey(paths, paths.form.runtime, TOKEN, host_details=True, sockets=True).script()) < 30 * 1024
 
 
 def command_of(shell: str) -> list[str]:
