@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.lab.provision import ETCD_IMAGE, KUBERNETES, PAUSE_IMAGE
+from nornir_etcd.lab.provision import ETCD_IMAGE, PAUSE_IMAGE
 from tests.lab.every_command import change_everything, results_without_change
 from tests.lab.namesakes import FOLDER, forget_use, namesakes, start, start_hidden_etcd
+from tests.needs import kubernetes_programs
 
 if TYPE_CHECKING:
     from nornir_etcd.lab.node import Node
@@ -20,7 +21,10 @@ pytestmark = pytest.mark.lab
 
 def start_hidden_apiserver(node: Node, etcd: int) -> None:
     """Start a real API server as root, in the network of an etcd."""
-    node.run(f"cd {FOLDER}/real && cp {KUBERNETES}/kube-apiserver bin/ && openssl genrsa -out key.pem 2048")
+    node.write(
+        f"{FOLDER}/real/bin/kube-apiserver", (kubernetes_programs().folder / "kube-apiserver").read_bytes(), 0o755
+    )
+    node.run(f"cd {FOLDER}/real && openssl genrsa -out key.pem 2048")
     flags = (
         "--etcd-servers=http://127.0.0.1:2379 --etcd-prefix=/other --cert-dir=real --advertise-address=192.0.2.1 "
         "--service-account-issuer=other --service-account-key-file=real/key.pem "

@@ -45,7 +45,9 @@ def test_every_command_gives_the_same_result_beside_namesakes(tmp_path: Path, ki
         compare_every_command(workspace, tmp_path)
 
 
-def test_so_it_does_if_a_supervisor_starts_the_members(systemd_lab: Lab, tmp_path: Path) -> None:
+def test_every_command_gives_the_same_result_if_a_supervisor_starts_the_members(
+    systemd_lab: Lab, tmp_path: Path
+) -> None:
     workspace, _ = adopted(systemd_lab, WAYS["supervisor"], tmp_path)
     compare_every_command(workspace, tmp_path)
 
