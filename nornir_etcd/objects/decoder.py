@@ -53,7 +53,7 @@ _SERVED_SECONDS = 15.0
 _ETCD_FLAGS = (
     *temporary_etcd.MEMBER_FLAGS,
     *temporary_etcd.client_tls_flags("."),
-    "--data-dir=data",
+    "--data-dir=/proc/self/cwd/data",  # etcd makes a path absolute, and its user may not enter the folders above
     f"--listen-peer-urls={TEMPORARY_PEER_URL}",
     "--max-request-bytes=33554432",
     "--unsafe-no-fsync",  # it shares the disk with a member

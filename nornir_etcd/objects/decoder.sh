@@ -20,10 +20,10 @@ serve() {
     [ ! -L "${folder%/*}" ] || fail "${folder%/*}" 'is a link, but must be a directory that root owns'
     # What a host that lost its power has left.
     find "${folder%/*}" -maxdepth 1 -name 'decoder-*' -mmin +1440 -exec rm -rf {} + 2>/dev/null
-    attempt "$folder" mkdir -p "$folder/work"
+    attempt "$folder" mkdir -p "$folder/run"
     trap clean EXIT
     trap 'exit 129' HUP INT TERM PIPE
-    cd "$folder/work" || exit
+    cd "$folder/run" || exit
     printf %s "$2" >cacert.pem; printf %s "$3" >cert.pem; printf %s "$4" >key.pem
     shift 4
     port=$((20000 + $$ % 10000))

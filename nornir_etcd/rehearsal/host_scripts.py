@@ -50,7 +50,7 @@ def with_members_programs(job: RestoreJob, paths: Layout) -> str:
     line = f"{job.release.major}.{job.release.minor}"
     values = {"find": paths.find_member, "tools": " ".join(tools_of(job.release)), "line": line, "releases": PROGRAMS}
     # If the program has ended by itself, its ID may now be that of another process.
-    kill = f'pid=$(cat {folder}/pid) && [ "/proc/$pid/cwd" -ef {folder}/work ] && kill -KILL "$pid"'
+    kill = f'pid=$(cat {folder}/pid) && [ "/proc/$pid/cwd" -ef {folder}/run ] && kill -KILL "$pid"'
     clean = load_scripts("rehearsal/clean.sh", copy=folder, kill=kill)
     # The kernel counts the member's cached database as available, but the member needs it.
     memory = job.space + job.size + MEMORY_RESERVE_BYTES
@@ -84,14 +84,14 @@ def with_image(job: RestoreJob, runtime: Runtime, image: str) -> str:
 
 
 def _tool_arguments(folder: str) -> list[str]:
-    return ["snapshot", "restore", f"{folder}/work/etcd.db", *MEMBER_FLAGS, f"--data-dir={folder}/work/data"]
+    return ["snapshot", "restore", f"{folder}/run/etcd.db", *MEMBER_FLAGS, f"--data-dir={folder}/run/data"]
 
 
 def _etcd_flags(job: RestoreJob, folder: str) -> list[str]:
     return [
         *MEMBER_FLAGS,
-        *client_tls_flags(f"{folder}/work"),
-        f"--data-dir={folder}/work/data",
+        *client_tls_flags(f"{folder}/run"),
+        f"--data-dir={folder}/run/data",
         f"--listen-peer-urls={TEMPORARY_PEER_URL}",
         f"--quota-backend-bytes={job.quota}",
         "--logger=zap",

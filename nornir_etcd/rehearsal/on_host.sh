@@ -48,7 +48,7 @@ serve() {
     attempt "$folder" mkdir -m 711 "$folder"
     finally "$clean"
     require_room
-    mkdir "$folder/work" && cd "$folder/work" || exit
+    mkdir "$folder/run" && cd "$folder/run" || exit
     printf %s "$1" >cacert.pem
     printf %s "$2" >cert.pem
     printf %s "$3" >key.pem
@@ -61,7 +61,8 @@ serve() {
     rm -f etcd.db
     port=$(free_port)
     begin run_etcd
-    until grep -q 'ready to serve client requests' "$log"; do is_running || has_failed start; done
+    # With zap, 3.4 does not log "ready to serve client requests". All releases log this line (embed/serve.go).
+    until grep -q 'serving client traffic' "$log"; do is_running || has_failed start; done
     echo "port $port"
     timeout "$((seconds * 3))" cat >/dev/null
 }

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.contract
 def test_a_first_start_whose_peers_are_silent_is_waited_for(tmp_path: Path) -> None:
     """With five of them the log comes five seconds after the database, as where a deploy was killed."""
     tree = Tree(tmp_path)
-    tree.tools = (*TOOLS, "grep", "sleep")
+    tree.tools = (*TOOLS, "awk", "grep", "sleep")
     tree.peers = tuple(f"192.0.2.{host}" for host in range(12, 17))
     guard = Path(tree.paths.guard)
     with ExitStack() as stack:

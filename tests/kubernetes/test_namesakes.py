@@ -40,7 +40,7 @@ def create_pod(plane: Plane, host: str) -> None:
     urls = ["--listen-client-urls=http://127.0.0.1:3379", "--advertise-client-urls=http://127.0.0.1:3379"]
     command = ["etcd", "--data-dir=/data", "--listen-peer-urls=http://127.0.0.1:3380", *urls]
     containers = [
-        {"name": "etcd", "image": f"{ETCD_IMAGE}:{plane.next_release}", "command": command},
+        {"name": "etcd", "image": f"{ETCD_IMAGE}:{plane.release}", "command": command},
         {"name": "kube-apiserver", "image": PAUSE_IMAGE},
     ]
     metadata = {"name": host, "namespace": "kube-system", "annotations": {"kubernetes.io/config.source": "file"}}

@@ -6,9 +6,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd import clusters_in, load_workspace
 from nornir_etcd.lab.clusters import KINDS
 from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
 from nornir_etcd.lab.provision import PAUSE_IMAGE
+from nornir_etcd.model.paths import layout
+from nornir_etcd.objects.decoder import _ETCD_FLAGS, _Program, _serving
+from nornir_etcd.rehearsal.temporary_etcd import one_day_certificates
 from tests.contract.releases import newer_patch
 from tests.lab import in_place
 from tests.lab.conftest import lab_of
@@ -142,3 +146,19 @@ def test_a_pod_with_a_container_named_etcd_is_not_the_member_with_docker(tmp_pat
         workspace.deploy()
         assert not wrong(workspace.verify())
         assert [step["status"] for step in succeed(workspace, "nightly").cluster["plan"]] == ["done", "done"]
+
+
+def test_the_temporary_etcd_of_undelete_has_the_members_user_and_stops_no_reboot(
+    systemd_lab: Lab, tmp_path: Path
+) -> None:
+    workspace = in_place.adopted(systemd_lab, "systemd", tmp_path)
+    nr = load_workspace(workspace.directory / "config.yaml")
+    ((cluster,), _) = clusters_in(nr.inventory)
+    urls = [f"--{kind}-client-urls=https://127.0.0.1:@PORT@" for kind in ("listen", "advertise")]
+    program = _Program("etcd", layout(cluster.member("node-1").settings).find_member, [*_ETCD_FLAGS, *urls])
+    try:
+        with _serving(nr.inventory.hosts["node-1"], nr.config, one_day_certificates(tmp_path), program):
+            assert workspace.finish(workspace.start("safe-to-stop", "node-1")).code == 0
+            assert systemd_lab.run("node-1", "pgrep -c -u etcd -f '^/proc/self/'").stdout == "1\n"
+    finally:
+        nr.close_connections()

@@ -17,6 +17,8 @@ from nornir_etcd.cli.backup import NOT_CHECKED
 from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.rehearsal.host_scripts import IN_MEMORY
 from tests.contract import backups
+from tests.contract.releases import older_minor
+from tests.lab import in_place
 from tests.lab.databases import fragment
 from tests.lab.releases import each_release, version_setting
 from tests.lab.test_maintain import deployed
@@ -112,6 +114,11 @@ def test_a_backup_is_proven_on_a_host_and_neither_it_nor_the_cache_chooses_a_pro
     assert re.fullmatch(r"newest backup: saved .* ago; last test restore: .* ago, took [0-9.]+ m?s", note)
 
 
+def test_a_backup_of_3_4_is_proven_with_the_user_of_a_service(systemd_lab: Lab, tmp_path: Path) -> None:
+    workspace = in_place.adopted(systemd_lab, "systemd", tmp_path, version=older_minor())
+    assert [step["status"] for step in workspace.run("nightly").cluster["plan"]] == ["done", "done"]
+
+
 def test_a_backup_of_another_minor_release_names_what_is_needed(workspace: Workspace) -> None:
     store_backup(workspace, etcd_version="3.4.23")
     for place, remedy in zip(PLACES, ("install etcd and etcdctl 3.4", "set etcd_version"), strict=True):
@@ -149,7 +156,7 @@ def test_hosts_keep_nothing_if_the_controller_is_killed(workspace: Workspace) ->
     node = workspace.lab.node("node-1")
     before = node.run(LEFT).stdout
     process = workspace.start("backup", "check", "--rehearse")
-    node.run(f"until [ -d {IN_MEMORY}-*/work/data ]; do sleep 0.01; done")
+    node.run(f"until [ -d {IN_MEMORY}-*/run/data ]; do sleep 0.01; done")
     os.kill(process.pid, signal.SIGKILL)
     process.wait(10)
     node.run("while pgrep -f 'rehearsa[l]'; do sleep 0.1; done")
