@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd import clusters_in, load_workspace
+from nornir_etcd import clusters_in
 from nornir_etcd.lab.clusters import KINDS
 from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
 from nornir_etcd.lab.provision import PAUSE_IMAGE
@@ -149,10 +149,11 @@ def test_a_pod_with_a_container_named_etcd_is_not_the_member_with_docker(tmp_pat
 
 
 def test_the_temporary_etcd_of_undelete_has_the_members_user_and_stops_no_reboot(
-    systemd_lab: Lab, tmp_path: Path
+    systemd_lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     workspace = in_place.adopted(systemd_lab, "systemd", tmp_path)
-    nr = load_workspace(workspace.directory / "config.yaml")
+    monkeypatch.chdir(workspace.directory)
+    nr = workspace.nornir()
     ((cluster,), _) = clusters_in(nr.inventory)
     urls = [f"--{kind}-client-urls=https://127.0.0.1:@PORT@" for kind in ("listen", "advertise")]
     program = _Program("etcd", layout(cluster.member("node-1").settings).find_member, [*_ETCD_FLAGS, *urls])
