@@ -1,6 +1,7 @@
 """etcd as a service of systemd. Its text is described in `nornir_etcd.texts.unit`."""
 
 import posixpath
+import re
 from collections.abc import Mapping
 
 from nornir_etcd.etcd.versions import parse_version
@@ -169,7 +170,10 @@ class Service(Form):
 
     def by_hand(self, text: str) -> str:
         """Write each part of the text to its path, except the program, whose release is installed again."""
-        write = f"awk '/^### /{{to=$2;next}} to!=\"{service.program_of(text)}\"{{print>to}}' {self.kept('former')}"
+        has_spaces = any(re.search(r"[ \t]", path) for path in parts(text))
+        unescape = r'gsub(/[\\]040/," ",to);gsub(/[\\]011/,"\t",to);' if has_spaces else ""
+        heading = rf"/^### \//&&NF==2{{to=$2;{unescape}next}}"
+        write = f"awk '{heading} to!=\"{service.program_of(text)}\"{{print>to}}' {self.kept('former')}"
         copy = f"cp --remove-destination {PROGRAMS}/{image_tag(self.image(text))}/etcd* {_programs(text)}"
         return f"{write} && {copy} && systemctl daemon-reload && systemctl restart {self.unit}"
 

@@ -2,7 +2,7 @@
 
 An observation shows them as one text: the unit with its drop-ins, the files with its environment, etcd's configuration
 file, and its program or that program's release. Each part begins with a line `### PATH`, so one diff shows every
-change.
+change. A space in PATH is escaped as in fstab(5), so that a comment which begins with a path is no heading.
 """
 
 import re
@@ -12,24 +12,26 @@ from functools import lru_cache
 from itertools import chain
 from typing import NamedTuple
 
+from nornir_etcd.texts import environment_file
 from nornir_etcd.texts.arguments import Hidden
 
 MOST_EXPANDED = 256 * 1024
 """Characters that the variables in a command stand for."""
-_HEAD = r"(?m)^### (/\S+)\n"
-_DROP_IN = r"\.service\.d/[^/]+\.conf$"
+LINE_END = r"(?:\r\n|\n|\r(?!\n))"
+_HEAD = r"(?m)^### (/[^ \t\r\n]+)\n"
+_DROP_IN = r"[./]service\.d/[^/]+\.conf$"
+_PATH_SETTINGS = ("EnvironmentFile", "WorkingDirectory", "RootDirectory", "RootImage")
+"""Their whole value is one path. Spaces and quotes are part of it."""
 
 # systemd.syntax(7): a backslash continues a line, and comments in between do not end it.
-_CONTINUED = r"\\\r?\n(?:[ \t]*[#;].*\n)*"
+_CONTINUED = rf"\\{LINE_END}(?:[ \t]*[#;][^\r\n]*{LINE_END})*"
+_LINE = rf"\ufeff?[ \t]*(?:[#;][^\r\n]*|((?:{_CONTINUED}|\\.|[^\\\r\n])+))"
+_SPACE = rf"(?:{_CONTINUED}|[ \t])"
 _QUOTED = r""""(?:\\[\s\S]|[^"\\])*"|'(?:\\[\s\S]|[^'\\])*'"""
-_WORD = rf"""(?:{_QUOTED}|\\.|[^\s"'\\])+"""
+_WORD = rf"""(?:{_QUOTED}|\\[^\r\n]|[^ \t\r\n"'\\])+"""
 _EXPANDED = r"\$\$|\$\{(\w+)\}"
 _ESCAPED = r"\\(?:x([0-9a-fA-F]{2})|([0-3][0-7]{2})|u([0-9a-fA-F]{4})|([\s\S]))"
 _CHARACTERS = dict(zip("abfnrtvs\\\"'", "\a\b\f\n\r\t\v \\\"'", strict=True))
-# systemd's parser for files with variables (parse_env_file_internal in src/basic/env-file.c). Quotes are only special
-# before other text, and a backslash drops the end of a line.
-_IN_QUOTES = r""""(?:\\[\s\S]|[^"\\])*"|'[^']*'"""
-_VARIABLE = rf"(?m)^[ \t]*([A-Za-z_]\w*)[ \t]*=((?:[ \t]*(?:{_IN_QUOTES}))*)((?:\\[\s\S]|[^\\\r\n])*)"
 
 _FIXED_SPECIFIERS = {"t": "/run", "S": "/var/lib", "C": "/var/cache", "L": "/var/log", "E": "/etc"}
 _FIXED_SPECIFIERS |= {"u": "root", "U": "0", "g": "root", "G": "0", "h": "/root", "%": "%"}
@@ -37,7 +39,8 @@ _FIXED_SPECIFIERS |= {"u": "root", "U": "0", "g": "root", "G": "0", "h": "/root"
 _LONGEST_NOTE = 257
 """A letter, `=` and the name of a host."""
 NOTED_SPECIFIERS = r"(?m)^# specifiers (.*)$"
-"""The values of those that depend on the host, which an observation notes with the program if the unit uses one."""
+"""The values of those that depend on the host, which an observation notes with the program if the unit uses one.
+The release of systemd is among them if it decides how a file is read."""
 
 
 class Word(NamedTuple):
@@ -58,17 +61,21 @@ def has_parts(text: str) -> bool:
 def parts(text: str) -> dict[str, str]:
     """Return the content of each part by its path, the unit first."""
     _, *pieces = re.split(_HEAD, text)
-    return dict(zip(pieces[::2], pieces[1::2], strict=True))
+    return dict(zip(headings(text), pieces[1::2], strict=True))
 
 
 def joined(contents: Mapping[str, str]) -> str:
     """Return the text of these parts."""
-    return "".join(f"### {path}\n{content}" for path, content in contents.items())
+    return "".join(f"### {_escaped_path(path)}\n{content}" for path, content in contents.items())
+
+
+def _escaped_path(path: str) -> str:
+    return path.replace(" ", r"\040").replace("\t", r"\011")
 
 
 def without_comments(text: str) -> str:
     """Return the text without comments and empty lines, for comparison with another text."""
-    return re.sub(r"(?m)^[ \t]*(?:(?!### /)[#;].*)?\n", "", text)
+    return re.sub(rf"(?:\A|(?<=\n)|(?<=\r)(?!\n))[ \t]*(?:(?!### /)[#;][^\r\n]*)?{LINE_END}", "", text)
 
 
 def with_drop_ins(text: str, present: str) -> str:
@@ -92,7 +99,7 @@ def assigned(value: str) -> str:
 
 def headings(text: str) -> list[str]:
     """Return the path in each line that looks like the heading of a part."""
-    return re.findall(_HEAD, text)
+    return [path.replace(r"\040", " ").replace(r"\011", "\t") for path in re.findall(_HEAD, text)]
 
 
 def own_files(text: str) -> list[str]:
@@ -100,9 +107,16 @@ def own_files(text: str) -> list[str]:
     return [*_units(parts(text)), *environment_files(text)]
 
 
-def setting(text: str, name: str) -> str:
+def shared_drop_ins(text: str) -> list[str]:
+    """Return the paths of the drop-ins that also apply to other units, such as those in `service.d`."""
+    path, *drop_ins = _units(parts(text))
+    folder = f"/{path.rpartition('/')[2]}.d/"
+    return [drop_in for drop_in in drop_ins if folder not in drop_in]
+
+
+def setting(text: str, name: str, section: str = "Service") -> str:
     """Return the value of a setting that has only one, such as WorkingDirectory; empty if it is not set."""
-    lines = _setting(text, name)
+    lines = _setting(text, name, section)
     return " ".join(word.value for word in lines[-1]) if lines else ""
 
 
@@ -110,16 +124,30 @@ def environment_files(text: str) -> list[str]:
     """Return the paths of the parts that EnvironmentFile names, in their order."""
     contents = parts(text)
     patterns = [words[0].value.removeprefix("-") for words in _setting(text, "EnvironmentFile")]
-    return [path for pattern in patterns for path in contents if fnmatchcase(path, pattern)]
+    return [path for pattern in patterns for path in sorted(contents) if _matches(path, pattern)]
+
+
+def _matches(path: str, pattern: str) -> bool:
+    """Whether glob(3) finds a path. A wildcard stands neither for a slash, nor for the dot of a hidden file."""
+    names = re.split("/+", path)
+    patterns = re.split("/+", pattern.replace("\\", ""))
+    return len(names) == len(patterns) and all(
+        fnmatchcase(name, wildcard) and name.startswith(".") == wildcard.startswith(".")
+        for name, wildcard in zip(names, patterns, strict=True)
+    )
 
 
 def environment_variables(text: str) -> list[Word]:
     """Return the variables of the service's environment, each as NAME=VALUE. The last one of a name counts."""
     contents = parts(text)
-    in_files = {path: re.finditer(_VARIABLE, contents[path]) for path in reversed(environment_files(text))}
+    systemd = _systemd_release(contents)
+    in_files = {
+        path: environment_file.assignments(contents[path], systemd) for path in reversed(environment_files(text))
+    }
+    in_units = chain.from_iterable(_setting(text, "Environment"))
     variables = [
-        *chain.from_iterable(_setting(text, "Environment")),
-        *(_variable(path, match) for path in reversed(in_files) for match in in_files[path]),
+        *(word for word in in_units if re.match(f"{environment_file.NAME}=", word.value)),
+        *(Word(path, *assignment, is_line=True) for path in reversed(in_files) for assignment in in_files[path]),
     ]
     unset = {word.value for words in _setting(text, "UnsetEnvironment") for word in words}
     return [variable for variable in variables if unset.isdisjoint((variable.value, variable.value.partition("=")[0]))]
@@ -187,7 +215,7 @@ def _units(contents: Mapping[str, str]) -> list[str]:
 
 
 @lru_cache(maxsize=256)  # a plan asks for each setting of a unit some fifty times
-def _setting(text: str, name: str) -> list[list[Word]]:
+def _setting(text: str, name: str, section: str = "Service") -> list[list[Word]]:
     """Return the words of each line with a setting that counts. An empty one resets those before it.
 
     Callers share the result: copy it before you change it.
@@ -195,13 +223,34 @@ def _setting(text: str, name: str) -> list[list[Word]]:
     contents = parts(text)
     lines: list[list[Word]] = []
     specifiers = _specifiers(contents)
+    read = _whole_value if name in _PATH_SETTINGS else _words
     for path in _units(contents):
-        for line in re.finditer(rf"(?m)^[ \t]*{name}[ \t]*=((?:{_CONTINUED}|\\.|[^\\\n])*)", contents[path]):
-            if words := list(_words(path, line, specifiers)):
+        for line in _assignments(contents[path], section, name):
+            if words := [_specified(word, specifiers) for word in read(path, line)]:
                 lines.append(words)
             else:
                 lines.clear()
     return lines
+
+
+def _assignments(content: str, section: str, name: str) -> Iterator[re.Match[str]]:
+    """Yield the lines of a file that have a setting in its section, with the value as their group."""
+    assignment = re.compile(rf"{_SPACE}*{name}{_SPACE}*=([\s\S]*)")
+    header = ""
+    for line in re.finditer(_LINE, content):
+        text = line[1] or ""
+        if text.startswith("["):
+            header = text.rstrip(" \t")
+            if not header.endswith("]"):  # systemd reads no further, even if the rest is meant as a comment
+                return
+        elif text and header == f"[{section}]" and (match := assignment.match(content, *line.span(1))):
+            yield match
+
+
+def _systemd_release(contents: Mapping[str, str]) -> int:
+    """Return the noted release of systemd. If there is none, all releases read the files alike."""
+    release = _specifiers(contents).get("systemd", "")
+    return int(release) if release.isdecimal() else environment_file.SINGLE_LINE_COMMENTS_SINCE
 
 
 def _specifiers(contents: Mapping[str, str]) -> dict[str, str]:
@@ -215,21 +264,32 @@ def _specifiers(contents: Mapping[str, str]) -> dict[str, str]:
     return {**_FIXED_SPECIFIERS, **values, **names}
 
 
-def _words(path: str, line: re.Match[str], specifiers: Mapping[str, str]) -> Iterator[Word]:
-    def specified(match: re.Match[str]) -> str:
+def _specified(word: Word, specifiers: Mapping[str, str]) -> Word:
+    """Return a word with the values of its specifiers."""
+
+    def value(match: re.Match[str]) -> str:
         if match[1] not in specifiers:
-            raise Hidden(f"{path} has systemd's specifier {match[0]}, which nornir-etcd does not support")
+            raise Hidden(f"{word.path} has systemd's specifier {match[0]}, which nornir-etcd does not support")
         return specifiers[match[1]]
 
+    return word._replace(value=re.sub("%([%A-Za-z0-9])", value, word.value))
+
+
+def _whole_value(path: str, line: re.Match[str]) -> Iterator[Word]:
+    if value := re.sub(_CONTINUED, " ", line[1]).strip(" \t"):
+        yield Word(path, *line.span(1), value)
+
+
+def _words(path: str, line: re.Match[str]) -> Iterator[Word]:
     position = line.start(1)
     content = line.string
     while position < line.end():
-        if space := re.compile(rf"(?:{_CONTINUED}|\s)+").match(content, position, line.end()):
+        if space := re.compile(f"{_SPACE}+").match(content, position, line.end()):
             position = space.end()
         elif match := re.compile(_WORD).match(content, position, line.end()):
             position = match.end()
             text = re.sub(rf"{_QUOTED}|{_ESCAPED}", _unquoted, match[0])
-            yield Word(path, match.start(), position, re.sub("%([%A-Za-z0-9])", specified, text))
+            yield Word(path, match.start(), position, text)
         else:
             raise ValueError(
                 f"a quote is not closed, or an escape is incomplete: {content[position : line.end()][:60]!r}"
@@ -246,18 +306,3 @@ def _character(escaped: re.Match[str]) -> str:
     if letter:
         return _CHARACTERS.get(letter, escaped[0])  # like systemd, keep what it does not know
     return chr(int(octal, 8) if octal else int(hexadecimal or code, 16))
-
-
-def _variable(path: str, assignment: re.Match[str]) -> Word:
-    """Return a variable in a file. Its value may be in several pairs of quotes, followed by text without quotes."""
-    name, in_quotes, plain = assignment.groups()
-    quoted = "".join(
-        text[1:-1] if text[0] == "'" else re.sub(r'\\(?:([\\"`$])|\n)', r"\1", text[1:-1])
-        for text in re.findall(_IN_QUOTES, in_quotes)
-    )
-    plain = plain.lstrip(" \t")
-    end = len(plain.rstrip(" \t"))
-    backslashes = end - len(plain[:end].rstrip("\\"))
-    plain = plain[: end + backslashes % 2]  # a space behind a backslash stays
-    plain = re.sub(r"\\([\s\S])", lambda escaped: escaped[1].strip("\r\n"), plain)
-    return Word(path, assignment.start(), assignment.end(), f"{name}={quoted}{plain}", is_line=True)

@@ -43,6 +43,8 @@ def edited_unit(text: str, changes: Mapping[str, str | None], release: str) -> s
     for path, content in parts(result).items():
         if content != contents.get(path):
             _require_writable(path, contents.get(path, ""))
+            if path in unit.shared_drop_ins(text):
+                raise ValueError(f"cannot edit {path}: it also applies to other services")
     return with_release(result, release)
 
 
@@ -127,13 +129,19 @@ def _word_removal(text: str, words: list[Word]) -> Edit:
 
 def _removal(content: str, variable: Word) -> Edit:
     """Return the edit that removes a variable, and its line if it is alone there. `Environment=` would reset them."""
-    start = content.rfind("\n", 0, variable.start) + 1
-    end = content.index("\n", variable.end)
+    start = max(content.rfind(character, 0, variable.start) for character in "\r\n") + 1
+    end = _next_line(content, variable.end)
     before = content[start : variable.start]
     after = content[variable.end : end]
     if variable.is_line or (re.fullmatch(r"[ \t]*Environment[ \t]*=[ \t]*", before) and not after.strip()):
-        return Edit(start, end + 1, "")
+        return Edit(start, end, "")
     return Edit(variable.start, variable.end, "")
+
+
+def _next_line(content: str, position: int) -> int:
+    """Return where the line after a position begins."""
+    line_end = re.compile(unit.LINE_END).search(content, position)
+    return line_end.end() if line_end else len(content)
 
 
 def _assignment(content: str, variable: Word, value: str) -> str:
@@ -150,7 +158,7 @@ def _addition(text: str, added: Mapping[str, str]) -> tuple[str, Edit]:
     contents = parts(text)
     if place := _place_in_file(text):
         path, end = place
-        newline = "\r\n" if "\r\n" in contents[path] else "\n"
+        newline = next(iter(re.findall(unit.LINE_END, contents[path])), "\n")
         lines = "".join(f"{variable_name(name)}={_in_file(value)}{newline}" for name, value in added.items())
         return path, Edit(end, end, lines)
     if not etcd_words(text)[0].path:
@@ -158,7 +166,7 @@ def _addition(text: str, added: Mapping[str, str]) -> tuple[str, Edit]:
     last = unit.written_command(text)[-1]
     first = next((words[0] for _, words in flag_words(text) if words[-1].start == last.start), last)
     space = contents[last.path][_word_before(text, first).end : first.start]
-    space = space if "\n" in space and "#" not in space else " "
+    space = space if re.search(unit.LINE_END, space) and "#" not in space else " "
     options = "".join(f"{space}{_in_unit(f'--{name}={value}')}" for name, value in added.items())
     return last.path, Edit(last.end, last.end, options)
 
@@ -170,7 +178,7 @@ def _place_in_file(text: str) -> tuple[str, int] | None:
     variables = [each for each in environment_variables(text) if flag_name(each.value) and each.path in files]
     if variables:
         last = variables[-1]
-        return last.path, contents[last.path].index("\n", last.end - 1) + 1
+        return last.path, _next_line(contents[last.path], last.end)
     has_flags = any(words[0].path for _, words in flag_words(text))
     return (files[-1], len(contents[files[-1]])) if files and not has_flags else None
 

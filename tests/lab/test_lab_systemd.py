@@ -117,7 +117,7 @@ def test_a_unit_is_confined_and_comes_back_beside_a_static_pod_until_the_host_is
     assert machines.run("node-1", left, check=False).stdout == ""
 
 
-@pytest.mark.parametrize("newline", ["\n", "\r\n"])
+@pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
 def test_units_and_environments_are_read_as_systemd_reads_them(machines: Lab, newline: str) -> None:
     root = machines.root("node-2")
     path = "/etc/systemd/system/etcd@a-b.service"
@@ -136,3 +136,74 @@ def test_units_and_environments_are_read_as_systemd_reads_them(machines: Lab, ne
         assert [word.value for word in unit.command_words(shown)] == words.split("\0")[:-1]
         own = {one.value for one in unit.environment_variables(shown) if one.value.startswith("ETCD_")}
         assert own == {one for one in variables.split("\0") if one.startswith("ETCD_")}
+
+
+OWN = "/etc/systemd/system/read-me@a.service"
+SETS = "[Service]\nEnvironment=ETCD_{}\n".format
+READS = "[Service]\nEnvironmentFile=-{}\n".format
+DROP_IN = f"{OWN}.d/1.conf"
+FILES = {
+    "no section": {DROP_IN: "Environment=ETCD_A=1\nEnvironmentFile=/etc/e/a\nExecStart=\n", "/etc/e/a": "ETCD_B=1\n"},
+    "other sections": {
+        DROP_IN: "".join(
+            SETS(f"{name}=1").replace("Service", name) for name in ("Install", "Service", "service", "Unit")
+        )
+    },
+    "invalid header": {
+        DROP_IN: SETS("A=1") + "[Service] # more\n" + SETS("B=1") + READS("/etc/e/a"),
+        "/etc/e/a": "ETCD_C=1\n",
+    },
+    "byte order marks": {DROP_IN: "\ufeff" + READS("/etc/e/a"), "/etc/e/a": "\ufeffETCD_A=1\nETCD_B=1\n"},
+    "continued": {
+        DROP_IN: " [Service] \nX-A=\\\nEnvironment=ETCD_A=1\nX-B=\\\n[Unit]\n#\\\nEnvironment=ETCD_B=1\\\nETCD_C=1 \\"
+    },
+    "no assignments": {DROP_IN: SETS("A ETCD_B-C=1 ETCD_D=a\u00a0b")},
+    "spaces": {
+        f"{OWN}.d/1 copy.conf": READS("/etc/e/it's  a\tb "),
+        "/etc/e/it's  a\tb": "### /etc/e is ours\nETCD_A=1\n",
+    },
+    "escaped space": {DROP_IN: READS("/etc/e/a\\ b"), "/etc/e/a b": "ETCD_A=1\n"},
+    "quotes": {DROP_IN: READS('"/etc/e/a"') + READS("/etc/e/a /etc/e/a"), "/etc/e/a": "ETCD_A=1\n"},
+    "patterns": {
+        DROP_IN: READS("/etc/e/x y/b") + READS("/etc/e/x y/*"),
+        "/etc/e/x y/a": "ETCD_A=1\n",
+        "/etc/e/x y/b": "ETCD_A=2\n",
+    },
+    "specifiers": {DROP_IN: READS("%E/e/%p.%i.%j%%n"), "/etc/e/read-me.a.me%n": "ETCD_A=1\n"},
+    "variables": {
+        DROP_IN: READS("/etc/e/a"),
+        "/etc/e/a": "# a\nexport A='\nETCD_A=1\n'\n#\\\nETCD_B=1\n \nETCD_C = a\\\nb\n",
+    },
+    "shared drop-ins": {
+        "/run/systemd/system/service.d/read.conf": SETS("A=1"),
+        "/run/systemd/system/read-.service.d/2.conf": SETS("B=1"),
+        "/run/systemd/system/read-me@.service.d/3.conf": SETS("C=1"),
+        "/run/systemd/system/read-me@.service.d/1.conf": SETS("D=1"),
+        "/run/systemd/system/read.service.d/4.conf": SETS("E=1"),
+        DROP_IN: "",
+    },
+}
+
+
+@pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
+@pytest.mark.parametrize("case", FILES)
+def test_the_same_files_and_lines_count_as_for_systemd(machines: Lab, case: str, newline: str) -> None:
+    root = machines.root("node-2")
+    prints = "[Service]\nType=oneshot\nStandardOutput=truncate:/run/words\nExecStart=/usr/bin/env -0\n"
+    files = {OWN: f"[Unit]\nStartLimitBurst=0\n{prints}", **FILES[case]}
+    for path, text in files.items():
+        (root / path[1:]).parent.mkdir(parents=True, exist_ok=True)
+        (root / path[1:]).write_text(text, newline=newline)
+    functions = load_scripts("observe/scripts/service.sh", limit=10**6, wrappers=" ".join(WRAPPERS))
+    (root / "run/show").write_text(f"{functions}\nservice {OWN}")
+    try:
+        machines.run("node-2", "systemctl daemon-reload && systemctl start read-me@a")
+        machines.run("node-2", 'for shell in dash bash "busybox sh"; do $shell /run/show >"/run/shown.$shell"; done')
+    finally:
+        for path in files:
+            (root / path[1:]).unlink()
+    (shown,) = {path.read_bytes().decode() for path in root.glob("run/shown.*")}
+    real = (root / "run/words").read_bytes().decode().split("\0")
+    read = {word.value.partition("=")[0]: word.value for word in unit.environment_variables(shown)}
+    assert set(read.values()) == {variable for variable in real if variable.startswith("ETCD_")}
+    assert unit.headings(shown) == [*dict.fromkeys(unit.own_files(shown)), "/usr/bin/env"]

@@ -105,6 +105,39 @@ def test_windows_line_ends_do_not_matter_and_stay() -> None:
     assert "  --snapshot-count 5 \\\r\n  --pre-vote=true\r\n" in after
 
 
+def test_lines_that_end_in_cr_are_read_compared_and_edited() -> None:
+    def with_variables(content: str) -> str:
+        return unit.joined(unit.parts(KUBESPRAY) | {"/etc/etcd.env": content})
+
+    text = with_variables("# ours\rETCD_NAME=a\rETCD_PROXY=off\rETCD_MAX_WALS=5\r# end\r\n")
+    after = edited_unit(text, {"name": "b", "proxy": None, "pre-vote": "true"}, "3.5.16")
+    assert after == with_variables("# ours\rETCD_NAME=b\rETCD_MAX_WALS=5\rETCD_PRE_VOTE=true\r# end\r\n")
+    assert unit.without_comments(after) != unit.without_comments(text)
+
+
+@pytest.mark.parametrize("header", ["", "[Service]\n[Install]\n", "[service]\n", "[Service] # quota\n"])
+def test_a_setting_only_counts_in_its_section(header: str) -> None:
+    assert "quota-backend-bytes" not in unit_flags(BY_HAND.replace(".conf\n[Service]\n", f".conf\n{header}"))
+
+
+def test_a_file_with_a_space_in_its_path_is_edited() -> None:
+    text = KUBESPRAY.replace("=/etc/etcd.env", "=/etc/my etcd").replace("/etc/etcd.env", r"/etc/my\040etcd")
+    assert "ETCD_NAME=b\n" in unit.parts(edited_unit(text, {"name": "b"}, "3.5.16"))["/etc/my etcd"]
+
+
+def test_a_drop_in_of_all_services_is_read_and_not_edited() -> None:
+    text = BY_HAND.replace("etcd.service.d", "service.d")
+    assert unit_flags(text) == unit_flags(BY_HAND)
+    with pytest.raises(ValueError, match="it also applies to other services"):
+        edited_unit(text, {"quota-backend-bytes": "200"}, "3.5.16")
+
+
+@pytest.mark.parametrize(("systemd", "name"), [(253, None), (254, "etcd1")])
+def test_the_release_of_systemd_decides_whether_a_comment_continues(systemd: int, name: str | None) -> None:
+    text = KUBESPRAY.replace("ETCD_NAME", "# old \\\nETCD_NAME")
+    assert unit_flags(f"{text}# specifiers systemd={systemd}\n").get("name") == name
+
+
 def test_a_value_in_a_file_may_continue_on_the_next_line() -> None:
     text = KUBESPRAY.replace(
         "ETCD_NAME=etcd1\n", "ETCD_INITIAL_CLUSTER=m1=https://192.0.2.1:2380,\\\nm2=https://192.0.2.2:2380\n"
