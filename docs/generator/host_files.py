@@ -17,6 +17,7 @@ from nornir_etcd.forms.systemd import PROGRAM
 from nornir_etcd.images.programs import KEPT_DAYS
 from nornir_etcd.model import paths
 from nornir_etcd.rehearsal.host_scripts import IN_MEMORY
+from nornir_etcd.runtimes.base import TRIAL_PREFIX
 from nornir_etcd.runtimes.systemd import PROGRAMS
 from nornir_etcd.signers.store import BUNDLE, TRUST
 from nornir_etcd.ssh import transfer
@@ -132,6 +133,7 @@ def _temporary() -> list[Row]:
         (f"{transfer.FOLDER}/decoder-*", 0o700, "The temporary etcd and API server of `undelete`.", "after reading"),
         (f"{transfer.FOLDER}/rehearsal-*", 0o711, "A backup's rehearsal on `etcd_rehearsal_host`.", "when that ends"),
         (f"{IN_MEMORY}-*", 0o711, "A backup's rehearsal beside a member. Only its user can read it.", "when that ends"),
+        (f"/run/{TRIAL_PREFIX}*", 0o700, "The settings and the log of a trial start.", "when that ends"),
         (f"{PREFIX}*", None, "A file that is being written, near its target.", "when it is renamed to the target"),
         ("*.nornir-etcd-copy", None, "A file that is being moved to another file system.", "when it is renamed"),
         (

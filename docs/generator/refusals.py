@@ -74,6 +74,7 @@ CODES: Final = {
         "member.may_serve": "No quorum is known, but the member may be serving clients.",
         "member.overdue": "A member still runs with an older manifest than the one on its host.",
         "member.unprovable": "The controller could not check the member's health after its start.",
+        "member.no_return": "etcd would not start again, or its start would harm the cluster.",
         "member.masked": "The member's unit is masked.",
         "member.read_only": "Something else starts this member, so nornir-etcd cannot.",
     },

@@ -6,31 +6,29 @@ If a step fails, it is undone if that is safe; otherwise the step's error explai
 from collections.abc import Generator, Sequence
 from itertools import takewhile
 
-from nornir_etcd.apply.apiserver.turns import await_turn
 from nornir_etcd.apply.applied import Applied
+from nornir_etcd.apply.gate import (
+    AGAIN,
+    Trials,
+    apiserver_away,
+    blocked,
+    needs_new_observation,
+    observe_again,
+    observe_and_try,
+    pass_gate,
+)
 from nornir_etcd.apply.steps import Context, on_controller, on_hosts, step_report
 from nornir_etcd.apply.turns import Turn, between, changes_member, finished, whose_turn
 from nornir_etcd.context.threads import ThreadPool
-from nornir_etcd.exceptions import argument
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.state import ClusterState, cluster_state, live_list
-from nornir_etcd.observe.apiserver import with_readiness
-from nornir_etcd.observe.gate import observe_for_gate
+from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.plan.apiserver.reliance import failing_without, unproven_api
-from nornir_etcd.plan.corruption import corrupt_alarms
-from nornir_etcd.plan.data.maintenance import step_refusal
 from nornir_etcd.plan.data.recovery import Recovery
 from nornir_etcd.plan.data.restore import EXCHANGE
 from nornir_etcd.plan.data.restore import undo_restore as former_state
 from nornir_etcd.plan.deployment import moves
-from nornir_etcd.plan.deployment.diffs import definition_diffs
-from nornir_etcd.plan.deployment.images import image_difference, image_digests, image_remedy
-from nornir_etcd.plan.deployment.restart_method import restart_method
-from nornir_etcd.plan.deployment.rolling_restart import move_leader_first, restart_refusals
-from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.gate.steps import wave_refusal
+from nornir_etcd.plan.deployment.images import image_digests
 from nornir_etcd.plan.members.planner import Removal, withdrawal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.rollback import undo_definition
@@ -39,11 +37,6 @@ from nornir_etcd.report.refusal import refusal_report
 
 JOINS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
 """If one of these steps fails, the learner is removed again."""
-RESTARTS = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
-"""Actions that may start a healthy member with a different manifest."""
-MAINTENANCE = (Action.COMPACT, Action.DEFRAGMENT, Action.DEFRAGMENT_OFFLINE, Action.DISARM_NOSPACE)
-"""Before each of these steps, a new observation must show that all members are healthy and have the same data."""
-_AGAIN = "run the same command again"
 
 
 def apply_in_turns(context: Context, plan: Plan, observation: ClusterObservation) -> Generator[Turn, None, Applied]:
@@ -119,12 +112,13 @@ def _run_wave(
     context: Context, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
 ) -> ClusterObservation:
     """Carry out a wave if nothing prevents it; return the latest observation."""
-    if refusal := _apiserver_away(context, wave[0]) or _blocked(context, wave, applied):
+    if refusal := apiserver_away(context, wave[0]) or blocked(context, wave, applied):
         _not_started(context, wave, applied, StepStatus.FAILED, refusal)
         return observation
-    if _needs_new_observation(wave, observation):
-        observation = _observe_before(context, wave[0], observation)
-    if refusal := _pass_gate(context, wave, observation, applied):
+    trials: Trials = {}
+    if needs_new_observation(wave, observation):
+        observation, trials = observe_and_try(context, wave, observation)
+    if refusal := pass_gate(context, wave, observation, trials, applied):
         _not_started(context, wave, applied, StepStatus.FAILED, refusal)
         return observation
     if applied.failed:  # leadership could not be transferred, so the leader is not stopped
@@ -140,137 +134,6 @@ def _run_wave(
             on_controller(context, step, observation, applied)
     context.announce("wave-finished")
     return observation
-
-
-def _pass_gate(
-    context: Context, wave: Sequence[Step], observation: ClusterObservation, applied: Applied
-) -> Refusal | None:
-    """Ask the gate, and take the leadership from a member that is about to stop. Return why the wave must not begin."""
-    if not any(step.action.disturbance or step.action in MAINTENANCE for step in wave):
-        return None
-    state = cluster_state(context.cluster, observation)
-    hand_over = _move_new_leader(wave[0], state, applied)
-    refusal = _blocked(context, wave, applied) or _refused(context, wave, hand_over, state)
-    if hand_over and not refusal:
-        on_hosts(context, hand_over, observation, applied)
-    return refusal
-
-
-def _needs_new_observation(wave: Sequence[Step], observation: ClusterObservation) -> bool:
-    """Whether a wave may disturb a member that serves. Without a quorum, a plan only starts members that do not."""
-    if any(step.disruptive or step.action in MAINTENANCE for step in wave):
-        return True
-    return any(step.action.disturbance for step in wave) and live_list(observation) is not None
-
-
-def _observe_again(context: Context, *, deep: bool = False) -> tuple[ClusterObservation, ClusterState]:
-    observation = observe_for_gate(context.nr, context.cluster, deep=deep)
-    context.announce("observed")
-    return observation, cluster_state(context.cluster, observation)
-
-
-def _observe_before(context: Context, step: Step, earlier: ClusterObservation) -> ClusterObservation:
-    """Observe before a member is disturbed. If its API server stops with it, wait for the others first.
-
-    One that stays away does not keep etcd from being changed.
-    """
-    # Only the hashes may show whose data a CORRUPT alarm is about.
-    deep = step.action in MAINTENANCE or bool(corrupt_alarms(earlier.endpoints.values()))
-    observation, state = _observe_again(context, deep=deep)
-    if step.action in RESTARTS:
-        stops_apiserver = restart_method(state.member(step.host), state) == "end-apiserver"
-    else:
-        is_away = step.action.disturbance in {"pause", "offline"}
-        stops_apiserver = is_away and step.host in failing_without(state, {step.host})
-    if not stops_apiserver:
-        return observation
-    latest, _ = await_turn(context.nr, context.cluster, step.host, observation)
-    if latest.taken_at == observation.taken_at:
-        return latest
-    return with_readiness(context.nr, _observe_again(context, deep=deep)[0])
-
-
-def _apiserver_away(context: Context, step: Step) -> Refusal | None:
-    """Before an API server gets other endpoints, wait for the others. Return why it must not restart, or nothing."""
-    if step.action is not Action.REPLACE_ETCD_SERVERS:
-        return None
-    observation, away = await_turn(context.nr, context.cluster, step.host, _observe_again(context)[0])
-    if away:
-        return Refusal(
-            "apiserver.last",
-            step.host,
-            f"the API server was not changed: no API server is ready on {', '.join(away)}",
-            remedy=f"read the API server's log there, and {_AGAIN}",
-        )
-    doubt = "" if context.desired.accept_downtime else unproven_api(observation, step.host)
-    return (
-        Refusal(
-            "apiserver.last",
-            step.host,
-            f"the API server was not changed: {doubt}",
-            remedy=f"pass {argument('accept_downtime', '=True')} to accept that",
-        )
-        if doubt
-        else None
-    )
-
-
-def _blocked(context: Context, wave: Sequence[Step], applied: Applied) -> Refusal | None:
-    """Return why the wave must not begin, regardless of the members' state; None if it may begin."""
-    name = context.cluster.name
-    if lost := context.lost():
-        return Refusal(
-            "lock.lost", name, f"not started: another operator may be changing the cluster: {lost}", remedy=_AGAIN
-        )
-    differing = image_difference(applied.images) if any(step.action.starts for step in wave) else ""
-    if differing:
-        return Refusal(
-            "image.differs",
-            name,
-            f"the image is not the same on all hosts: {differing}",
-            remedy=image_remedy(applied.images),
-        )
-    return None
-
-
-def _refused(context: Context, wave: Sequence[Step], hand_over: Sequence[Step], state: ClusterState) -> Refusal | None:
-    """Return why the new observation does not allow the wave; None if it does."""
-    desired = context.desired
-    if wave[0].action in MAINTENANCE and (refusal := step_refusal(wave[0], state, desired)):
-        return refusal
-    for steps in (wave, hand_over):
-        if refusal := wave_refusal(steps, state, accept_downtime=desired.accept_downtime):
-            return refusal
-    restarts = [step for step in wave if step.disruptive and step.action.disturbance == "restart"]
-    return _outdated(restarts, state, desired) if restarts else None
-
-
-def _outdated(restarts: Sequence[Step], state: ClusterState, desired: Desired) -> Refusal | None:
-    """Return why a planned manifest must no longer be rolled out; None if it may."""
-    if state.live is None:
-        return Refusal(
-            "quorum.none", restarts[0].host, "not changed: the cluster has no quorum", remedy="check the other members"
-        )
-    hosts = frozenset(step.host for step in restarts)
-    diffs = definition_diffs(state, desired.definitions, hosts)
-    if edited := [step.host for step in restarts if step.diff and diffs.get(step.host, step.diff) != step.diff]:
-        return Refusal(
-            "plan.outdated",
-            edited[0],
-            "not changed: the file that starts etcd was edited after planning",
-            remedy=_AGAIN,
-        )
-    # A member that was changed earlier may have crashed since. The next one could crash too.
-    return next(iter(restart_refusals(state, hosts) if hosts & state.healthy else ()), None)
-
-
-def _move_new_leader(step: Step, state: ClusterState, applied: Applied) -> list[Step]:
-    """Return the step that transfers leadership, if the member to stop has become the leader since planning."""
-    candidates = state.healthy - {step.host}
-    moved = any(report.id == f"{step.host}/move-leader" for report in applied.steps)
-    is_interrupted = step.disruptive and step.action.disturbance in {"restart", "offline", "pause"}
-    leads = is_interrupted and state.leader == step.host and candidates and not moved
-    return [move_leader_first(step.host, candidates, step.action)] if leads else []
 
 
 def _question(context: Context, plan: Plan, wave: Sequence[Step]) -> str:
@@ -296,7 +159,7 @@ def take_back(context: Context, failed: Step, applied: Applied) -> None:
         return
     if lost := context.lost():
         undone = "rolled back" if rolls_back else "removed again"
-        reason = f"not {undone}, since another operator may be changing the cluster: {lost}; {_AGAIN}"
+        reason = f"not {undone}, since another operator may be changing the cluster: {lost}; {AGAIN}"
     else:
         reason = undo(context, failed, applied)
     if reason:
@@ -312,20 +175,20 @@ def _restore_former_state(context: Context, applied: Applied, before: ClusterObs
         before: the observation from before the restore.
     """
     failed = len(applied.steps) - 1
-    observation, state = _observe_again(context)
+    observation, state = observe_again(context)
     lost_hosts = context.desired.get(Recovery).lost
     unread = [
         member.name for member in state.members if member.host.error is not None and member.name not in lost_hosts
     ]
     if reason := context.lost() or (f"{', '.join(unread)} cannot be read" if unread else ""):
-        applied.add_details(f"the former state was not put back: {reason}; {_AGAIN}")
+        applied.add_details(f"the former state was not put back: {reason}; {AGAIN}")
         return
     was_live = cluster_state(context.cluster, before).life == "live"
     outcome = "the former state was put back on all hosts"
     for wave in former_state(state, lived=was_live):
         on_hosts(context, wave, observation, applied)
         if any(step.status is StepStatus.FAILED for step in applied.steps[-len(wave) :]):
-            outcome = f"the former state could not be put back; {_AGAIN}"
+            outcome = f"the former state could not be put back; {AGAIN}"
             break
     applied.add_details(outcome, failed)
 
@@ -349,7 +212,7 @@ def undo(context: Context, failed: Step, applied: Applied) -> str:
         Why nothing was undone, in one line; empty if it was.
     """
     rolls_back = _can_roll_back(failed)
-    observation, state = _observe_again(context, deep=rolls_back)
+    observation, state = observe_again(context, deep=rolls_back)
     steps: Step | tuple[Step, ...] | str
     if failed.action is Action.MOVE_MEMBER:
         steps = moves.undo_move(state, failed.host)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd.checks import plugins, preflight, waivers
 from nornir_etcd.checks.certificates import authorities, exposure, served, transport
 from nornir_etcd.checks.data import backups, database, encryption
-from nornir_etcd.checks.deployment import apiserver, benchmark, drift, process, versions
+from nornir_etcd.checks.deployment import apiserver, benchmark, drift, process, start, versions
 from nornir_etcd.checks.hosts import boot, clock_and_space
 from nornir_etcd.checks.members import consensus, data, membership, reachability
 
@@ -20,6 +20,7 @@ SUBJECTS = (
     boot.check,
     process.check,
     drift.check,
+    start.check,
     benchmark.check,
     apiserver.check,
     data.check,

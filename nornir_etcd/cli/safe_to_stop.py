@@ -36,7 +36,10 @@ def safe_to_stop(
     no_ssh: Annotated[bool, typer.Option("--no-ssh", help="Check etcd only, without connecting to the hosts.")] = False,
     accept_unknown: Annotated[
         bool,
-        typer.Option("--accept-unknown", help="Accept that an API server, another etcd or a link cannot be checked."),
+        typer.Option(
+            "--accept-unknown",
+            help="Accept that the next start, an API server, another etcd or a link cannot be checked.",
+        ),
     ] = False,
     endpoints: Annotated[
         list[str] | None,

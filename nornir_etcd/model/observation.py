@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from nornir_etcd.model.apiserver import ApiServer
     from nornir_etcd.model.exposure import Exposure, Target
     from nornir_etcd.model.machine import Boot, OtherEtcd
+    from nornir_etcd.model.start import LastStart
     from nornir_etcd.runtimes.container import Container
     from nornir_etcd.texts.pod import Mount
 
@@ -242,6 +243,7 @@ class HostObservation:
     targets: tuple[
         Target, ...
     ] = ()  # all sockets of the member's process; none if it is unclear, or they were not read
+    last_start: Maybe[LastStart] | None = field(default=None, repr=False)  # None: host details were not asked for
 
     @property
     def unreadable(self) -> Refusal:

@@ -1,52 +1,22 @@
-"""What is read before a member is stopped, and the interface of the forms. Pure: no I/O."""
+"""The interface with which a member of each form is stopped and started. Pure: no I/O."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from nornir_etcd.etcd.versions import ETCDUTL, Version, has_feature
 from nornir_etcd.model.fault import Fault
 
 if TYPE_CHECKING:
     from nornir_etcd.model.member_state import MemberState
-
-
-class StartReading(NamedTuple):
-    """What a host shows about the process that has a member's database open, and about its next start.
-
-    Attributes:
-        rows: the values of each kind of line that the scripts print. read.sh and the form's own script describe them.
-    """
-
-    rows: Mapping[str, tuple[str, ...]]
-
-    @classmethod
-    def parse(cls, text: str) -> StartReading:
-        """Return the output of a form's `reading` script."""
-        rows: dict[str, tuple[str, ...]] = {}
-        for line in text.splitlines():
-            kind, _, value = line.partition(" ")
-            rows[kind] = (*rows.get(kind, ()), value)
-        return cls(rows)
-
-    def all(self, kind: str) -> tuple[str, ...]:
-        """Return the values of a kind."""
-        return self.rows.get(kind, ())
-
-    def first(self, kind: str) -> str:
-        """Return the first value of a kind; empty if there is none."""
-        return next(iter(self.all(kind)), "")
+    from nornir_etcd.model.rows import Rows
 
 
 class Offline(Protocol):
     """Stops and starts a member of one form. Scripts are POSIX sh."""
 
     def reading(self, member: MemberState, release: Version) -> str:
-        """Return the functions `read_start` and `find_tool` for read.sh. They change nothing."""
-
-    def start_fault(self, member: MemberState, reading: StartReading | None) -> Fault | None:
-        """Return why a member would not start again as it runs now. Without a reading, only its observation counts."""
+        """Return the function `find_tool` for read.sh. It changes nothing."""
 
     def tool_fault(self, member: MemberState, release: Version) -> Fault:
         """Return that the host has no tool of this release, and how it gets one."""
@@ -54,7 +24,7 @@ class Offline(Protocol):
     def can_get_tool(self, member: MemberState) -> bool:
         """Whether the controller has programs for the host."""
 
-    def tool(self, member: MemberState, reading: StartReading, name: str, folder: str, *arguments: str) -> str:
+    def tool(self, member: MemberState, reading: Rows, name: str, folder: str, *arguments: str) -> str:
         """Return the command that runs the tool that was found on a folder. `name` is for its container."""
 
     def stop(self, member: MemberState) -> str:

@@ -12,13 +12,15 @@ from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.apiserver import is_compacted_by_clients
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.observe.start import read_start
+from nornir_etcd.observe.offline_tool import find_tool
 from nornir_etcd.phases.saved_usage import counting_backup
 from nornir_etcd.phases.usage import counting_live
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.compaction import is_crowded
 from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop
 from nornir_etcd.plan.data.space import nospace_alarms
+from nornir_etcd.plan.start.verdict import needed_trial
+from nornir_etcd.rehearsal.trial.run import try_starts
 from nornir_etcd.report.model import ClusterReport, Finding
 from nornir_etcd.report.usage.text import usage_sentence
 from nornir_etcd.run.command import Command, has_quorum
@@ -35,10 +37,12 @@ def who_compacts(situation: Situation) -> Situation:
 
 def how_members_start(situation: Situation) -> Situation:
     """Read the hosts whose members would be stopped, so that the plan and a dry run show what prevents that."""
-    unread = situation.desired.get(Maintenance)._replace(starts={})
+    unread = situation.desired.get(Maintenance)._replace(tools={}, trials={})
     hosts = hosts_to_stop(situation.desired.with_inputs(unread), situation.state)
-    starts = run_on_hosts(situation.nr, read_start, hosts=hosts, state=situation.state)
-    return situation.with_inputs(unread._replace(starts=starts))
+    state = situation.state
+    tools = run_on_hosts(situation.nr, find_tool, hosts=hosts, state=state)
+    starts = [start for member in state.on(hosts) if (start := needed_trial(member, state, "offline"))]
+    return situation.with_inputs(unread._replace(tools=tools, trials=try_starts(situation.nr, starts)))
 
 
 def accepts_writes(state: ClusterState) -> bool:

@@ -56,7 +56,7 @@ def plan(planner: Planner, desired: Desired, observation: ClusterObservation, st
     if planner.needs_hosts and (unreadable := _unreadable(desired, state)):
         return Plan(refusals=(*unreadable, *_for_the_others(planner, desired, state, store)))
     planned = planner.decides(desired, state, store)
-    planned = gated(planned, state, accept_downtime=desired.accept_downtime)
+    planned = gated(planned, state, desired.definitions, accept_downtime=desired.accept_downtime)
     planned = _able_to_start(planned, desired, state)
     for complete in planner.completes:
         if not planned.refusals:

@@ -9,10 +9,11 @@ from nornir.core import Nornir
 
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.deployment.writable import write_refusals
+from nornir_etcd.apply.gate import RESTARTS
 from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks, hold_refusal
 from nornir_etcd.apply.steps import Context
 from nornir_etcd.apply.turns import Turn, finished, list_in_turns
-from nornir_etcd.apply.waves import JOINS, RESTARTS, apply_in_turns, undo
+from nornir_etcd.apply.waves import JOINS, apply_in_turns, undo
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.refusal import Refusal

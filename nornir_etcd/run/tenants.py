@@ -1,5 +1,6 @@
 """Finds the members of an inventory that one machine carries, and observes them for the gate."""
 
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
@@ -18,6 +19,8 @@ from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.gate import observe_for_gate
 from nornir_etcd.observe.other_etcds import observe_other_etcds
 from nornir_etcd.plan.gate.question import Question
+from nornir_etcd.plan.gate.start import starts_to_try
+from nornir_etcd.rehearsal.trial.run import FRESH_SECONDS, try_starts
 from nornir_etcd.run.isolation import isolated
 from nornir_etcd.run.machines import AT_ONCE, machine_of
 from nornir_etcd.settings.addresses import is_loopback
@@ -65,9 +68,14 @@ class ObservedMachine(NamedTuple):
         return self._replace(tenants=tuple(tenants))
 
     def question(self) -> Question:
-        """Ask the etcds that are not in the inventory, and return the question whether the machine may stop."""
-        own, *others = self.tenants
-        neighbours = tuple(_question(tenant.state, tenant.hosts[0], tenant.hosts) for tenant in others)
+        """Return the question whether the machine may stop, with the trial starts and the other etcds on it."""
+        began = time.monotonic()
+        trials = [try_starts(tenant.nr, starts_to_try(_question(tenant, tenant.hosts[0]))) for tenant in self.tenants]
+        own, *others = (self.observed_again() if time.monotonic() - began > FRESH_SECONDS else self).tenants
+        neighbours = tuple(
+            replace(_question(tenant, tenant.hosts[0]), trials=results)
+            for tenant, results in zip(others, trials[1:], strict=True)
+        )
         state = own.state
         host = state.observation.hosts[self.host]
         if host.error is None:
@@ -75,11 +83,11 @@ class ObservedMachine(NamedTuple):
             etcds = run_on_hosts(own.nr, observe_other_etcds, hosts=[self.host], members=members)[self.host]
             hosts = state.observation.hosts | {self.host: replace(host, other_etcds=etcds)}
             state = cluster_state(state.cluster, replace(state.observation, hosts=hosts))
-        return replace(_question(state, self.host, own.hosts), neighbours=neighbours)
+        return replace(_question(own, self.host), state=state, trials=trials[0], neighbours=neighbours)
 
 
-def _question(state: ClusterState, host: str, hosts: Sequence[str]) -> Question:
-    return Question("machine", state, host, together=frozenset(hosts) - {host})
+def _question(tenant: Tenant, host: str) -> Question:
+    return Question("machine", tenant.state, host, together=frozenset(tenant.hosts) - {host})
 
 
 def _observed(nr: Nornir, cluster: Cluster, *, ssh: bool) -> ClusterState:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from nornir_etcd.runtimes.identity import STATIC_PODS
 from nornir_etcd.ssh.script import load_scripts, shell_call
@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 CONTAINER_NAME = "io.kubernetes.container.name"
 PULL_DEADLINE = 600.0
 """Seconds to pull an image of about 65 MB over a slow line."""
+TRIAL_PREFIX = "nornir-etcd-trial-"
+"""The name of a trial start begins with this: that of its container or unit, and of its folder in /run."""
 _ID = r"(?a)[^\W_][\w.-]{0,127}"
 """An ID becomes a word of later commands."""
 
@@ -30,6 +32,19 @@ def text_in(entry: Mapping[str, object], key: str, allowed: Collection[str] = ()
     if not isinstance(value, str) or (allowed and value not in allowed):
         raise ValueError(f"expected the {key} of a container, found {str(value)[:60]!r}")
     return value
+
+
+class TrialContainer(NamedTuple):
+    """The container of a trial start. It has no network, and can write to nothing of the host."""
+
+    image: str
+    name: str
+    words: Sequence[str]  # the program and its arguments
+    environment_file: str  # on the host, with one variable in each line
+    directory: str
+    user: str  # UID or UID:GID
+    scratch: str  # the path of an empty folder in memory
+    mounts: Mapping[str, str]  # the host's paths by those in the container
 
 
 class Runtime(Protocol):
@@ -78,6 +93,14 @@ class Runtime(Protocol):
             words: the program and its arguments. The shell expands none of them.
             isolated: give it a network of its own, with nothing but 127.0.0.1.
         """
+
+    def run_trial(self, trial: TrialContainer) -> str:
+        """Return a command that runs the container of a trial start, like `run`."""
+        raise ValueError(f"{self.name} cannot run {trial.image}")
+
+    def sweep_trials(self) -> str:
+        """Return a script that removes such containers after a power failure; empty if the runtime does that itself."""
+        return ""
 
     def kill(self, name: str, signal: str = "SIGKILL") -> str:
         """Return a command that signals what `run` has started under this name, or a container by its ID."""

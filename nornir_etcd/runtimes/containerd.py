@@ -11,7 +11,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from nornir_etcd.runtimes.base import CONTAINER_NAME, Runtime, text_in
+from nornir_etcd.runtimes.base import CONTAINER_NAME, TRIAL_PREFIX, Runtime, TrialContainer, text_in
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.ssh.script import load_scripts
 
@@ -56,6 +56,20 @@ class Containerd(Runtime):
         mounts = [f"--mount=type=bind,src={folder},dst={folder},options=rbind:rw" for folder in folders]
         options = ["--rm", *([] if isolated else ["--net-host"]), *mounts]
         return shlex.join(["ctr", "--namespace=k8s.io", "run", *options, image, name, *words])
+
+    def run_trial(self, trial: TrialContainer) -> str:
+        """Return a command that runs the container of a trial start. ctr has --user only since containerd 1.7."""
+        options = ["--rm", f"--env-file={trial.environment_file}", f"--cwd={trial.directory}"]
+        options += [] if trial.user.partition(":")[0] == "0" else [f"--user={trial.user}"]
+        options += [f"--mount=type=tmpfs,src=tmpfs,dst={trial.scratch},options=nosuid:nodev"]
+        options += [
+            f"--mount=type=bind,src={source},dst={path},options=rbind:ro" for path, source in trial.mounts.items()
+        ]
+        return shlex.join(["ctr", "--namespace=k8s.io", "run", *options, trial.image, trial.name, *trial.words])
+
+    def sweep_trials(self) -> str:
+        """Return a script that removes the containers of trial starts after a power failure."""
+        return load_scripts("runtimes/sweep_trials.sh", prefix=TRIAL_PREFIX)
 
     def kill(self, name: str, signal: str = "SIGKILL") -> str:
         """Return a command that signals the program that `run` has started under this name."""

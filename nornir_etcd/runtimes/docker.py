@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Any
 
-from nornir_etcd.runtimes.base import Runtime, text_in
+from nornir_etcd.runtimes.base import Runtime, TrialContainer, text_in
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.ssh.script import load_scripts
 
@@ -56,6 +56,14 @@ class Docker(Runtime):
         mounts = [f"--volume={folder}:{folder}" for folder in folders]
         options = ["--rm", f"--network={'none' if isolated else 'host'}", f"--name={name}", f"--entrypoint={words[0]}"]
         return shlex.join(["docker", "run", *options, *mounts, image, *words[1:]])
+
+    def run_trial(self, trial: TrialContainer) -> str:
+        """Return a command that runs the container of a trial start. Unlike --volume, --mount creates no folder."""
+        options = ["--rm", "--pull=never", "--network=none", f"--name={trial.name}", f"--entrypoint={trial.words[0]}"]
+        options += [f"--env-file={trial.environment_file}", f"--workdir={trial.directory}", f"--user={trial.user}"]
+        options += [f"--tmpfs={trial.scratch}:mode=1777", "--security-opt=label=disable"]
+        options += [f"--mount=type=bind,src={source},dst={path},readonly" for path, source in trial.mounts.items()]
+        return shlex.join(["docker", "run", *options, trial.image, *trial.words[1:]])
 
     def kill(self, name: str, signal: str = "SIGKILL") -> str:
         """Return a command that signals the program that `run` has started under this name."""

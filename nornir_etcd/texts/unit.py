@@ -20,6 +20,8 @@ MOST_EXPANDED = 256 * 1024
 LINE_END = r"(?:\r\n|\n|\r(?!\n))"
 _HEAD = r"(?m)^### (/[^ \t\r\n]+)\n"
 _DROP_IN = r"[./]service\.d/[^/]+\.conf$"
+_OF_THE_SECTION_UNIT = r"Condition\w+|Assert\w+|Requires|Requisite|BindsTo|JoinsNamespaceOf|StopWhenUnneeded"
+"""The settings of that section which decide whether a service runs (systemd.unit(5))."""
 _PATH_SETTINGS = ("EnvironmentFile", "WorkingDirectory", "RootDirectory", "RootImage")
 """Their whole value is one path. Spaces and quotes are part of it."""
 
@@ -51,6 +53,18 @@ class Word(NamedTuple):
     end: int
     value: str
     is_line: bool = False  # a variable in a file, which has a line of its own
+
+
+class Setting(NamedTuple):
+    """A line of a unit or a drop-in. Its text is in the form that `systemd-run --property` takes."""
+
+    path: str  # of its part
+    name: str
+    words: tuple[str, ...]
+
+    def __str__(self) -> str:
+        quoted = (assigned(text) if " " in text else text for text in self.words)
+        return f"{self.name}={' '.join(self.words if self.name in _PATH_SETTINGS else quoted)}"
 
 
 def has_parts(text: str) -> bool:
@@ -118,6 +132,22 @@ def setting(text: str, name: str, section: str = "Service") -> str:
     """Return the value of a setting that has only one, such as WorkingDirectory; empty if it is not set."""
     lines = _setting(text, name, section)
     return " ".join(word.value for word in lines[-1]) if lines else ""
+
+
+def settings(text: str, pattern: str) -> list[Setting]:
+    """Return the lines that count in the sections Unit and Service, of the settings whose names match a pattern.
+
+    Raises:
+        ValueError: one of them cannot be read; the message has one line.
+    """
+    contents = parts(text)
+    names = re.findall(r"[\r\n][ \t]*(\w+)[ \t]*=", "".join(contents[path] for path in _units(contents)))
+    return [
+        Setting(words[0].path, name, tuple(word.value for word in words))
+        for name in dict.fromkeys(names)
+        if re.fullmatch(pattern, name)
+        for words in _setting(text, name, "Unit" if re.fullmatch(_OF_THE_SECTION_UNIT, name) else "Service")
+    ]
 
 
 def environment_files(text: str) -> list[str]:

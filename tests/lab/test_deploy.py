@@ -14,6 +14,7 @@ import pytest
 from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from tests.contract.releases import newer_release, older_minor
 from tests.lab import leaks
+from tests.lab.trials import without_trials
 from tests.lab.workspace import ETCDCTL, MANIFEST, ONE_LEADER, Workspace
 
 if TYPE_CHECKING:
@@ -114,7 +115,8 @@ def test_a_flag_that_etcd_refuses_stops_the_roll_at_the_first_follower_and_shows
     first = workspace.deploy()
     leader = next(member["name"] for member in first.cluster["members"] if member["role"] == "leader")
     bad = ("--set", 'etcd_extra_args={"no-such-flag": "1"}', "--set", "etcd_health_timeout=20")
-    run = workspace.deploy(*bad, code=3)
+    with without_trials(workspace.lab):
+        run = workspace.deploy(*bad, code=3)
     done, failed, skipped = (
         [s for s in run.cluster["plan"] if s["status"] == x] for x in ("done", "failed", "skipped")
     )

@@ -176,7 +176,7 @@ OBSTACLES = [
     (
         "cd /usr/local/bin; mv etcd /root; cp /bin/true etcd",
         "mv /root/etcd /usr/local/bin",
-        "/usr/local/bin/etcd is no longer the program that runs",
+        "a trial start failed",
     ),
     (
         "mv /usr/local/bin/etcd?tl /root",
@@ -193,7 +193,11 @@ OBSTACLES = [
         "systemctl stop bound",
         "bound.service would stop with etcd.service",
     ),
-    (f"sed -i 's/--name=/--log-level=none &/' {UNIT}", ":", f"{UNIT} was changed after etcd started"),
+    (
+        f"sed -i 's/--name=/--log-level=none &/' {UNIT}",
+        ":",
+        f"{UNIT} has changed since etcd started, and a trial start failed",
+    ),
     (f"mv {UNIT} /root; systemctl mask etcd", ":", "etcd.service is masked"),
 ]
 """How to make a service unfit, how to undo that, and the cause that is named."""

@@ -16,9 +16,9 @@ from nornir_etcd.connect.route import disconnect, etcd_client
 from nornir_etcd.exceptions import CommandFailed, StepFailed
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.observe.start import read_start
+from nornir_etcd.observe.offline_tool import find_tool
 from nornir_etcd.offline import offline_of
-from nornir_etcd.plan.data.offline import stop_obstacle
+from nornir_etcd.plan.data.offline import tool_obstacle
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.unknown import Unknown
@@ -35,15 +35,15 @@ def defragment_offline(task: Task, state: ClusterState, compacted: int) -> Resul
         compacted: the revision up to which the cluster is compacted; 0 if it is not.
 
     Raises:
-        StepFailed: it would not start again and was not stopped, or it does not answer afterwards.
+        StepFailed: its host lacks the tool and it was not stopped, or it does not answer afterwards.
         RemoteError: the host could not be changed. It starts the member by itself.
     """
     member = state.member(task.host.name)
     if compacted:
         _await_compaction(task, state, compacted)
     before = _size(task, member)
-    reading = read_start(task, state)
-    if (obstacle := stop_obstacle(member, reading)) or isinstance(reading, Unknown):
+    reading = find_tool(task, state)
+    if (obstacle := tool_obstacle(member, reading)) or isinstance(reading, Unknown):
         raise StepFailed("not defragmented", host=member.name, remedy=str(obstacle))
     offline = offline_of(member)
     staging = member.paths.defragmenting

@@ -142,6 +142,8 @@ preflight() {
     peers </dev/null | {
         exec 4<&0 </dev/null
         survey
+        # shellcheck disable=SC2086,SC2154 # `survey` sets it to IDs, one argument each
+        part start read_start $members
         part tools tools
         part sockets sockets
         part volumes volumes

@@ -17,6 +17,7 @@ from nornir_etcd.observe.scripts import listeners, processes, targets
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput, packed, split, unpacked
 from nornir_etcd.observe.scripts.boot import boot_script, parse_boot
 from nornir_etcd.observe.scripts.preflight import clock_bounds, host_details_script, parse_host_details
+from nornir_etcd.observe.scripts.start import parse_start, start_script
 from nornir_etcd.runtimes import Runtime
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings.addresses import ip
@@ -105,7 +106,7 @@ class Survey(NamedTuple):
         find_member = f"find_member() {{ {paths.find_member}; }}"
         survey = "survey"
         if self.host_details:
-            survey = f"{boot_script(paths)}\n{host_details_script(paths, runtime)}\npreflight"
+            survey = f"{boot_script(paths)}\n{start_script(paths)}\n{host_details_script(paths, runtime)}\npreflight"
         return packed(
             f"{listeners.functions()}\n{functions}\n{list_containers}\n{list_images}\n{find_member}\n{survey}"
         )
@@ -162,6 +163,7 @@ class Survey(NamedTuple):
             host_details=parse_host_details(output, paths, runtime, peers, times) if self.host_details else NOT_READ,
             boot=output.read("boot", parse_boot, "the start at boot"),
             targets=targets.targets_at(self.address, sockets, output),
+            last_start=output.read("start", parse_start) if self.host_details else None,
         )
 
     def _run_of(self, process: Process | None, sockets: Maybe[tuple[Listener, ...]]) -> Maybe[Container | None]:

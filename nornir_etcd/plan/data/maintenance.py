@@ -12,14 +12,14 @@ from nornir_etcd.exceptions import argument
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.rows import Rows
 from nornir_etcd.model.state import ClusterState, no_quorum
-from nornir_etcd.offline.base import StartReading
 from nornir_etcd.plan.actions import DEFRAGMENTS, Action
 from nornir_etcd.plan.apiserver.reliance import failing_without, improvable, is_used
 from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.backup import backed_up, sender
 from nornir_etcd.plan.data.compaction import compacted_revision, judge_compaction
-from nornir_etcd.plan.data.offline import finishing, gets_tool, stop_obstacle
+from nornir_etcd.plan.data.offline import finishing, gets_tool, tool_obstacle
 from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.plan.deployment.origin import data_elsewhere
 from nornir_etcd.plan.deployment.rolling_restart import move_leader_first
@@ -28,6 +28,7 @@ from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.gate.voters import lost_quorum
 from nornir_etcd.plan.members.leaders import leader_steps
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
+from nornir_etcd.plan.start.verdict import Trial, start_fault
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.wellness import health_problem
 from nornir_etcd.signers.content import StoreContent
@@ -46,12 +47,14 @@ class Maintenance(NamedTuple):
     Attributes:
         accept_restart: older releases are also stopped to defragment without the alarm NOSPACE.
         is_compacted_by_clients: as the API servers of Kubernetes do it; only read if it matters.
-        starts: how members would start again, by host; only read for those that would be stopped.
+        tools: what hosts have for defragmenting; only read for members that would be stopped.
+        trials: the trial starts of these members, by host, if they need one.
     """
 
     accept_restart: bool = False
     is_compacted_by_clients: bool = False
-    starts: Mapping[str, Maybe[StartReading]] = {}
+    tools: Mapping[str, Maybe[Rows]] = {}
+    trials: Mapping[str, Maybe[Trial]] = {}
 
 
 def plan_maintenance(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
@@ -157,7 +160,15 @@ def _obstacle(member: MemberState, state: ClusterState, desired: Desired) -> Fau
         return downtime
     if (no_room := _without_room(member, member.status)) or not stops:
         return no_room
-    return stop_obstacle(member, desired.get(Maintenance).starts.get(member.name), may_get_tool=True)
+    return _stop_obstacle(member, state, desired.get(Maintenance))
+
+
+def _stop_obstacle(member: MemberState, state: ClusterState, maintenance: Maintenance) -> Fault | None:
+    """Return why a member is not stopped. The gate would refuse the whole plan, and the others need not wait."""
+    fault = start_fault(member, state, "offline", trial=maintenance.trials.get(member.name))
+    if isinstance(fault, Fault):
+        return fault.within("it is not stopped, since it may not start again")
+    return tool_obstacle(member, maintenance.tools.get(member.name), may_get_tool=True)
 
 
 def _without_room(member: MemberState, status: MemberStatus) -> Fault | None:
@@ -244,7 +255,7 @@ def _before_stops(steps: list[Step], desired: Desired, state: ClusterState) -> l
             member.name, Action.PULL_IMAGE, "the host lacks etcd's tool for defragmenting: it comes from etcd_programs"
         )
         for member in stopped
-        if gets_tool(member, desired.get(Maintenance).starts.get(member.name))
+        if gets_tool(member, desired.get(Maintenance).tools.get(member.name))
     ]
     if stopped and all(step.action is not Action.SAVE_BACKUP for step in steps):
         host = sender(state, state.healthy) or _any_host(state)

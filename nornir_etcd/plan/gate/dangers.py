@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import NamedTuple, get_args
 
 from nornir_etcd.plan.actions import Disturbance
-from nornir_etcd.plan.gate import links, machine, voters
+from nornir_etcd.plan.gate import links, machine, start, voters
 from nornir_etcd.plan.gate.question import Objection, Question
 
 
@@ -53,15 +53,17 @@ OF_A_CLUSTER = (
     Danger("leader.cuts_off", links.cut_off_by_leader, LEADERSHIP, LINKS),
     Danger("links.shut_out", links.shut_out, RETURNS),
     Danger("certificate.expired", machine.expired_peer, MACHINE | {"offline"}),
-    Danger("machine.no_return", machine.no_return, MACHINE, BOOT),
 )
 """These are checked while a quorum answers, in each cluster on a machine that stops."""
+NO_RETURN = Danger("member.no_return", start.no_return, RETURNS - MACHINE)
+OF_A_START = (NO_RETURN, Danger("machine.no_return", start.no_return, MACHINE, BOOT))
+"""These are checked in each cluster too. Even the start of a member that is down can do harm."""
 OF_A_MACHINE = (
     Danger("machine.other_etcd", machine.other_etcds, MACHINE, "other etcds"),
     Danger("apiserver.last", machine.lost_api, MACHINE, API),
 )
 """These also count if the member itself is down."""
-DANGERS = (NO_QUORUM, *OF_A_CLUSTER, *OF_A_MACHINE)
+DANGERS = (NO_QUORUM, *OF_A_CLUSTER, *OF_A_START, *OF_A_MACHINE)
 
 
 def objections(question: Question) -> list[Objection]:
@@ -88,6 +90,7 @@ def _all_objections(question: Question) -> Iterator[Objection]:
 def _of_its_cluster(question: Question) -> Iterator[Objection]:
     if not question.is_harmless:
         yield from _found(question, OF_A_CLUSTER if question.state.live else (NO_QUORUM,))
+    yield from _found(question, OF_A_START)
 
 
 def _found(question: Question, dangers: tuple[Danger, ...]) -> Iterator[Objection]:

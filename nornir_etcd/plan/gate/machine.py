@@ -13,7 +13,7 @@ from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.pki.certificate import describe
 from nornir_etcd.plan.apiserver.owners import place_of
 from nornir_etcd.plan.apiserver.reliance import apiserver_on, failing_without
-from nornir_etcd.plan.boot import boot_fault, starter_fault
+from nornir_etcd.plan.boot import starter_fault
 from nornir_etcd.plan.gate.links import SEE_THE_LOGS
 from nornir_etcd.plan.gate.question import Objection, Question, main_objection
 from nornir_etcd.plan.quorum import Margin
@@ -24,37 +24,10 @@ BY_HAND = "check that cluster yourself"
 READABLE = "make the host reachable over SSH"
 
 
-def _is_switched_off(member: MemberState) -> bool:
+def is_switched_off(member: MemberState) -> bool:
     """Whether a host answers neither over SSH nor as a member, as if it was down."""
     is_silent = member.host.refuses_ssh or isinstance(member.endpoint.client_port, Unknown)
     return member.host.error is not None and member.status is None and is_silent
-
-
-def no_return(question: Question) -> Objection | None:
-    """The member would not run again after the machine has started."""
-    return main_objection(map(_no_return, question.state.on(question.hosts)))
-
-
-def _no_return(member: MemberState) -> Objection | None:
-    host = member.host
-    if member.is_surely_down or _is_switched_off(member):
-        return None
-    if host.error is not None:
-        return Objection(f"it is not known whether it starts at boot: {host.error.reason}", READABLE, "unseen")
-    return _missing_file(member) or _not_started(boot_fault(member))
-
-
-def _missing_file(member: MemberState) -> Objection | None:
-    """Return that a member only runs because it was started before its manifest or its data went away."""
-    if member.lacks_definition and member.present is None:
-        missing = f"there is no {member.paths.definition}"
-        if member.host.is_idle:  # something else has started this etcd
-            return Objection(f"it is not known what starts it at boot: {missing}", certainty="unseen")
-        return Objection(f"it would not come back: {missing}", "put that file back")
-    has_lost_data = not isinstance(member.host.data, Unknown) and not member.has_data
-    if has_lost_data and member.flag("data-dir") == member.paths.data and not member.flag("wal-dir"):
-        return Objection(f"it would not come back: its data is no longer in {member.paths.data}")
-    return None
 
 
 def _not_started(fault: Maybe[Fault | None]) -> Objection | None:
@@ -84,7 +57,7 @@ def expired_peer(question: Question) -> Objection | None:
 def other_etcds(question: Question) -> Objection | None:
     """The machine carries a member of a cluster that is not in the inventory, and that cluster needs it."""
     member = question.member
-    if member is None or _is_switched_off(member):
+    if member is None or is_switched_off(member):
         return None
     etcds = member.host.error or member.host.other_etcds
     if isinstance(etcds, Unknown):
@@ -178,7 +151,7 @@ def lost_api(question: Question) -> Objection | None:
     parts = (question, *question.neighbours)
     members = [member for part in parts for member in part.state.members]
     is_known = any(isinstance(member.host.apiserver, ApiServerState) for member in members)
-    own = apiserver_on(question.member) if question.member and not _is_switched_off(question.member) else None
+    own = apiserver_on(question.member) if question.member and not is_switched_off(question.member) else None
     if not is_known and not isinstance(own, Unknown):
         return None
     unclear = {name: why for part in parts for name, why in part.state.observation.unclear_apiservers.items()}
@@ -187,7 +160,7 @@ def lost_api(question: Question) -> Objection | None:
         apiserver = apiserver_on(member)
         if member.name in unclear:
             doubts.append(f"{member.name}: {unclear[member.name]}")
-        elif isinstance(apiserver, Unknown) and not _is_switched_off(member):
+        elif isinstance(apiserver, Unknown) and not is_switched_off(member):
             doubts.append(f"{member.name}: {apiserver.reason}")
     if doubts:
         return Objection(f"no other API server is known to be ready: {doubts[0]}", "check the API yourself", "unseen")

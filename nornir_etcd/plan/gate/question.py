@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Literal
 
@@ -11,11 +11,13 @@ from nornir_etcd.model.own_urls import advertises, is_cut_off
 from nornir_etcd.plan import live
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Mapping
 
     from nornir_etcd.model.member_state import MemberState
     from nornir_etcd.model.state import ClusterState
     from nornir_etcd.plan.actions import Disturbance
+    from nornir_etcd.plan.start.verdict import Trial
+    from nornir_etcd.unknown import Maybe
 
 SEE = "see `nornir-etcd verify`"
 
@@ -52,6 +54,9 @@ class Question:
         accept_downtime: whether the operator allows that a cluster without a spare member stops for a moment.
         revives: whether it is started because it is not serving. Only that may happen without a quorum.
         neighbours: if a machine stops, the same question for each other cluster of the inventory that it carries.
+        planned: the definition that the step writes before the member starts; empty if its files stay as they are.
+        trials: the results of the trial starts that `start.starts_to_try` asks for, by host.
+        judges_start: whether its next start counts. It does not for a rollback, or while earlier steps may repair it.
     """
 
     disturbance: Disturbance
@@ -62,6 +67,9 @@ class Question:
     accept_downtime: bool = False
     revives: bool = False
     neighbours: tuple[Question, ...] = ()
+    planned: str = field(default="", repr=False)
+    trials: Mapping[str, Maybe[Trial]] = field(default_factory=dict)
+    judges_start: bool = True
 
     @property
     def hosts(self) -> frozenset[str]:

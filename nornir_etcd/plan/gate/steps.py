@@ -1,14 +1,15 @@
 """Asks the gate for steps: for a whole plan before it begins, and for each wave on a new observation. Pure: no I/O."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.plan.actions import Disturbance
-from nornir_etcd.plan.gate.dangers import objections
+from nornir_etcd.plan.actions import Action, Disturbance
+from nornir_etcd.plan.gate.dangers import NO_RETURN, objections
 from nornir_etcd.plan.gate.question import Objection, Question
+from nornir_etcd.plan.start.rules import forced_cluster
 from nornir_etcd.plan.step import Plan, Step
 
 NOT_DONE: dict[Disturbance, str] = {
@@ -21,13 +22,16 @@ NOT_DONE: dict[Disturbance, str] = {
     "hand-over": "stays the leader",
     "take-over": "not made the leader",
 }
+ROLLBACKS = (Action.ROLL_BACK_MEMBER, Action.MOVE_BACK)
 
 
 def _refusal(question: Question, objection: Objection) -> Refusal:
     return objection.within(NOT_DONE[question.disturbance]).refusal(objection.code, question.host)
 
 
-def _questions(wave: Sequence[Step], state: ClusterState, *, accept_downtime: bool) -> list[Question]:
+def wave_questions(
+    wave: Sequence[Step], state: ClusterState, definitions: Mapping[str, str], *, accept_downtime: bool
+) -> list[Question]:
     """Return a question for each step of a wave that disturbs a member. The steps of a wave run at the same time."""
     disturbing = [(step, step.action.disturbance) for step in wave if step.action.disturbance]
     hosts = frozenset(step.host for step, _ in disturbing)
@@ -40,15 +44,27 @@ def _questions(wave: Sequence[Step], state: ClusterState, *, accept_downtime: bo
             together=(hosts - {step.host}) & state.healthy,
             accept_downtime=accept_downtime,
             revives=disturbance == "restart" and not step.disruptive,
+            planned=definitions.get(step.host, "") if step.action.touches == "manifest" else "",
+            judges_start=step.action not in ROLLBACKS,
         )
         for step, disturbance in disturbing
     ]
 
 
 def wave_refusal(wave: Sequence[Step], state: ClusterState, *, accept_downtime: bool = False) -> Refusal | None:
-    """Return why a wave must not begin in this state; None if it may."""
-    questions = _questions(wave, state, accept_downtime=accept_downtime)
-    return next((_refusal(question, objection) for question in questions for objection in objections(question)), None)
+    """Return why a wave that writes no definition must not begin in this state; None if it may."""
+    return answer(wave_questions(wave, state, {}, accept_downtime=accept_downtime))[0]
+
+
+def answer(questions: Sequence[Question]) -> tuple[Refusal | None, list[str]]:
+    """Return why a wave must not begin, or else notes about the members whose next start could not be tried."""
+    notes = []
+    for question in questions:
+        for objection in objections(question):
+            if (objection.code, objection.certainty) != (NO_RETURN.code, "unseen"):
+                return _refusal(question, objection), []
+            notes.append(f"{question.host}: continued, although {objection.problem}")
+    return None, notes
 
 
 def foreseen_refusal(question: Question) -> Refusal | None:
@@ -59,16 +75,35 @@ def foreseen_refusal(question: Question) -> Refusal | None:
 
 def stop_refusal(member: MemberState, state: ClusterState, *, accept_downtime: bool = False) -> Refusal | None:
     """Return why a member must not be restarted, for a planner that reports this with its other reasons."""
-    return foreseen_refusal(Question("restart", state, member.name, accept_downtime=accept_downtime))
+    return foreseen_refusal(
+        Question("restart", state, member.name, accept_downtime=accept_downtime, judges_start=False)
+    )
 
 
-def gated(planned: Plan, state: ClusterState, *, accept_downtime: bool) -> Plan:
+def gated(planned: Plan, state: ClusterState, definitions: Mapping[str, str], *, accept_downtime: bool) -> Plan:
     """Return the plan; a refused one if the gate would end it on its way. Later plans of the run are asked in turn."""
     refusals: list[Refusal | None] = []
+    with_new_files: set[str] = set()
     for wave in planned.waves[: planned.horizon]:
-        refusals += map(foreseen_refusal, _questions(wave, state, accept_downtime=accept_downtime))
+        for question in wave_questions(wave, state, definitions, accept_downtime=accept_downtime):
+            judges_start = question.judges_start and question.host not in with_new_files
+            refusals.append(foreseen_refusal(replace(question, judges_start=judges_start)))
+        with_new_files |= {step.host for step in wave if step.action.touches == "files"}
         proven = {step.host for step in wave if step.action.starts}  # such a step ends when its member is healthy
         state = replace(state, healthy=state.healthy | proven, restarting=state.restarting - proven)
     if not any(refusals):
+        refusals += _forced_starts(planned, state, definitions)
+    if not any(refusals):
         return planned
     return Plan(refusals=tuple(dict.fromkeys(filter(None, refusals))), notes=planned.notes)
+
+
+def _forced_starts(planned: Plan, state: ClusterState, definitions: Mapping[str, str]) -> list[Refusal]:
+    """Return the members that would start with --force-new-cluster, even in a restore or for a first start."""
+    steps = [step for step in planned.steps if step.action.touches == "manifest" or step.action is Action.ADD_LEARNER]
+    starting = state.on({step.host for step in steps if step.action not in ROLLBACKS})
+    faults = {member.name: forced_cluster(member, state, definitions.get(member.name, "")) for member in starting}
+    # A new member's definition is a copy of another one's, so the flag has to be removed there.
+    sources = {member.name: forced_cluster(member, state) for member in state.members if any(faults.values())}
+    faults = sources if any(sources.values()) else faults
+    return [fault.refusal(NO_RETURN.code, host) for host, fault in faults.items() if fault]

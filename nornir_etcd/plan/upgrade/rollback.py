@@ -11,6 +11,7 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.quorum import margin_without
+from nornir_etcd.plan.start.rules import forced_cluster
 from nornir_etcd.plan.step import Step
 from nornir_etcd.plan.upgrade.planner import OF_THIS_UPGRADE, has_arrived
 from nornir_etcd.plan.upgrade.policy import may_go_back
@@ -96,6 +97,8 @@ def _outdated(member: MemberState, state: ClusterState) -> str:
     url = command_flags(former).get("initial-advertise-peer-urls", "")
     if entry is not None and url and not set(map(normal_url, urls_in(url))) & set(entry.peer_urls):
         return f"the member is now at {', '.join(entry.peer_urls)}, and the former {member.form.noun} has {url}"
+    if forced := forced_cluster(member, state, former):
+        return f"with the former {member.form.noun}, {forced.reason}"
     if member.has_other_data(former):
         return f"its data is in {member.paths.data}, and the former {member.form.noun} starts etcd on other data"
     from_ = _release_in(member.definition or "")

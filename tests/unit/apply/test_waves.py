@@ -13,7 +13,7 @@ from nornir.core.inventory import Defaults, Groups, Host, Hosts, Inventory
 from nornir.core.task import Result, Task
 from nornir.plugins.runners import SerialRunner
 
-from nornir_etcd.apply import waves
+from nornir_etcd.apply import gate, waves
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, _Running, error_line, step_report
 from nornir_etcd.apply.turns import finished
@@ -123,7 +123,7 @@ def test_a_learner_that_is_taken_back_keeps_its_data_whatever_is_purged(monkeypa
         purged.append(chosen.desired.get(Removal).purge)
         applied.steps += [step_report(one, status=StepStatus.DONE) for one in steps]
 
-    monkeypatch.setattr(waves, "observe_for_gate", lambda *_, **__: world.observe())
+    monkeypatch.setattr(gate, "observe_for_gate", lambda *_, **__: world.observe())
     monkeypatch.setattr(waves, "withdrawal", lambda *_: (step,))
     monkeypatch.setattr(waves, "on_hosts", on_hosts)
     purging = command_of("members_apply", purge=True)
@@ -148,8 +148,6 @@ def test_after_an_interrupt_no_wave_starts_unless_no_member_would_run(
         applied.steps += [step_report(step, status=StepStatus.DONE) for step in steps]
 
     monkeypatch.setattr(waves, "on_hosts", on_hosts)
-    monkeypatch.setattr(waves, "observe_for_gate", lambda *_, **__: world.observe())
-    monkeypatch.setattr(waves, "_refused", lambda *_: "")
     run = context(interrupted=lambda: bool(worked_on))._replace(desired=SimpleNamespace(cluster=world.cluster))  # type: ignore[arg-type]
     steps = [Step(f"node-{number}", action, "a reason") for number in (1, 2, 3)]
     applied = finished(waves.apply_in_turns(run, Plan(tuple((step,) for step in steps)), world.observe()))

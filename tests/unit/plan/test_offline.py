@@ -2,29 +2,27 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from nornir_etcd.etcd.versions import parse_version
-from nornir_etcd.model.definition import command_flags
-from nornir_etcd.model.observation import FileState, Kubelet, Manifests
+from nornir_etcd.model.observation import FileState
+from nornir_etcd.model.rows import Rows
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.offline.base import StartReading, tools_of
+from nornir_etcd.offline.base import tools_of
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, step_refusal
-from nornir_etcd.plan.data.offline import stop_obstacle
+from nornir_etcd.plan.data.offline import tool_obstacle
 from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_line, as_lines
-from tests.unit.builders import NOW, World, deployed, more_authorities
-from tests.unit.checks.seen import found, host
+from tests.unit.builders import NOW, World, deployed
+from tests.unit.checks.seen import found
 from tests.unit.plan.test_maintenance import COMPACTION, IN_TURN, QUOTA, cluster, desired, ids, planned
 
 STOPS = [step.replace("defragment", "defragment-offline") for step in IN_TURN]
 POD = "pid 7\ntool etcdutl\n"
-SERVICE = "pid 7\nLoadState loaded\nActiveState active\n"
+SERVICE = "pid 7\n"
 MARK = {"/var/lib/etcd/member/snap/.defragmenting": FileState("directory")}
 
 
@@ -34,7 +32,7 @@ def old(*, full: bool = False, size: int = 3, **data: object) -> World:
 
 def obstacle(world: World, text: str | None) -> str:
     member = cluster_state(world.cluster, world.seen).member("master-1")
-    return as_line(stop_obstacle(member, None if text is None else StartReading.parse(text)))
+    return as_line(tool_obstacle(member, None if text is None else Rows.parse(text)))
 
 
 def test_free_space_is_only_worth_a_restart_if_that_is_asked_and_a_backup_comes_first() -> None:
@@ -60,11 +58,11 @@ def test_one_or_two_members_need_accepted_downtime(size: int) -> None:
     assert sum(step.endswith("offline") for step in ids(world, accept_downtime=True)) == size
 
 
-def test_one_member_that_may_not_start_again_refuses_a_whole_repair_but_not_the_others_free_space() -> None:
-    starts = {"master-3": Unknown("no route")}
-    (refusal,) = as_lines(planned(old(full=True), Maintenance(starts=starts)).refusals)
-    assert refusal.endswith("it is not known whether it would start again: no route")
-    assert ids(old(), Maintenance(accept_restart=True, starts=starts)) == ["master-1/save-backup", STOPS[0], *STOPS[2:]]
+def test_one_member_that_cannot_be_stopped_refuses_a_whole_repair_but_not_the_others_free_space() -> None:
+    tools = {"master-3": Unknown("no route")}
+    (refusal,) = as_lines(planned(old(full=True), Maintenance(tools=tools)).refusals)
+    assert refusal.endswith("it is not known whether its host has etcd's tool: no route")
+    assert ids(old(), Maintenance(accept_restart=True, tools=tools)) == ["master-1/save-backup", STOPS[0], *STOPS[2:]]
 
 
 def test_a_member_that_went_back_to_an_old_release_since_the_plan_is_not_defragmented_while_it_runs() -> None:
@@ -85,8 +83,6 @@ def test_each_release_has_its_tools(release: str, tools: tuple[str, ...]) -> Non
     [
         ("", "no etcd has /var/lib/etcd/member/snap/db open; correct etcd_data_dir"),
         ("pid 7", "no etcdutl or etcdctl of 3.5.16 could be run from "),
-        (f"{POD}missing /pki/ca.crt", "/pki/ca.crt is missing"),
-        (f"{POD}denied /pki/ca.crt", "can no longer open /pki/ca.crt"),
         (f"{POD}link /db", "/db is a link"),
     ],
 )
@@ -95,84 +91,14 @@ def test_what_the_host_shows_keeps_a_static_pod_running(text: str, cause: str) -
     assert cause in obstacle(old(), text)
 
 
-@pytest.mark.parametrize(
-    ("details", "cause"),
-    [
-        ({"kubelets": ()}, "no kubelet runs"),
-        ({"kubelets": Unknown("denied")}, "not known whether a kubelet runs"),
-        ({"kubelets": (Kubelet(1, "other", "a flag", "/elsewhere"),)}, "no kubelet is known to run static Pods"),
-        ({"manifests": Manifests(("etcd.bak",), ("etcd.bak",))}, "another Pod or container named etcd: etcd.bak"),
-    ],
-)
-def test_a_static_pod_needs_its_kubelet(details: dict[str, object], cause: str) -> None:
-    world = old()
-    host(world, "master-1", host_details=world.seen.hosts["master-1"].host_details._replace(**details))
-    assert cause in obstacle(world, None)
-
-
-def test_a_static_pod_needs_the_image_that_runs_without_a_registry() -> None:
-    world = old()
-    seen = world.seen.hosts["master-1"]
-    paths = world.state.member("master-1").paths
-    host(world, "master-1", images={})
-    assert "no longer has the image" in obstacle(world, None)
-    host(world, "master-1", images=dict.fromkeys(seen.images, "sha256:other"))
-    assert "is not the image that runs" in obstacle(world, None)
-    always = seen.texts[paths.pod].replace("IfNotPresent", "Always")
-    host(world, "master-1", images=seen.images, texts=seen.texts | {paths.pod: always})
-    assert "at every start" in obstacle(world, None)
-
-
-def test_a_manifest_that_is_newer_than_its_container_must_have_the_flags_that_run() -> None:
-    world = old()
-    seen = world.seen.hosts["master-1"]
-    host(world, "master-1", containers=(replace(seen.container, created_ns=10**9),))
-    words = "".join(f"word --{name}={value}\n" for name, value in command_flags(world[1].manifest).items())
-    assert obstacle(world, POD + words) == ""
-    assert "--name in " in obstacle(world, POD + words.replace("--name=", "--name=other"))
-    assert "--log-level in " in obstacle(world, f"{POD}{words}word --log-level=info")
-
-
-def test_a_ca_that_was_replaced_on_the_disk_would_shut_the_member_out() -> None:
-    world = old()
-    seen = world.seen.hosts["master-1"]
-    paths = world.state.member("master-1").paths
-    other = more_authorities()[0].pem.decode()
-    for text, cause in ((other, "no CA in "), ("garbage", "no readable certificate")):
-        host(world, "master-1", texts=seen.texts | {paths.peer_trusted_ca: text})
-        assert cause in obstacle(world, None)
-
-
-@pytest.mark.parametrize(
-    ("line", "cause"),
-    [
-        ("LoadState not-found", "systemd has not loaded etcd.service (not-found)"),
-        ("ActiveState inactive", "is not run by etcd.service"),
-        ("outside yes", "is not run by etcd.service"),
-        ("Transient yes", "is transient"),
-        ("RefuseManualStart yes", "has RefuseManualStart=yes"),
-        ("bound patroni.service", "patroni.service would stop"),
-        ("replaced /usr/bin/etcd", "/usr/bin/etcd is no longer the program that runs"),
-        ("pulls etcd:3", "no longer has the image that runs as etcd:3"),
-        ("unset ETCD_NAME", "etcd runs with ETCD_NAME"),
-        ("changed /etc/default/etcd", "/etc/default/etcd was changed after etcd started"),
-    ],
-)
-def test_what_systemd_shows_keeps_a_service_running(line: str, cause: str) -> None:
-    world = old(etcd_deploy_mode="systemd")
-    fine = f"{SERVICE}tool /usr/bin/etcdutl"
-    assert obstacle(world, fine) == ""
-    assert cause in obstacle(world, f"{line}\n{fine}")
-
-
 def test_a_service_gets_a_missing_tool_only_from_the_programs_that_the_inventory_names() -> None:
-    starts = {"master-3": StartReading.parse(SERVICE)}
+    tools = {"master-3": Rows.parse(SERVICE)}
     assert (
         "set etcd_programs"
-        in as_lines(planned(old(full=True, etcd_deploy_mode="systemd"), Maintenance(starts=starts)).refusals)[0]
+        in as_lines(planned(old(full=True, etcd_deploy_mode="systemd"), Maintenance(tools=tools)).refusals)[0]
     )
     world = old(full=True, etcd_deploy_mode="systemd", etcd_programs="/srv/etcd")
-    assert ids(world, Maintenance(starts=starts))[:3] == ["master-3/pull-image", *COMPACTION]
+    assert ids(world, Maintenance(tools=tools))[:3] == ["master-3/pull-image", *COMPACTION]
     assert "the host has no etcdutl" in obstacle(world, SERVICE), "right before the stop, it must be there"
 
 

@@ -16,7 +16,7 @@ from nornir.core.inventory import Defaults, Group, Groups, Host, Hosts, Inventor
 from nornir.core.task import Result, Task
 from nornir.plugins.runners import SerialRunner
 
-from nornir_etcd.apply import steps, waves
+from nornir_etcd.apply import gate, steps, waves
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.steps import Context
 from nornir_etcd.apply.turns import finished
@@ -76,7 +76,7 @@ class Ground:
         self.faults: dict[str, Exception] = {}  # by step, before it changes anything
         self.after: dict[str, Callable[[], None]] = {}  # by step
         self.lost = ""
-        monkeypatch.setattr(waves, "observe_for_gate", self.observe)
+        monkeypatch.setattr(gate, "observe_for_gate", self.observe)
         monkeypatch.setattr(steps, "FUNCTIONS", dict.fromkeys(Action, self.carry_out))
         monkeypatch.setattr(steps, "container_log", self.container_log)
 

@@ -83,8 +83,8 @@ REFUSED = Command("set", View(refused=ALL, direct=True))
             REFUSED,
         ),
         ("plan.deployment.rolling_restart.may_serve plan.gate.voters.may_serve", lambda *_: "", 3, REFUSED),
-        ("apply.waves.wave_refusal", lambda *_, **__: "", 3, Command("set", dying=3, dies_at=1)),
-        ("apply.waves.restart_refusals", lambda *_: [], 5, Command("set", dying=3, dies_at=3)),
+        ("apply.gate.answer", lambda *_: (None, []), 3, Command("set", dying=3, dies_at=1)),
+        ("apply.gate.restart_refusals", lambda *_: [], 5, Command("set", dying=3, dies_at=3)),
     ],
 )
 def test_without_one_of_its_rules_it_would_be_harmed(rule: str, otherwise: object, size: int, command: Command) -> None:

@@ -16,7 +16,7 @@ from unittest.mock import patch
 
 import yaml
 
-from nornir_etcd.apply import waves
+from nornir_etcd.apply import gate, waves
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, step_report
 from nornir_etcd.apply.turns import finished
@@ -296,8 +296,9 @@ class Truth(World):
             applied.steps.append(step_report(step, status=StepStatus.DONE))
 
         with (
-            patch.object(waves, "observe_for_gate", lambda *_, **__: self.observe()),
+            patch.object(gate, "observe_for_gate", lambda *_, **__: self.observe()),
             patch.object(waves, "on_hosts", on_hosts),
+            patch.object(gate, "on_hosts", on_hosts),
             patch.object(waves, "on_controller", on_controller),
         ):
             yield

@@ -139,7 +139,8 @@ def test_the_script_fits_into_the_packet_that_follows_its_request(mode: str) -> 
     """A longer one waits a round trip: see `Transport.start_command`. 2 KiB are left for sudo and for longer paths."""
     settings = make_layout("/etc/kubernetes/pki", "/etc/kubernetes", "/var/lib/etcd").form.settings
     paths = layout(settings.model_copy(update={"etcd_deploy_mode": mode, "container_runtime": "docker"}))
-    assert len(Survey(paths, paths.form.runtime, TOKEN, host_details=True, sockets=True).script()) < 30 * 1024
+    script = Survey(paths, paths.form.runtime, TOKEN, host_details=True, sockets=True).script()
+    assert len(gzip.compress(script.encode())) < 30 * 1024
 
 
 def command_of(shell: str) -> list[str]:

@@ -11,7 +11,7 @@ from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.model.machine import Boot, OtherEtcd, OtherMember, Starter
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.plan.certificates.issue import leaf_request
-from nornir_etcd.plan.gate import links, machine, voters
+from nornir_etcd.plan.gate import links, machine, start, voters
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.unit.builders import NOW, World, authority, deployed, pair
 from tests.unit.model.test_apiserver import KUBEADM
@@ -225,19 +225,19 @@ SITUATIONS = {
     ),
     "a peer certificate has expired": Situation(machine.expired_peer, _expired, "offline machine", "has expired"),
     "it does not start at boot": Situation(
-        machine.no_return,
+        start.no_return,
         lambda world: with_host(observed(world), LEADER, boot=DISABLED),
         "machine",
         "kubelet.service does not start at boot (disabled); run `systemctl enable kubelet.service`",
     ),
     "its data is in memory": Situation(
-        machine.no_return,
+        start.no_return,
         lambda world: with_host(observed(world), LEADER, boot=Boot(None, "tmpfs")),
         "machine",
         "tmpfs",
     ),
     "it has lost its manifest": Situation(
-        machine.no_return, lambda world: _manifest_taken(world, LEADER), "machine", "there is no /etc/kubernetes/"
+        start.no_return, lambda world: _manifest_taken(world, LEADER), "offline machine", "there is no /etc/kubernetes/"
     ),
     "another etcd is healthy": Situation(
         None, lambda world: with_host(observed(world), LEADER, other_etcds=(other_etcd(True, True, True),)), ""

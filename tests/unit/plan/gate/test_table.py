@@ -8,7 +8,7 @@ from unittest.mock import patch
 
 import pytest
 
-from nornir_etcd.apply import waves
+from nornir_etcd.apply import gate, waves
 from nornir_etcd.apply.steps import Context, step_report
 from nornir_etcd.apply.turns import finished
 from nornir_etcd.model.state import cluster_state
@@ -73,10 +73,11 @@ def refusal(step: Step, world: World, seen: ClusterObservation) -> str:
     desired = desired_by(DEPLOY, world.cluster, world.expected, world.names, NOW)
     context = Context(None, desired, Announcer(None, "any"), lambda: "", never)  # type: ignore[arg-type]  # no host is reached
     with (
-        patch.object(waves, "observe_for_gate", lambda *_, **__: seen),
+        patch.object(gate, "observe_for_gate", lambda *_, **__: seen),
         patch.object(waves, "on_hosts", on_hosts),
-        patch.object(waves, "await_turn", lambda *_: (seen, [])),
-        patch.object(waves, "step_refusal", lambda *_: ""),  # maintenance can wait, so it asks for more than the gate
+        patch.object(gate, "on_hosts", on_hosts),
+        patch.object(gate, "await_turn", lambda *_: (seen, [])),
+        patch.object(gate, "step_refusal", lambda *_: ""),  # maintenance can wait, so it asks for more than the gate
     ):
         (report,) = finished(waves.apply_in_turns(context, Plan(((step,),)), healthy(len(world.nodes)))).steps
     assert (step in begun) == (not report.error)
@@ -110,7 +111,7 @@ def test_a_plan_is_refused_as_a_whole_for_the_same_dangers(name: str) -> None:
     world, seen = made(name)
     for action in DISTURBING:
         step = step_of(action)
-        planned = gated(Plan(((step,),)), cluster_state(world.cluster, seen), accept_downtime=False)
+        planned = gated(Plan(((step,),)), cluster_state(world.cluster, seen), world.expected, accept_downtime=False)
         line = "" if name == "their link cannot be seen" else refusal(step, world, seen)  # read again at its turn
         assert (as_lines(planned.refusals), planned.steps) == (((line,), ()) if line else ((), (step,)))
 

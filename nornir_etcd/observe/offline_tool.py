@@ -1,22 +1,23 @@
-"""Reads whether a member could be started again, before it is stopped for work on its data."""
+"""Finds the tool that defragments the data of a stopped member."""
 
 from nornir.core.task import Task
 
 from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.model.rows import Rows
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.offline import offline_of
-from nornir_etcd.offline.base import StartReading, tools_of
+from nornir_etcd.offline.base import tools_of
 from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 DEADLINE = 120.0
-"""Seconds to compare two programs, and to start two containers."""
+"""Seconds to start two containers."""
 
 
-def read_start(task: Task, state: ClusterState) -> Maybe[StartReading]:
-    """Return what the host shows about the next start of its member, and about the tool of its release."""
+def find_tool(task: Task, state: ClusterState) -> Maybe[Rows]:
+    """Return what the host shows about its member's database, and about the tool of its release."""
     member = state.member(task.host.name)
     if member.status is None:
         return Unknown("it does not answer")
@@ -24,6 +25,6 @@ def read_start(task: Task, state: ClusterState) -> Maybe[StartReading]:
     values = {"database": member.paths.database, "release": release, "tools": " ".join(tools_of(release))}
     functions = load_scripts(*IDENTITY, "offline/read.sh", **values)
     script = "\n".join([functions, offline_of(member).reading(member, release), "read_member"])
-    purpose = "find out how etcd is started"
+    purpose = "find etcd's tool for defragmenting"
     done = maybe(lambda: run_script(task.host, task.nornir.config, script, deadline=DEADLINE, purpose=purpose))
-    return done if isinstance(done, Unknown) else StartReading.parse(done.stdout.decode(errors="replace"))
+    return done if isinstance(done, Unknown) else Rows.parse(done.stdout.decode(errors="replace"))

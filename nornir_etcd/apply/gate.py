@@ -1,0 +1,193 @@
+"""What comes before a wave that disturbs a member: a new observation, trial starts, and the gate's answer."""
+
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from nornir_etcd.apply.apiserver.turns import await_turn
+from nornir_etcd.apply.applied import Applied
+from nornir_etcd.apply.steps import Context, on_hosts
+from nornir_etcd.exceptions import argument
+from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.state import ClusterState, cluster_state, live_list
+from nornir_etcd.observe.apiserver import with_readiness
+from nornir_etcd.observe.gate import observe_for_gate
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.apiserver.reliance import failing_without, unproven_api
+from nornir_etcd.plan.corruption import corrupt_alarms
+from nornir_etcd.plan.data.maintenance import step_refusal
+from nornir_etcd.plan.deployment.diffs import definition_diffs
+from nornir_etcd.plan.deployment.images import image_difference, image_remedy
+from nornir_etcd.plan.deployment.restart_method import restart_method
+from nornir_etcd.plan.deployment.rolling_restart import move_leader_first, restart_refusals
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.gate.question import Question
+from nornir_etcd.plan.gate.start import starts_to_try
+from nornir_etcd.plan.gate.steps import answer, wave_questions, wave_refusal
+from nornir_etcd.plan.start.verdict import Trial
+from nornir_etcd.plan.step import Step
+from nornir_etcd.rehearsal.trial.run import FRESH_SECONDS, try_starts
+from nornir_etcd.unknown import Maybe
+
+RESTARTS = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)
+"""Actions that may start a healthy member with a different manifest."""
+MAINTENANCE = (Action.COMPACT, Action.DEFRAGMENT, Action.DEFRAGMENT_OFFLINE, Action.DISARM_NOSPACE)
+"""Before each of these steps, a new observation must show that all members are healthy and have the same data."""
+AGAIN = "run the same command again"
+
+Trials = Mapping[str, Maybe[Trial]]
+
+
+def pass_gate(
+    context: Context, wave: Sequence[Step], observation: ClusterObservation, trials: Trials, applied: Applied
+) -> Refusal | None:
+    """Ask the gate, and take the leadership from a member that is about to stop. Return why the wave must not begin."""
+    if not any(step.action.disturbance or step.action in MAINTENANCE for step in wave):
+        return None
+    state = cluster_state(context.cluster, observation)
+    hand_over = _move_new_leader(wave[0], state, applied)
+    of_the_gate, notes = answer([replace(question, trials=trials) for question in _questions(context, wave, state)])
+    refusal = blocked(context, wave, applied) or _unwell(context, wave, state) or of_the_gate
+    refusal = refusal or _refused(context, wave, hand_over, state)
+    if not refusal:
+        applied.notes += tuple(notes)
+    if hand_over and not refusal:
+        on_hosts(context, hand_over, observation, applied)
+    return refusal
+
+
+def _questions(context: Context, wave: Sequence[Step], state: ClusterState) -> list[Question]:
+    return wave_questions(wave, state, context.desired.definitions, accept_downtime=context.desired.accept_downtime)
+
+
+def observe_and_try(
+    context: Context, wave: Sequence[Step], earlier: ClusterObservation
+) -> tuple[ClusterObservation, Trials]:
+    """Return a new observation, and the trials of the starts that the running members do not prove."""
+    observation = _observe_before(context, wave[0], earlier)
+    questions = _questions(context, wave, cluster_state(context.cluster, observation))
+    began = time.monotonic()
+    trials = try_starts(context.nr, [start for question in questions for start in starts_to_try(question)])
+    if time.monotonic() - began > FRESH_SECONDS:
+        observation = _observe_before(context, wave[0], observation)
+    return observation, trials
+
+
+def needs_new_observation(wave: Sequence[Step], observation: ClusterObservation) -> bool:
+    """Whether a wave may disturb a member that serves. Without a quorum, a plan only starts members that do not."""
+    if any(step.disruptive or step.action in MAINTENANCE for step in wave):
+        return True
+    return any(step.action.disturbance for step in wave) and live_list(observation) is not None
+
+
+def observe_again(context: Context, *, deep: bool = False) -> tuple[ClusterObservation, ClusterState]:
+    """Return a new observation for the gate, and its state."""
+    observation = observe_for_gate(context.nr, context.cluster, deep=deep)
+    context.announce("observed")
+    return observation, cluster_state(context.cluster, observation)
+
+
+def _observe_before(context: Context, step: Step, earlier: ClusterObservation) -> ClusterObservation:
+    """Observe before a member is disturbed. If its API server stops with it, wait for the others first.
+
+    One that stays away does not keep etcd from being changed.
+    """
+    # Only the hashes may show whose data a CORRUPT alarm is about.
+    deep = step.action in MAINTENANCE or bool(corrupt_alarms(earlier.endpoints.values()))
+    observation, state = observe_again(context, deep=deep)
+    if step.action in RESTARTS:
+        stops_apiserver = restart_method(state.member(step.host), state) == "end-apiserver"
+    else:
+        is_away = step.action.disturbance in {"pause", "offline"}
+        stops_apiserver = is_away and step.host in failing_without(state, {step.host})
+    if not stops_apiserver:
+        return observation
+    latest, _ = await_turn(context.nr, context.cluster, step.host, observation)
+    if latest.taken_at == observation.taken_at:
+        return latest
+    return with_readiness(context.nr, observe_again(context, deep=deep)[0])
+
+
+def apiserver_away(context: Context, step: Step) -> Refusal | None:
+    """Before an API server gets other endpoints, wait for the others. Return why it must not restart, or nothing."""
+    if step.action is not Action.REPLACE_ETCD_SERVERS:
+        return None
+    observation, away = await_turn(context.nr, context.cluster, step.host, observe_again(context)[0])
+    if away:
+        return Refusal(
+            "apiserver.last",
+            step.host,
+            f"the API server was not changed: no API server is ready on {', '.join(away)}",
+            remedy=f"read the API server's log there, and {AGAIN}",
+        )
+    doubt = "" if context.desired.accept_downtime else unproven_api(observation, step.host)
+    return (
+        Refusal(
+            "apiserver.last",
+            step.host,
+            f"the API server was not changed: {doubt}",
+            remedy=f"pass {argument('accept_downtime', '=True')} to accept that",
+        )
+        if doubt
+        else None
+    )
+
+
+def blocked(context: Context, wave: Sequence[Step], applied: Applied) -> Refusal | None:
+    """Return why the wave must not begin, regardless of the members' state; None if it may begin."""
+    name = context.cluster.name
+    if lost := context.lost():
+        return Refusal(
+            "lock.lost", name, f"not started: another operator may be changing the cluster: {lost}", remedy=AGAIN
+        )
+    differing = image_difference(applied.images) if any(step.action.starts for step in wave) else ""
+    if differing:
+        return Refusal(
+            "image.differs",
+            name,
+            f"the image is not the same on all hosts: {differing}",
+            remedy=image_remedy(applied.images),
+        )
+    return None
+
+
+def _unwell(context: Context, wave: Sequence[Step], state: ClusterState) -> Refusal | None:
+    return step_refusal(wave[0], state, context.desired) if wave[0].action in MAINTENANCE else None
+
+
+def _refused(context: Context, wave: Sequence[Step], hand_over: Sequence[Step], state: ClusterState) -> Refusal | None:
+    """Return why the leader cannot hand over, or why the plan is outdated; None if neither holds."""
+    desired = context.desired
+    if refusal := wave_refusal(hand_over, state, accept_downtime=desired.accept_downtime):
+        return refusal
+    restarts = [step for step in wave if step.disruptive and step.action.disturbance == "restart"]
+    return _outdated(restarts, state, desired) if restarts else None
+
+
+def _outdated(restarts: Sequence[Step], state: ClusterState, desired: Desired) -> Refusal | None:
+    """Return why a planned manifest must no longer be rolled out; None if it may."""
+    if state.live is None:
+        return Refusal(
+            "quorum.none", restarts[0].host, "not changed: the cluster has no quorum", remedy="check the other members"
+        )
+    hosts = frozenset(step.host for step in restarts)
+    diffs = definition_diffs(state, desired.definitions, hosts)
+    if edited := [step.host for step in restarts if step.diff and diffs.get(step.host, step.diff) != step.diff]:
+        return Refusal(
+            "plan.outdated",
+            edited[0],
+            "not changed: the file that starts etcd was edited after planning",
+            remedy=AGAIN,
+        )
+    # A member that was changed earlier may have crashed since. The next one could crash too.
+    return next(iter(restart_refusals(state, hosts) if hosts & state.healthy else ()), None)
+
+
+def _move_new_leader(step: Step, state: ClusterState, applied: Applied) -> list[Step]:
+    """Return the step that transfers leadership, if the member to stop has become the leader since planning."""
+    candidates = state.healthy - {step.host}
+    moved = any(report.id == f"{step.host}/move-leader" for report in applied.steps)
+    is_interrupted = step.disruptive and step.action.disturbance in {"restart", "offline", "pause"}
+    leads = is_interrupted and state.leader == step.host and candidates and not moved
+    return [move_leader_first(step.host, candidates, step.action)] if leads else []

@@ -1,0 +1,61 @@
+"""What a running member was started from, as its host shows it."""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from nornir_etcd.model.rows import Rows
+from nornir_etcd.texts.invocation import Invocation
+
+
+class Stamp(NamedTuple):
+    """What shows whether a file has changed, without reading it.
+
+    Attributes:
+        inode: its device and inode; empty for a link that leads nowhere.
+        size: its size in bytes.
+        changed_at: when its content, owner, mode or name last changed (ctime), in seconds since the epoch by the host's
+            clock. Unlike the time of its content, neither `cp -p` nor a package manager can set this.
+    """
+
+    inode: str
+    size: int
+    changed_at: float
+
+
+class LastStart(NamedTuple):
+    """The start of the process that is the member now.
+
+    Attributes:
+        pid: the ID of the process.
+        started_at: when it started, in seconds since the epoch by the host's clock.
+        invocation: its command and environment, with the content that its configuration file has now.
+        stamps: the files that it or its definition name, by path. A path that certainly does not exist has None.
+        rows: all else that observe/scripts/start.sh prints.
+    """
+
+    pid: int
+    started_at: float
+    invocation: Invocation
+    stamps: Mapping[str, Stamp | None]
+    rows: Rows
+
+    @property
+    def is_contained(self) -> bool:
+        """Whether the process runs in a container."""
+        return bool(self.rows.first("contained"))
+
+    def lacks(self, path: str) -> bool:
+        """Whether it is certain that there is no file at a path."""
+        stamp = self.stamps.get(path)
+        return path in self.stamps and (stamp is None or not stamp.inode)
+
+    def has_changed(self, path: str) -> bool:
+        """Whether a file is there, and has changed since the process started."""
+        stamp = self.stamps.get(path)
+        return stamp is not None and stamp.changed_at > self.started_at
+
+    def is_same_file(self, path: str, other: str) -> bool:
+        """Whether two paths are known to lead to the same file."""
+        first = self.stamps.get(path)
+        second = self.stamps.get(other)
+        return path == other or (first is not None and second is not None and first.inode == second.inode != "")

@@ -1,0 +1,117 @@
+"""The rules about certificates that have changed. A trial has no peers, so it cannot show whether they accept them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nornir_etcd.exceptions import PkiError
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.pki.certificate import describe, issued_by, load_all
+from nornir_etcd.unknown import Maybe, Unknown
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from cryptography import x509
+
+    from nornir_etcd.model.member_state import MemberState
+    from nornir_etcd.plan.start.next_start import NextStart
+
+PUT_BACK = "put the former file back"
+
+
+def is_served(start: NextStart, path: str) -> bool:
+    """Whether a certificate or its key is in use already, which proves that etcd can load both.
+
+    etcd reads them again for each new connection (GetCertificate in client/pkg/transport/listener.go), and the
+    observation has just made one.
+    """
+    endpoint = start.member.endpoint
+    for prefix, served in (("", endpoint.served_client), ("peer-", endpoint.served_peer)):
+        certificate = _path(start, f"{prefix}cert-file")
+        if path in {certificate, _path(start, f"{prefix}key-file")} and not isinstance(served, Unknown):
+            leaf = _in_file(start.member, certificate)[:1]
+            if leaf and leaf == _loaded(served)[:1]:
+                return True
+    return False
+
+
+def has_valid_cas(start: NextStart, path: str) -> bool:
+    """Whether a path is that of its trusted CAs, and they can be read. Renewals often write that file again."""
+    is_trusted = path in {_path(start, "trusted-ca-file"), _path(start, "peer-trusted-ca-file")}
+    return is_trusted and bool(_in_file(start.member, path))
+
+
+def faults(start: NextStart, peers: Sequence[MemberState]) -> Iterator[Maybe[Fault]]:
+    """Yield why the member and its healthy peers would not accept each other on new connections."""
+    member = start.member
+    for flag, rule in (("peer-trusted-ca-file", _distrusts), ("peer-cert-file", _is_distrusted)):
+        if not start.flags.get(flag) or not member.has_mutual_tls:
+            continue
+        file = start.file(start.flags[flag])
+        if file.path not in member.host.texts:
+            if peers and start.changes(flag) and not start.planned:
+                yield Unknown(f"--{flag} is now {file.path}, which the inventory does not name")
+        elif start.changes(flag) or start.last.has_changed(file.stamped_as):
+            if _in_file(member, file.path):
+                yield from rule(member, file.path, peers)
+            else:
+                yield Fault(f"{file.path} has no readable certificate", PUT_BACK)
+    yield from _excluded_peers(start, peers)
+
+
+def _distrusts(member: MemberState, path: str, peers: Sequence[MemberState]) -> Iterator[Fault]:
+    """Yield that the CAs in a file have signed the certificate of no peer."""
+    chains = [chain for peer in peers if (chain := _in_file(peer, peer.paths.peer_certificate))]
+    if chains and not any(_is_signed(chain, _in_file(member, path)) for chain in chains):
+        yield Fault(f"no CA in {path} has signed the certificates of its peers", PUT_BACK)
+
+
+def _is_distrusted(member: MemberState, path: str, peers: Sequence[MemberState]) -> Iterator[Fault]:
+    """Yield that no peer accepts the certificate in a file."""
+    remedy = f"{PUT_BACK}, or have a new certificate issued"
+    trusted = [ca for peer in peers for ca in _in_file(peer, peer.paths.peer_trusted_ca)]
+    if not trusted:
+        return
+    if not _is_signed(_in_file(member, path), trusted):
+        yield Fault(f"no CA that its peers trust has signed {path}", remedy)
+    certificate = describe(member.host.texts[path].encode())
+    if member.entry is not None and not certificate.names(member.address):
+        yield Fault(f"{path} is not valid for {member.address}", remedy)
+    for usage in ("serverAuth",) if member.flag("peer-client-cert-file") else ("serverAuth", "clientAuth"):
+        if not certificate.allows(usage):
+            yield Fault(f"{path} does not allow {usage}, which its peers require", remedy)
+
+
+def _excluded_peers(start: NextStart, peers: Sequence[MemberState]) -> Iterator[Fault]:
+    """Yield that a new list of allowed names has that of no peer."""
+    for flag in ("peer-cert-allowed-cn", "peer-cert-allowed-hostname"):
+        if not start.flags.get(flag) or not start.changes(flag) or start.flags.get("peer-client-cert-file"):
+            continue
+        names = start.flags[flag].split(",")
+        readable = [peer for peer in peers if _in_file(peer, peer.paths.peer_certificate)]
+        shown = [describe(peer.host.texts[peer.paths.peer_certificate].encode()) for peer in readable]
+        allowed = [each.subject in names if flag.endswith("cn") else any(map(each.names, names)) for each in shown]
+        if allowed and not any(allowed):
+            yield Fault(f"--{flag} allows the certificate of none of its peers", "correct that flag")
+
+
+def _path(start: NextStart, flag: str) -> str:
+    return start.file(start.flags[flag]).path if start.flags.get(flag) else ""
+
+
+def _is_signed(chain: Sequence[x509.Certificate], trusted: Sequence[x509.Certificate]) -> bool:
+    return any(certificate == ca or issued_by(certificate, ca) for certificate in chain for ca in trusted)
+
+
+def _in_file(member: MemberState, path: str) -> list[x509.Certificate]:
+    return _loaded(member.host.texts.get(path, "").encode())
+
+
+def _loaded(pem: bytes) -> list[x509.Certificate]:
+    """Return the certificates in a text; none if it cannot be read."""
+    try:
+        describe(pem)
+        return load_all(pem)
+    except PkiError:
+        return []

@@ -1,0 +1,147 @@
+"""What a member would start from next, beside what it was started from."""
+
+from __future__ import annotations
+
+import posixpath
+from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING, NamedTuple
+
+from nornir_etcd.model.definition import command_flags
+from nornir_etcd.model.host_paths import known_mounts
+from nornir_etcd.texts import unit
+from nornir_etcd.texts.invocation import Invocation, named_files, pod_invocation, service_invocation
+from nornir_etcd.texts.pod import Mount, on_host
+from nornir_etcd.unknown import Maybe, Unknown
+
+if TYPE_CHECKING:
+    from nornir_etcd.model.member_state import MemberState
+    from nornir_etcd.model.start import LastStart
+
+
+class NamedFile(NamedTuple):
+    """A file that etcd reads when it starts.
+
+    Attributes:
+        path: its path on the host or, if it has none there, in the container.
+        stamped_as: the path under which `LastStart.stamps` has it.
+    """
+
+    path: str
+    stamped_as: str
+
+
+@dataclass(frozen=True)
+class NextStart:
+    """The next start of a running member.
+
+    Attributes:
+        member: the member, in the form in which it would start.
+        last: what its process was started from.
+        planned: the definition that a step writes before the start; empty if the files stay as they are.
+    """
+
+    member: MemberState
+    last: LastStart
+    planned: str = ""
+
+    @cached_property
+    def definition(self) -> str:
+        """The text that starts it. A planned unit keeps the files with variables that its drop-ins name."""
+        present = self.member.definition or ""
+        if not (self.planned and unit.has_parts(present)):
+            return self.planned or present
+        *files, program = unit.parts(self.planned).items()
+        merged = unit.joined(dict([*files, *unit.parts(present).items(), *files]))
+        try:
+            kept = [(path, unit.parts(merged)[path]) for path in unit.environment_files(merged)]
+        except ValueError:
+            return self.planned
+        return unit.joined(dict([*files, *kept, program]))
+
+    @cached_property
+    def changed_sources(self) -> list[str]:
+        """The manifest, units, drop-ins, scripts and files with variables that have changed since the last start."""
+        last = self.last
+        sources = [self.member.paths.definition, *(last.rows.all("source") if self.member.form.unit else ())]
+        # `systemctl set-property` has applied these files to the running process.
+        sources = [path for path in dict.fromkeys(sources) if "/system.control/" not in path]
+        changed = [path for path in sources if last.has_changed(path)]
+        if isinstance(self.written, ValueError):  # otherwise, the flags show whether a missing file was there before
+            changed += [path for path in sources if last.lacks(path) and last.has_changed(posixpath.dirname(path))]
+        return [path for path in changed if path not in map(posixpath.dirname, changed)]
+
+    @cached_property
+    def written(self) -> Invocation | ValueError:
+        """How its definition calls etcd, or why that cannot be read."""
+        member = self.member
+        fields = {
+            "status.podIP": member.address,
+            "status.hostIP": member.address,
+            "spec.nodeName": member.host.hostname,
+        }
+        try:
+            if member.form.is_watched:
+                return pod_invocation(self.definition, self.last.invocation, fields)
+            return service_invocation(self.definition)
+        except ValueError as error:
+            return error
+
+    @cached_property
+    def invocation(self) -> Maybe[Invocation]:
+        """How etcd would be called. A script that has not changed calls it as it did before."""
+        if not isinstance(self.written, ValueError):
+            return self.written
+        if self.planned or self.changed_sources:
+            return Unknown(str(self.written))
+        return self.last.invocation
+
+    @cached_property
+    def flags(self) -> dict[str, str]:
+        """The flags that etcd would get, with its own paths; none if they are not known."""
+        try:
+            return command_flags(self.definition) if isinstance(self.invocation, Unknown) else self.invocation.flags()
+        except ValueError:
+            return {}
+
+    @cached_property
+    def running_flags(self) -> dict[str, str]:
+        """The flags that the process has; none if they came from a configuration file that has changed since."""
+        path = self.last.invocation.config_path
+        try:
+            return {} if path and self.last.has_changed(self.file(path).stamped_as) else self.last.invocation.flags()
+        except ValueError:
+            return {}
+
+    def changes(self, flag: str) -> bool:
+        """Whether etcd may get another value for a flag than it has. If the next flags are not known, it is false."""
+        return bool(self.flags) and (not self.running_flags or self.flags.get(flag) != self.running_flags.get(flag))
+
+    @cached_property
+    def mounts(self) -> tuple[Mount, ...]:
+        """What etcd would see of its host."""
+        return known_mounts(self.definition, self.member.mounts)
+
+    @cached_property
+    def files(self) -> list[NamedFile]:
+        """The certificates, keys and configuration file that etcd would read."""
+        invocation = self.last.invocation if isinstance(self.invocation, Unknown) else self.invocation
+        paths = named_files(self.flags or {"config-file": invocation.config_path})
+        return [self.file(invocation.full_path(path)) for path in paths]
+
+    def file(self, path: str) -> NamedFile:
+        """Return a file by its path for etcd.
+
+        A container keeps a mounted file or folder even if the host has replaced it, so the host's path comes first. A
+        service may have mounts of its own, so the view of its process does.
+        """
+        host_path = on_host(self.mounts, path)
+        viewed = f"/proc/{self.last.pid}/root{path}"
+        candidates = (host_path, viewed) if self.last.is_contained else (viewed, host_path)
+        return NamedFile(host_path or path, next((each for each in candidates if each in self.last.stamps), ""))
+
+    @property
+    def program(self) -> str:
+        """The path of the program that would start; empty if it is in an image, or not known."""
+        is_in_image = self.member.form.is_watched or (self.last.is_contained and not self.planned)
+        return "" if is_in_image or isinstance(self.invocation, Unknown) else self.invocation.words[0]

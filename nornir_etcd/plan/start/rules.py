@@ -1,0 +1,155 @@
+"""The rules for members of every form: about the data, the peers, and files that are plainly unusable."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from typing import TYPE_CHECKING
+
+from nornir_etcd.etcd.flags import is_on
+from nornir_etcd.etcd.urls import host_in, urls_in
+from nornir_etcd.etcd.versions import version_or_none
+from nornir_etcd.model.definition import command_flags
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.host_paths import with_host_paths
+from nornir_etcd.model.start import LastStart
+from nornir_etcd.plan.start.next_start import NextStart
+from nornir_etcd.settings.addresses import is_loopback
+from nornir_etcd.texts.arguments import Hidden
+from nornir_etcd.unknown import Unknown
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nornir_etcd.model.member_state import MemberState
+    from nornir_etcd.model.state import ClusterState
+
+FORCE = "force-new-cluster"
+_FORCED_IN_A_SCRIPT = rf"""(?m)^[^#\n]*(?:-{FORCE}(?!=["']?[0fF$])|ETCD_FORCE_NEW_CLUSTER=["']?[1tT])"""
+
+
+def forced_cluster(member: MemberState, state: ClusterState, planned: str = "") -> Fault | None:
+    """Return that a member would start with --force-new-cluster, even if it is down now.
+
+    The flag acts at every start, and not only at the first one after a rescue (etcd#8169, etcd#14009).
+    """
+    if len(state.members) == 1 and len(state.listed) <= 1:
+        return None
+    last = member.host.last_start
+    reload = ", and run `systemctl daemon-reload`" if member.form.unit else ""
+    problem = f"it would start with --{FORCE}, which removes all other members"
+    if _is_forced(member, planned):
+        parts = member.form.parts(planned or member.present or "", member.starting_file)
+        paths = [path for path, content in parts.items() if re.search("(?im)^[^#\n]*force.new.cluster", content)]
+        place = " and ".join(paths) or member.flag("config-file")
+        if not place:
+            return Fault(problem, "remove that flag from what starts etcd, and only then restart it")
+        return Fault(problem, f"first remove that flag from {place}{reload}")
+    is_stale = (
+        isinstance(last, LastStart) and last.rows.first("forced") and last.rows.first("NeedDaemonReload") == "yes"
+    )
+    if is_stale and not planned:
+        return Fault(problem, "systemd still has the former unit: run `systemctl daemon-reload` on the host")
+    return None
+
+
+def _is_forced(member: MemberState, planned: str) -> bool:
+    text = planned or member.present or ""
+    try:
+        return is_on(command_flags(text), FORCE)
+    except ValueError:
+        last = member.host.last_start
+        flags = NextStart(member, last, planned).flags if isinstance(last, LastStart) else {}
+    return is_on(flags, FORCE) if flags else bool(re.search(_FORCED_IN_A_SCRIPT, text))
+
+
+def unfit_release(member: MemberState, release: str) -> Fault | None:
+    """Return that a release may not start on the data that the running one has written.
+
+    See mustDetectDowngrade in server/etcdserver/api/membership/downgrade.go. An older patch release may lack a fix that
+    the data needs, and a cluster accepts no member that is two minor versions ahead.
+    """
+    running = version_or_none(member.other_release or (member.status.version if member.status else ""))
+    following = version_or_none(release)
+    if running is None or following is None:
+        return None
+    if running <= following and following.line <= (running.major, running.minor + 1):
+        return None
+    problem = f"it would start as etcd {following}, which may not work with the data of {running}"
+    return Fault(problem, f"put etcd {running} back on the host")
+
+
+def faults(start: NextStart) -> Iterator[Fault]:
+    """Yield why a member would not start, or not as the member that it is."""
+    yield from _unusable_files(start)
+    yield from _unreadable_definition(start)
+    yield from _without_its_data(start)
+    if start.changes("listen-peer-urls") and not _listens_for_peers(start):
+        yield Fault(f"it would not listen for its peers at {start.member.peer_url}", "correct --listen-peer-urls")
+
+
+def _unusable_files(start: NextStart) -> Iterator[Fault]:
+    last = start.last
+    if start.program and not start.planned and last.lacks(start.program):
+        yield Fault(f"{start.program} is missing", "put it back")
+    for path, stamped_as in (file for file in start.files if file.stamped_as):
+        stamp = last.stamps[stamped_as]
+        # An absolute link in a container cannot be followed from the host.
+        if stamp is None or (not stamp.inode and not last.is_contained):
+            yield Fault(f"{path} is missing", "put it back")
+        elif stamp.inode and not stamp.size:
+            yield Fault(f"{path} is empty", "put its content back")
+        elif path in last.rows.all("denied") and not last.lacks(path) and _keeps_its_user(start):
+            yield Fault(f"etcd's user can no longer open {path}", "correct its owner or mode")
+
+
+def _keeps_its_user(start: NextStart) -> bool:
+    return not start.planned and not start.changed_sources
+
+
+def _unreadable_definition(start: NextStart) -> Iterator[Fault]:
+    """Yield that a text which has changed is invalid. One that has not changed has started the process."""
+    error = start.written
+    is_invalid = isinstance(error, ValueError) and not isinstance(error, Hidden)
+    if is_invalid and start.changed_sources:
+        yield Fault(f"{start.member.paths.definition}: {error}", "correct it")
+    elif not isinstance(start.invocation, Unknown) and (path := start.invocation.config_path):
+        try:
+            start.invocation.flags()
+        except ValueError as cause:
+            if start.last.has_changed(start.file(path).stamped_as):
+                yield Fault(str(cause), "correct it")
+
+
+def _without_its_data(start: NextStart) -> Iterator[Fault]:
+    last = start.last
+    paths = start.member.paths
+    flags = with_host_paths(start.flags, start.mounts)
+    data = flags.get("data-dir", "")
+    is_its_data = last.is_same_file(data, paths.data)
+    if start.changes("data-dir") and not is_its_data:
+        yield Fault(f"its data is in {paths.data}, and it would start on {data or 'none'}", "correct --data-dir")
+    # etcd closes a file of its log before it removes it.
+    logs = last.rows.all("wal")
+    folder = posixpath.dirname(logs[0]) if logs else ""
+    expected = start.flags.get("wal-dir")
+    is_its_log = last.is_same_file(expected, folder) if expected else folder.endswith("/member/wal")
+    if folder and start.changes("wal-dir") and not is_its_log:
+        yield Fault(f"its WAL is in {folder}, and it would start without that", "correct --wal-dir")
+    repair = "save a backup; then stop it, and run `nornir-etcd members apply`, which rebuilds it"
+    if logs and max(logs).endswith(" (deleted)"):
+        yield Fault(f"its WAL in {folder} was deleted", repair)
+    if is_its_data and last.rows.first("unlocked"):
+        yield Fault(f"{paths.database} is no longer the database that it works on", f"put that file back, or {repair}")
+    for path in (paths.data, paths.guard, f"{paths.guard}/snap", paths.database, folder, *logs):
+        if path in last.rows.all("readonly") and last.stamps.get(path) and _keeps_its_user(start):
+            yield Fault(f"etcd's user can no longer write to {path}", "correct its owner or mode")
+
+
+def _listens_for_peers(start: NextStart) -> bool:
+    """Whether it has the scheme and the port of its peer URL. The address may differ, as behind NAT."""
+    member = start.member
+    scheme = member.peer_url.partition(":")[0]
+    urls = urls_in(start.flags.get("listen-peer-urls", "http://localhost:2380"))
+    hosts = [host_in(url) for url in urls if url.startswith(f"{scheme}:") and url.endswith(f":{member.peer_port}")]
+    return any(is_loopback(member.address) or not is_loopback(host) for host in hosts)

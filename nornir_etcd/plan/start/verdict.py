@@ -1,0 +1,160 @@
+"""The one answer to whether a member would start again."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.member_state import MemberState, in_other_form
+from nornir_etcd.model.start import LastStart
+from nornir_etcd.plan.boot import boot_fault
+from nornir_etcd.plan.deployment.releases import has_older_program
+from nornir_etcd.plan.deployment.stopped import mask_fault
+from nornir_etcd.plan.start import certificates, pod, rules, service
+from nornir_etcd.plan.start.differences import differences
+from nornir_etcd.plan.start.next_start import NextStart
+from nornir_etcd.texts.service import release_of
+from nornir_etcd.unknown import Maybe, Unknown
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nornir_etcd.model.state import ClusterState
+    from nornir_etcd.plan.actions import Disturbance
+
+SEE = "see `nornir-etcd verify`"
+
+
+class Trial(NamedTuple):
+    """The result of a trial start.
+
+    Attributes:
+        failure: why etcd did not start; empty if it served clients.
+        release: the release that it has reported; empty if it has not.
+    """
+
+    failure: str = ""
+    release: str = ""
+
+
+def start_fault(
+    member: MemberState, state: ClusterState, stop: Disturbance, planned: str = "", trial: Maybe[Trial] | None = None
+) -> Maybe[Fault | None]:
+    """Return why a member would not come back after a stop; None if it would.
+
+    Args:
+        member: the member, from an observation with host details.
+        state: its cluster.
+        stop: how it stops: "restart", "offline" or "machine".
+        planned: the definition that is written before it starts; empty if its files stay as they are.
+        trial: the result of the trial that `needed_trial` asks for; None if none was made.
+    """
+    doubts = []
+    for finding in _findings(member, state, stop, planned, trial):
+        if isinstance(finding, Fault):
+            return finding
+        doubts += [finding] if finding else []
+    return next(iter(doubts), None)
+
+
+def needed_trial(member: MemberState, state: ClusterState, stop: Disturbance, planned: str = "") -> NextStart | None:
+    """Return the start to try; None if nothing differs, or if a rule has decided. See `start_fault`."""
+    start = _next_start(member, planned)
+    if start is None or not _has_something_to_lose(member, state, planned) or not differences(start):
+        return None
+    return None if isinstance(start_fault(member, state, stop, planned), Fault) else start
+
+
+def _has_something_to_lose(member: MemberState, state: ClusterState, planned: str) -> bool:
+    """Whether it may be worse off afterwards. A new definition for a member that does not serve is its repair."""
+    return member.name in state.healthy or not (planned or member.is_surely_down)
+
+
+def _next_start(member: MemberState, planned: str) -> NextStart | None:
+    last = member.host.last_start
+    if not isinstance(last, LastStart):
+        return None
+    if member.is_moving and member.lacks_definition and not planned:
+        member = in_other_form(member)
+    run = member.host.container
+    if run is not None and run.running and run.created_ns:
+        # If the clock was set forward, the process looks younger than it is. systemd reports only whole seconds.
+        last = last._replace(started_at=min(last.started_at, run.created_ns / 1e9 + 1))
+    return NextStart(member, last, planned)
+
+
+def _findings(
+    member: MemberState, state: ClusterState, stop: Disturbance, planned: str, trial: Maybe[Trial] | None
+) -> Iterator[Maybe[Fault | None]]:
+    yield rules.forced_cluster(member, state, planned)
+    if not _has_something_to_lose(member, state, planned):
+        return
+    if member.host.error is not None:
+        yield member.host.error
+        return
+    if not planned:
+        yield from _of_the_present_files(member)
+    start = _next_start(member, planned)
+    yield from _of_the_stop(member, stop, start)
+    if start is not None:
+        yield from rules.faults(start)
+        yield from certificates.faults(start, state.on(state.healthy - {member.name}))
+        if start.member.form.is_watched:
+            yield from pod.faults(start)
+        elif start.member.form.unit and start.definition:
+            yield from service.faults(start)
+        yield _of_the_trial(start, trial)
+    elif isinstance(member.host.last_start, Unknown):
+        yield member.host.last_start
+
+
+def _of_the_present_files(member: MemberState) -> Iterator[Maybe[Fault | None]]:
+    """Yield that a member only runs because it was started before its definition, data or program went away."""
+    paths = member.paths
+    yield mask_fault(member)
+    if member.lacks_definition and member.present is None:
+        missing = f"there is no {paths.definition}"
+        # If the runtime does not list it, something else has started this etcd.
+        yield Unknown(missing) if member.host.is_idle else Fault(missing, "put that file back")
+    has_lost_data = not isinstance(member.host.data, Unknown) and not member.has_data
+    if has_lost_data and member.flag("data-dir") == paths.data and not member.flag("wal-dir"):
+        yield Fault(f"its data is no longer in {paths.data}", SEE)
+    if member.other_release:
+        on_disk = release_of(member.definition or "")
+        yield rules.unfit_release(member, on_disk)
+        if has_older_program(member):
+            yield Fault(f"its program was replaced by an unknown release, {on_disk}", SEE)
+
+
+def _of_the_stop(member: MemberState, stop: Disturbance, start: NextStart | None) -> Iterator[Maybe[Fault | None]]:
+    """Yield what depends on who starts the member again: its machine at boot, or this program."""
+    form = member.form
+    if stop == "machine":
+        yield boot_fault(member)
+        if form.is_watched and (registry := pod.needed_registry(member)):
+            yield Unknown(registry.reason)
+    if stop != "offline":
+        return
+    if not form.can_start:
+        remedy = "stop it yourself when `nornir-etcd safe-to-stop` allows it, and run `etcdutl defrag --data-dir DIR`"
+        yield Fault(f"it was started by {form.starter}", remedy)
+    if member.is_moving or member.starts_twice:
+        yield Fault(f"{member.paths.elsewhere} also starts etcd, or a change of etcd_deploy_mode is unfinished", SEE)
+    if form.is_watched:
+        yield from pod.kubelet_faults(member)
+        yield pod.needed_registry(member)
+    elif start is not None:
+        yield from service.systemctl_faults(start)
+
+
+def _of_the_trial(start: NextStart, trial: Maybe[Trial] | None) -> Maybe[Fault | None]:
+    found = differences(start)
+    if found and isinstance(trial, Trial):
+        if not trial.failure:  # the policy for upgrades has judged a planned release
+            return None if start.planned else rules.unfit_release(start.member, trial.release)
+        remedy = "correct that in the inventory or on the host" if start.planned else "correct that on the host"
+        return Fault(f"{found[0].text}, and a trial start failed: {trial.failure}", remedy)
+    untried = next((difference.text for difference in found if difference.needs_trial), "")
+    if untried and isinstance(trial, Unknown):
+        return Unknown(f"{untried}, and no trial start was possible: {trial.reason}")
+    return Unknown(untried) if untried else None
