@@ -58,7 +58,7 @@ def test_an_image_that_is_no_etcd_fails_a_bootstrap_and_the_right_one_completes_
 
 
 @pytest.mark.parametrize("project", BROKEN)
-def test_an_image_that_is_no_etcd_stops_a_roll_at_its_first_member(workspace: Workspace, project: str) -> None:
+def test_an_image_that_is_no_etcd_stops_a_roll_before_its_first_member(workspace: Workspace, project: str) -> None:
     add_image(workspace.lab, project, BROKEN[project], workspace.directory)
     workspace.deployed()
     workspace.inventory(data={"registry_project": project, "etcd_health_timeout": 8})
@@ -66,10 +66,10 @@ def test_an_image_that_is_no_etcd_stops_a_roll_at_its_first_member(workspace: Wo
     statuses = [step["status"] for step in run.steps("replace-manifest")]
     assert statuses == ["failed", "skipped", "skipped"]
     host = run.steps("replace-manifest")[0]["host"]
-    assert told(run, host, "the member does not answer", "the container crashes"), run.out
+    assert told(run, host, "a trial start failed"), run.out
     assert reads(workspace)
     workspace.inventory()
-    assert not completes(workspace), "the member has its former manifest again"
+    assert not completes(workspace), "the member has kept its manifest"
 
 
 def test_a_port_that_is_taken_is_reported_and_leaves_the_others_alone(workspace: Workspace, faults: Faults) -> None:

@@ -17,6 +17,7 @@ from tests.faults.boundaries import Watched
 from tests.faults.faults import MANIFEST, NODES, Faults, nothing_is_half, reads, wait_for
 from tests.faults.images import EXITS, NEVER_READY, add_image, forget_image, forget_images, without_image
 from tests.lab.releases import FIRST_STEP, each_upgrade
+from tests.lab.trials import without_trials
 from tests.lab.upgrades import deploy, hand_leadership, leader, paused, upgrade, upgraded, versions, way, writer
 from tests.lab.workspace import IN_PLACE, ONE_LEADER
 
@@ -68,7 +69,8 @@ def test_an_image_that_does_not_start_or_is_never_ready_is_rolled_back(
     with writer(workspace) as writing:
         add_image(workspace.lab, "ikubeops", BROKEN[broken], workspace.directory, [f"{release}-{broken}"])
         led = leader(workspace)
-        run = upgrade(workspace, f"{release}-{broken}", "--skip-rehearsal", code=3)
+        with without_trials(workspace.lab):
+            run = upgrade(workspace, f"{release}-{broken}", "--skip-rehearsal", code=3)
         assert statuses(run, "upgrade-member", "roll-back-member") == [
             ("upgrade-member", "failed"),
             ("roll-back-member", "done"),
@@ -278,7 +280,7 @@ def test_a_controller_that_is_killed_before_it_rolls_back_is_succeeded_by_the_sa
     deploy(workspace, former, **PATIENCE)
     bad = f"{parse_version(later)}-killed"
     add_image(workspace.lab, "ikubeops", EXITS, workspace.directory, [bad])
-    with Watched(workspace, "upgrade", "--to", bad, "--skip-rehearsal") as run:
+    with without_trials(workspace.lab), Watched(workspace, "upgrade", "--to", bad, "--skip-rehearsal") as run:
         host = run.step("step-started", "roll-back-member")["host"]
         run.kill()
     assert reads(workspace)

@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 from tests.lab.conftest import lab_of
+from tests.lab.trials import without_trials
 from tests.lab.upgrades import upgrade, upgraded, way
 from tests.lab.workspace import ETCDCTL, MANIFEST, Workspace
 
@@ -138,7 +139,8 @@ def test_a_container_that_fails_on_docker_is_explained_from_its_log_and_an_image
     lab = workspace.lab
     before = workspace.containers()
     bad = ("--set", 'etcd_extra_args={"no-such-flag": "1"}', "--set", "etcd_health_timeout=20")
-    run = workspace.deploy("--hosts", "node-2", *bad, code=3)
+    with without_trials(workspace.lab):
+        run = workspace.deploy("--hosts", "node-2", *bad, code=3)
     (broken,) = [step for step in run.cluster["plan"] if step["status"] == "failed"]
     assert broken["host"] == "node-2"
     assert any("no-such-flag" in line for line in broken["log"]), broken

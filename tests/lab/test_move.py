@@ -11,6 +11,7 @@ import yaml
 from nornir_etcd.lab.provision import ETCD_IMAGE
 from tests.faults.boundaries import Watched
 from tests.lab.in_place import adopted, writer
+from tests.lab.trials import without_trials
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -70,7 +71,8 @@ def test_services_of_kubespray_become_static_pods_and_go_back_to_their_own_units
 def test_a_member_that_does_not_come_up_in_its_new_form_is_moved_back(kubespray: Workspace) -> None:
     before = files(kubespray)
     deploy_as(kubespray, "manifest", etcd_extra_args={"no-such-flag": "x"})
-    with writer(kubespray) as writes:
+    assert "a trial start failed" in kubespray.deploy(code=3).steps("move-member")[0]["error"]
+    with without_trials(kubespray.lab), writer(kubespray) as writes:
         run = kubespray.deploy(code=3)
         writes.wait(5)
         verdict = writes.stop()

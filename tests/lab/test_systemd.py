@@ -14,6 +14,7 @@ from nornir_etcd.lab.clusters import DEFAULT_VERSION
 from tests.contract.releases import programs
 from tests.lab.conftest import lab_of
 from tests.lab.releases import LAST_STEP, each_release, each_upgrade
+from tests.lab.trials import without_trials
 from tests.lab.upgrades import upgrade, versions, writer
 from tests.lab.workspace import ETCDCTL, Workspace
 
@@ -106,7 +107,8 @@ def test_services_are_deployed_without_kubernetes_and_upgraded_under_load(
 def test_a_flag_that_etcd_refuses_is_taken_back_and_a_killed_run_is_finished(workspace: Workspace) -> None:
     workspace.deploy()
     bad = ("--set", 'etcd_extra_args={"no-such-flag": "1"}', "--set", "etcd_health_timeout=30")
-    run = workspace.deploy(*bad, code=3)
+    with without_trials(workspace.lab):
+        run = workspace.deploy(*bad, code=3)
     assert [step["status"] for step in run.steps("roll-back-member")] == ["done"]
     assert any("no-such-flag" in line for step in run.steps("replace-manifest") for line in step["log"])
     assert workspace.deploy().cluster["outcome"] == "unchanged"

@@ -35,4 +35,4 @@ def _next_start(check: Check, member: MemberState) -> Finding:
         return check.advice(fault.reason, remedy)
     if fault is not None:
         return check.critical(f"must not restart: {fault.reason}", fault.remedy)
-    return check.ok("nothing that it needs for its next start has changed")
+    return check.ok("nothing stands in the way of its next start")

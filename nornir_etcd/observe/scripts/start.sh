@@ -109,7 +109,7 @@ read_start() (
     fi
     printf '%s\n' "$process" "$rows"
 
-    set -- "/proc/$pid/exe" $observed "$guard/snap" "$guard/snap/db" "$guard/wal" "$guard"/snap/*.snap
+    set -- "/proc/$pid/exe" $observed "$guard/snap" "$guard/snap/db" "$guard/wal"
     set -f
     IFS='
 '

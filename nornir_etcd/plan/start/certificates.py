@@ -30,8 +30,10 @@ def is_served(start: NextStart, path: str) -> bool:
     for prefix, served in (("", endpoint.served_client), ("peer-", endpoint.served_peer)):
         certificate = _path(start, f"{prefix}cert-file")
         if path in {certificate, _path(start, f"{prefix}key-file")} and not isinstance(served, Unknown):
-            leaf = _in_file(start.member, certificate)[:1]
-            if leaf and leaf == _loaded(served)[:1]:
+            leaf = _loaded(served)[:1]
+            # A container may still have a file that the host has replaced.
+            is_present = not start.last.is_contained or leaf == _in_file(start.member, certificate)[:1]
+            if leaf and is_present and start.running_flags:
                 return True
     return False
 

@@ -87,7 +87,7 @@ def _image_ids(member: MemberState, name: str) -> set[str]:
 
 
 def _ignored_edit(start: NextStart) -> Iterator[Fault]:
-    """Yield that the kubelet has not applied an edit. It keeps a Pod whose manifest it rejects, until it restarts."""
+    """Yield that the kubelet has not applied an edit in its usual time, so it may not start that Pod at all."""
     if not start.changed_sources or start.member.is_restarting or not start.running_flags or "$(" in start.definition:
         return
     if differing := [flag for flag in start.flags if start.changes(flag)]:

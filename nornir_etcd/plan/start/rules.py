@@ -19,12 +19,13 @@ from nornir_etcd.texts.arguments import Hidden
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from nornir_etcd.model.member_state import MemberState
     from nornir_etcd.model.state import ClusterState
 
 FORCE = "force-new-cluster"
+KEPT_LOGS = 5  # the default of --max-wals
 _FORCED_IN_A_SCRIPT = rf"""(?m)^[^#\n]*(?:-{FORCE}(?!=["']?[0fF$])|ETCD_FORCE_NEW_CLUSTER=["']?[1tT])"""
 
 
@@ -129,7 +130,6 @@ def _without_its_data(start: NextStart) -> Iterator[Fault]:
     is_its_data = last.is_same_file(data, paths.data)
     if start.changes("data-dir") and not is_its_data:
         yield Fault(f"its data is in {paths.data}, and it would start on {data or 'none'}", "correct --data-dir")
-    # etcd closes a file of its log before it removes it.
     logs = last.rows.all("wal")
     folder = posixpath.dirname(logs[0]) if logs else ""
     expected = start.flags.get("wal-dir")
@@ -137,13 +137,20 @@ def _without_its_data(start: NextStart) -> Iterator[Fault]:
     if folder and start.changes("wal-dir") and not is_its_log:
         yield Fault(f"its WAL is in {folder}, and it would start without that", "correct --wal-dir")
     repair = "save a backup; then stop it, and run `nornir-etcd members apply`, which rebuilds it"
-    if logs and max(logs).endswith(" (deleted)"):
-        yield Fault(f"its WAL in {folder} was deleted", repair)
+    if _lacks_a_log(logs):
+        yield Fault(f"a file of its WAL in {folder} was deleted", repair)
     if is_its_data and last.rows.first("unlocked"):
         yield Fault(f"{paths.database} is no longer the database that it works on", f"put that file back, or {repair}")
     for path in (paths.data, paths.guard, f"{paths.guard}/snap", paths.database, folder, *logs):
         if path in last.rows.all("readonly") and last.stamps.get(path) and _keeps_its_user(start):
             yield Fault(f"etcd's user can no longer write to {path}", "correct its owner or mode")
+
+
+def _lacks_a_log(logs: Sequence[str]) -> bool:
+    """Whether one of the open files of its WAL was deleted. etcd itself opens an old one for a moment to purge it."""
+    names = filter(None, (re.search(r"/([0-9a-f]{16})-[0-9a-f]{16}\.wal( \(deleted\))?$", path) for path in logs))
+    is_deleted = {int(name[1], 16): bool(name[2]) for name in names}
+    return any(is_deleted[number] for number in is_deleted if number > max(is_deleted) - KEPT_LOGS)
 
 
 def _listens_for_peers(start: NextStart) -> bool:

@@ -106,19 +106,19 @@ def _findings(
         yield _of_the_trial(start, trial)
     elif isinstance(member.host.last_start, Unknown):
         yield member.host.last_start
+    has_lost_data = not isinstance(member.host.data, Unknown) and not member.has_data
+    if has_lost_data and member.flag("data-dir") == member.paths.data and not member.flag("wal-dir"):
+        yield Fault(f"its data is no longer in {member.paths.data}", SEE)
 
 
 def _of_the_present_files(member: MemberState) -> Iterator[Maybe[Fault | None]]:
-    """Yield that a member only runs because it was started before its definition, data or program went away."""
+    """Yield that a member only runs because it was started before its definition or its program went away."""
     paths = member.paths
     yield mask_fault(member)
     if member.lacks_definition and member.present is None:
         missing = f"there is no {paths.definition}"
         # If the runtime does not list it, something else has started this etcd.
         yield Unknown(missing) if member.host.is_idle else Fault(missing, "put that file back")
-    has_lost_data = not isinstance(member.host.data, Unknown) and not member.has_data
-    if has_lost_data and member.flag("data-dir") == paths.data and not member.flag("wal-dir"):
-        yield Fault(f"its data is no longer in {paths.data}", SEE)
     if member.other_release:
         on_disk = release_of(member.definition or "")
         yield rules.unfit_release(member, on_disk)

@@ -78,7 +78,7 @@ def _network(flags: Mapping[str, str], is_local: Callable[[str], bool]) -> Chang
 def _logging(flags: Mapping[str, str]) -> Changes:
     """Return the flags with which the log shows the start, and stays out of the member's own."""
     changes: Changes = {}
-    if flags.get("log-level") in {"warn", "error", "dpanic", "panic", "fatal"}:
+    if flags.get("log-level", "").lower() in {"warn", "warning", "error", "dpanic", "panic", "fatal"}:
         changes["log-level"] = "info"
     if flags.get("log-format") == "console":
         changes["log-format"] = "json"

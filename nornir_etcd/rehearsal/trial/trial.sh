@@ -2,7 +2,7 @@
 # Watches a trial start in its own `folder`. The form's script provides `prepare`, and the command `start`. etcd has
 # started when its log matches `ready`. `clean` ends it, and removes the folder. It needs ssh/finally.sh.
 # Exits with 0 if etcd has started and with 3 if it has exited, with its log on stdout. Exits with 5 if the member would
-# fail before etcd runs, and with 1 if there is no result, with the reason on stderr.
+# fail in another way, and with 1 if there is no result, with the reason on stderr.
 : "${folder?}" "${start?}" "${ready?}" "${clean?}" "${seconds?}" "${new_ports?}"
 
 would_fail() { printf '%s\n' "$1" >&2; exit 5; }
@@ -22,7 +22,7 @@ try_start() {
     runtime=$!
     until_=$(($(date +%s) + seconds))
     while is_running && ! grep -qE "$ready" "$folder/log"; do
-        [ "$(date +%s)" -lt "$until_" ] || no_result "etcd did not serve clients within $seconds s (etcd_health_timeout)"
+        [ "$(date +%s)" -lt "$until_" ] || would_fail "etcd did not serve clients within $seconds s (etcd_health_timeout)"
         pause 0.1
     done
     # Another of its ports may still fail.

@@ -171,7 +171,7 @@ def test_a_new_host_gets_image_and_files_side_by_side_and_starts_only_with_both(
 
     monkeypatch.setattr(waves, "on_hosts", on_hosts)
     actions = [Action.PULL_IMAGE, Action.PREPARE_MEMBER, Action.START_MEMBER]
-    run = context()._replace(desired=SimpleNamespace(cluster=world.cluster, accept_downtime=False))  # type: ignore[arg-type]
+    run = context()._replace(desired=SimpleNamespace(cluster=world.cluster, accept_downtime=False, definitions={}))  # type: ignore[arg-type]
     applied = finished(
         waves.apply_in_turns(run, Plan(tuple((Step("master-1", one, "new"),) for one in actions)), world.observe())
     )

@@ -110,7 +110,7 @@ FAULTS = {
     "none of its peers": lambda started: with_flag(started, "--peer-cert-allowed-cn=other"),
     "correct --data-dir": lambda started: started.edit("--data-dir=", "--data-dir=/new"),
     "correct --listen-peer-urls": lambda started: started.edit("listen-peer-urls=https", "listen-peer-urls=http"),
-    "was deleted": lambda started: started.show("wal /var/lib/etcd/member/wal/0.wal (deleted)"),
+    "was deleted": lambda started: started.show(f"wal /var/lib/etcd/member/wal/{0:016}-{0:016}.wal (deleted)"),
     "no longer the database": lambda started: started.show("unlocked yes"),
     "has not loaded": lambda started: started.show("LoadState bad-setting"),
     "requires docker.service": lambda started: started.show("lacks docker.service"),
