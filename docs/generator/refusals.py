@@ -93,6 +93,7 @@ CODES: Final = {
         "data.copy": "The data directory has a copy of another member's data.",
         "data.obsolete": "The data is that of a removed member, or of a replaced cluster.",
         "data.lost": "The member has lost its data, or a part of it.",
+        "data.unmounted": "The data directory belongs on a disk that is not mounted.",
         "data.corrupt": "A member's data is corrupt.",
         "data.unreadable": "A member's data cannot be read.",
         "data.elsewhere": "The member's data is not in `etcd_data_dir`.",

@@ -263,6 +263,14 @@ class HostObservation:
         return isinstance(self.data, Unknown) or self.data.state in {"member", "other"}
 
     @property
+    def is_down_since_boot(self) -> bool:
+        """Whether the newest container of etcd's Pod is from before the host's boot, so its log explains nothing."""
+        container = self.container
+        if container is None or container.running or not container.pod or isinstance(self.boot, Unknown):
+            return False
+        return 0 < container.created_ns / 1e9 < self.boot.booted <= self.clock
+
+    @property
     def is_idle(self) -> bool:
         """Whether it is certain that no etcd container runs."""
         return not isinstance(self.containers, Unknown) and not any(container.running for container in self.containers)

@@ -25,7 +25,7 @@ goroutines (at most 230 were observed)."""
 LINE = 4096
 """Maximum characters to read of a line."""
 DEADLINE = 15.0
-OLDER = Unknown("its container is older than its manifest")
+OLDER = Unknown("its container is older than its manifest, or than the host's boot")
 REGISTRY_DEADLINE = 30.0
 """Time limit in seconds. The script itself waits for at most 5 s for each of its four requests."""
 
@@ -81,7 +81,7 @@ def read_container_log(
 ) -> Completed | None:
     """Return the last lines in the log of a host's newest etcd container.
 
-    None if there is no container, or if it is older than the manifest: the manifest was then never started.
+    None if there is no container, or if it is older than the manifest or the boot: etcd was not started since.
 
     Args:
         host: a host of the inventory.
@@ -96,6 +96,8 @@ def read_container_log(
     container = observation.container
     manifest = observation.files.get(layout(member.settings).definition)
     if container is None or (manifest is not None and container.created_ns / 1e9 < manifest.mtime):
+        return None
+    if observation.is_down_since_boot:
         return None
     script = member.form.runtime.last_lines(container.id, lines)
     return run_script(host, config, script, deadline=DEADLINE, check=False, purpose="read etcd's log")

@@ -3,9 +3,11 @@
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.machine import Starter
 from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.plan.mounts import IN_MEMORY, mount_faults
+from nornir_etcd.plan.pod_start import pod_faults, sandbox_fault
 from nornir_etcd.unknown import Maybe, Unknown
 
-IN_MEMORY = ("tmpfs", "ramfs")
+__all__ = ["boot_fault", "has_systemd", "sandbox_fault", "starter_fault"]
 
 
 def has_systemd(member: MemberState) -> bool:
@@ -23,6 +25,8 @@ def boot_fault(member: MemberState) -> Maybe[Fault | None]:
         reason = f"its data in {member.paths.data} is on {boot.file_system}, and is lost at boot"
         return Fault(reason, "put the data directory on a disk")
     faults = [starter_fault(starter) for starter in boot.starters or ()]
+    faults += mount_faults(member, boot)
+    faults += pod_faults(member, boot)
     certain = [fault for fault in faults if isinstance(fault, Fault)]
     return certain[0] if certain else next((fault for fault in faults if fault is not None), None)
 

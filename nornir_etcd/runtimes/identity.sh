@@ -16,6 +16,8 @@ candidates_named() {
         echo "${candidate%/comm}"
     done
 }
+# may_run NAME: whether any process has that name. Only a no proves something.
+may_run() { [ -n "$(candidates_named "$1")" ]; }
 # etcd_candidates: prints the processes of a program such as etcd or etcd-events, but not of a script with such a name.
 etcd_candidates() {
     list_links /proc/[0-9]*/exe 2>/dev/null |

@@ -18,6 +18,10 @@ PROGRAMS = "/usr/local/lib/etcd"
 """The folder on a host with a folder for each release: its programs, and the file `image` with the image's name."""
 _PODS = "\n### pods\n"
 """Separates the service from the Pods in the output."""
+_SILENT = "### silent"
+"""Stands in place of the Pods if their runtime does not answer. The service does not depend on it."""
+NO_APISERVER = "### no apiserver"
+"""Follows that line if no process even has the name of an API server. Containers outlive a stopped runtime."""
 _RUN_ID = 32
 """Length of a run's ID. IDs of containers have 64 digits, or 13 and more of another kind."""
 
@@ -43,7 +47,9 @@ class Systemd(Runtime):
 
     def list_containers(self) -> str:
         """Return a script that shows the service, and lists the containers of an API server."""
-        pods = f"! command -v {self.pods.client} >/dev/null || {{\n{self.pods.list_containers()}\n}}"
+        silent = f"echo '{_SILENT}'; may_run kube-apiserver || echo '{NO_APISERVER}'"
+        listing = f"(\n{self.pods.list_containers()}\n) || {{ {silent}; }}"
+        pods = f"{{ ! command -v {self.pods.client} >/dev/null || {listing}; }}"
         return f"{self._query('show_run')} && printf '{_PODS.encode('unicode_escape').decode()}' && {pods}"
 
     def list_images(self) -> str:
@@ -101,6 +107,9 @@ class Systemd(Runtime):
         """Return the service's present run, or the containers with this name."""
         service, _, pods = text.partition(_PODS)
         if name != ETCD:
+            if _SILENT in pods.splitlines():
+                runtime = self.pods.name
+                raise ValueError(f"{runtime} does not answer; if it is stopped, run `systemctl start {runtime}`")
             return self.pods.containers(pods, name) if pods.strip() else ()
         properties = dict(line.partition("=")[::2] for line in service.splitlines() if "=" in line)
         if missing := [key for key in ("InvocationID", "ActiveState", "SubState") if key not in properties]:

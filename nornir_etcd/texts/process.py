@@ -77,10 +77,11 @@ def process_mounts(own: Iterable[str], of_host: Iterable[str]) -> tuple[Mount, .
 
 def _mount_points(lines: Iterable[str]) -> list[_MountPoint]:
     rows = (line.split() for line in lines)
-    return [_MountPoint(row[2], _unescaped(row[3]), _unescaped(row[4])) for row in rows if row[4:]]
+    return [_MountPoint(row[2], unescaped(row[3]), unescaped(row[4])) for row in rows if row[4:]]
 
 
-def _unescaped(path: str) -> str:
+def unescaped(path: str) -> str:
+    """Return a field of mountinfo or fstab without its octal escapes."""
     return re.sub(r"\\([0-7]{3})", lambda match: chr(int(match[1], 8)), path)
 
 

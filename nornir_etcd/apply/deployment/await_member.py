@@ -24,6 +24,7 @@ from nornir_etcd.observe.containers import lines_of, read_container_log
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.scripts.listeners import ask_ports, parse_listeners
 from nornir_etcd.plan.deployment.origin import is_of_a_unit, listening_process
+from nornir_etcd.plan.pod_start import unstarted_pod
 from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.runtimes.base import PULL_DEADLINE
 from nornir_etcd.runtimes.container import Container
@@ -222,6 +223,7 @@ def _await_answers(
     next_look = time.monotonic() + CONTAINER_PAUSE
     while error := _no_answer(client, min(3.0, max(0.1, end - time.monotonic())), learner=learner):
         if time.monotonic() >= end:
+            _require_pod(task, cluster)
             silence = "does not answer or has no leader" if learner else "does not answer a linearizable read"
             raise StepFailed(
                 f"the member {silence} after {seconds} s",
@@ -239,6 +241,13 @@ def _await_answers(
             next_look = next_look_after(looked, time.monotonic())
         time.sleep(HEALTH_PAUSE)
     return earlier
+
+
+def _require_pod(task: Task, cluster: Cluster) -> None:
+    """Raise StepFailed if a member is silent because the kubelet does not start its Pod."""
+    member = MemberState.of(cluster.member(task.host.name), observe_host(task, cluster, host_details=True).result)
+    if fault := unstarted_pod(member):
+        raise StepFailed(fault.reason, host=member.name, remedy=fault.remedy)
 
 
 def next_look_after(began: float, ended: float) -> float:
@@ -322,7 +331,7 @@ def _keeps_crashing(subject: str, member: Member, cause: str) -> StepFailed:
 def container_log(task: Task, cluster: Cluster) -> Result:
     """Return the lines in the newest etcd container's log that explain a failure.
 
-    Returns no lines if the container is older than the manifest, because the kubelet has not acted on the manifest yet.
+    Returns no lines if the container is older than the manifest or the boot, because the kubelet has not acted since.
     The result's `unnamed` has the addresses of peers that the member rejected (`unnamed_addresses`).
 
     Args:
@@ -332,7 +341,7 @@ def container_log(task: Task, cluster: Cluster) -> Result:
     Raises:
         RemoteError: the host could not be read or changed.
     """
-    host: HostObservation = observe_host(task, cluster).result
+    host: HostObservation = observe_host(task, cluster, host_details=True).result
     log = read_container_log(task.host, task.nornir.config, cluster.member(task.host.name), host, LOG_LINES)
     lines = lines_of(log) if log else []
     return Result(task.host, result=_explaining_lines(lines), unnamed=unnamed_addresses(lines))

@@ -17,6 +17,7 @@ from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY, masking, missing_definition_remedy
 from nornir_etcd.plan.members.data_directory import returning
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
+from nornir_etcd.plan.pod_start import kubelet_error, runtime_fault, unstarted_pod
 from nornir_etcd.report.figures import DAY, moment, plural
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
@@ -39,6 +40,8 @@ def _container(check: Check, member: MemberState) -> Container | None:
 
 
 def _see_runtime(member: MemberState) -> str:
+    if fault := runtime_fault(member):
+        return str(fault)
     return f"check that {member.form.runtime.client} works on the host"
 
 
@@ -50,7 +53,7 @@ def _running(check: Check, member: MemberState) -> Finding:
 
     Cause: The manifest or unit is missing, a defragmentation was interrupted, or etcd exits at its start: because of a
     wrong flag or certificate, a full disk or damaged data. The message quotes the reason from etcd's log, if it has
-    one.
+    one. If the kubelet does not start the Pod, it quotes the kubelet's error.
 
     Remedy: Run the command in the finding. Mostly it is `nornir-etcd deploy`, which corrects the files and waits for
     the member. A member with damaged data is replaced with `nornir-etcd members apply`.
@@ -68,7 +71,8 @@ def _running(check: Check, member: MemberState) -> Finding:
         return check.critical(fault.reason, fault.remedy)
     if container is None:
         log = member.form.start_log
-        return check.critical("nothing has started etcd yet", f"{DEPLOY}; if it does not start, read `{log}` there")
+        message = ": ".join(filter(None, ("nothing has started etcd yet", kubelet_error(member))))
+        return check.critical(message, f"{DEPLOY}; if it does not start, read `{log}` there")
     check = check.showing(container=container.id[:13], state=container.state, restarts=container.attempt)
     if container.running:
         return check.ok(f"the container runs, {plural(container.attempt, 'restart')}")
@@ -84,7 +88,7 @@ def _nothing_starts(member: MemberState, state: ClusterState) -> Fault | None:
     if masked := masking(member):
         return masked
     if member.has_definition:
-        return None
+        return None if explain_crash(member, state)[0] else unstarted_pod(member)
     return Fault(
         f"there is no {member.paths.definition}, so nothing starts etcd", missing_definition_remedy(member, state)
     )

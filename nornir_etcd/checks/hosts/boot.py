@@ -2,29 +2,32 @@
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import HOST, Check, Checks, Finding, MemberState
+from nornir_etcd.model.fault import Fault
 from nornir_etcd.plan.boot import boot_fault, has_systemd
 from nornir_etcd.unknown import Unknown
 
 check = Checks()
 
 
-def _started_by_systemd(facts: ClusterFacts, name: str) -> bool:
-    """Only hosts with systemd that have the member's file. Other findings report a missing file."""
+def _is_judged(facts: ClusterFacts, name: str) -> bool:
+    """Only hosts that have the member's file. Without systemd, only if something is known to prevent the start."""
     member = facts.state.member(name)
-    return has_systemd(member) and member.has_definition
+    return member.has_definition and (has_systemd(member) or isinstance(boot_fault(member), Fault))
 
 
-@check.member("host.boot", HOST, "warning", only=_started_by_systemd)
+@check.member("host.boot", HOST, "warning", only=_is_judged)
 def _boot(check: Check, member: MemberState) -> Finding:
     """Does the member start when its host boots?
 
     Severity: warning if it will not start; advice if that cannot be determined.
 
     Cause: The service that starts the member (etcd's unit, or the kubelet and the container runtime) is disabled or
-    masked, or the data directory is in memory (tmpfs).
+    masked. The data is in memory (tmpfs). A mount with its data, WAL, program or other files does not return at boot,
+    or another one would hide them. For a static Pod: swap returns and the kubelet refuses it, the kubelet or containerd
+    cannot load its configuration, or the host lacks the sandbox image that containerd will use.
 
-    Remedy: Run `systemctl enable` for the unit in the message, after `systemctl unmask` if it is masked. Keep the data
-    directory on a disk.
+    Remedy: Follow the finding before the next reboot: enable the unit, correct `/etc/fstab` or the configuration, or
+    pull the image. Keep the data directory on a disk.
     """
     fault = boot_fault(member)
     if isinstance(fault, Unknown):  # it may be started in another way

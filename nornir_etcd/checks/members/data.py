@@ -17,8 +17,8 @@ check = Checks()
 def _data(check: Check, member: MemberState) -> Finding:
     """Does the member have its own data?
 
-    Cause: The member was never deployed, its data was lost or is from another cluster, `etcd_data_dir` is wrong, or a
-    restore was interrupted.
+    Cause: The member was never deployed, its disk is not mounted, its data was lost or is from another cluster,
+    `etcd_data_dir` is wrong, or a restore was interrupted.
 
     Remedy: Run the command in the finding: `nornir-etcd deploy` for a new cluster, `nornir-etcd members apply` to
     replace a member whose data is lost, or `nornir-etcd restore` if no host has data and there are backups.

@@ -1,40 +1,41 @@
 # shellcheck shell=sh
-# Shows which services start at boot. It needs identity.sh.
+# Shows what a boot would mount and start. It needs identity.sh, starter.sh, and `targets` of survey.sh.
+: "${data?}" "${members=}" "${newline=}"
 
-# starts UNIT STATE DEPTH: whether a unit is enabled, or a unit that starts wants it. What a boot target wants only
-# counts for units that cannot be enabled: systemd also lists links that were removed, or that last until the next boot.
-starts() (
-    case $2 in enabled) exit 0 ;; masked*) exit 1 ;; esac
-    for wanting in $(systemctl show --property=WantedBy,RequiredBy,TriggeredBy --value "$1"); do
-        case $wanting in
-            basic.target | multi-user.target | graphical.target | default.target)
-                case $2 in static | generated | indirect) exit 0 ;; esac ;;
-            *) [ "$3" -ge 3 ] || ! starts "$wanting" "$(systemctl is-enabled "$wanting" 2>/dev/null)" $(($3 + 1)) || exit 0 ;;
-        esac
-    done
-    exit 1
+# disks: prints the mounts without those of containers, fstab, active swap, systemd's units for all these, and where each
+# path among them really is. Of the mounts in /run, only those in /run/media and /run/mount are disks.
+disks() (
+    IFS=$newline
+    table=$(awk '$5 !~ /^\/(proc|sys|dev|snap|run\/[^m])|\/(pods|plugins|overlay2|containers)\// { print "mount " $0 }' /proc/self/mountinfo
+        grep -sH '^[^#]' /etc/fstab /proc/swaps)
+    set --
+    for path in /etc/systemd/system/*mount /etc/systemd/system/*.swap; do [ ! -e "$path" ] || set -- "$@" "${path##*/}"; done
+    set -f
+    # systemctl takes a mount point for the name of its unit.
+    # shellcheck disable=SC2046 # one path in each line
+    [ ! -d /run/systemd/system ] || table=$table$newline$(systemctl show --all \
+        -p Id,What,Where,Options,UnitFileState,SourcePath,WantedBy,RequiredBy,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic \
+        -- basic.target multi-user.target swap.target '*.swap' '*.automount' \
+        $(printf '%s\n' "$table" | awk '/^mount/ { gsub(/\\040/, " ", $6); print $6 }') "$@")
+    printf '%s\n\n' "$table"
+    # shellcheck disable=SC2046 # one path in each line
+    set -- "$data" /dev/disk $(printf '%s\n' "$table" | awk '{ sub(/^(\/[a-z\/]*:|What=)/, ""); gsub(/"/, "")
+        if (split($1, tag, "=") == 2 && $1 ~ /^(PART)?(UUID|LABEL)=/) $1 = "/dev/disk/by-" tolower(tag[1]) "/" tag[2]
+        if (/[ \t](nfs|cifs|smb|fuse|ceph|gluster)/) next
+        if (/^mount/) $0 = $(NF - 1)
+        if (/automount/) $0 = $1
+        for (at = 1; at < 3; at++) if ($at ~ /^\/[^\/]/) { gsub(/\\040/, " ", $at); print $at } }')
+    # A server that does not answer would block this, so network file systems were skipped, like automounts.
+    targets -m "$@" | while read -r real; do [ -e "$1" ] && gone=0 || gone=1; printf 'path %s|%s|%s\n' $gone "$1" "$real"; shift; done
+    for pid in $members; do ! has_host_files "$pid" || list_links "/proc/$pid/exe" "/proc/$pid/fd" | grep -E 'exe ->|wal$'; done
+    :
 )
 
-# starter UNIT: prints its state, and whether it starts at boot.
-starter() {
-    enabled=$(systemctl is-enabled "$1" 2>/dev/null)
-    if starts "$1" "$enabled" 0; then at_boot=yes; else at_boot=no; fi
-    printf 'starter %s|%s|%s\n' "$1" "$enabled" "$at_boot"
-}
-
-# starter_of PROGRAM UNIT: the same for the service that runs a program, or for UNIT if none does.
-starter_of() {
-    running=
-    for pid in $(daemon_pids "$1"); do [ -n "$running" ] || running=$(unit_of "$pid"); done
-    starter "${running:-$2}"
-}
-
-# boot DATA [UNIT [DAEMON DAEMON_UNIT]]: for a member in a service, or with the daemon of a runtime, in a static Pod.
+# boot [UNIT [DAEMON DAEMON_UNIT]]: prints the data's file system, when init was started, and whether a member's own service starts.
 boot() {
-    [ ! -d "$1" ] || stat -f -c 'data %T' "$1"
-    [ -d /run/systemd/system ] && [ $# -gt 1 ] || return 0
+    [ ! -d "$data" ] || stat -f -c 'data %T' "$data"
+    grep -hE '^(btime|1) ' /proc/stat /proc/1/stat
+    [ -d /run/systemd/system ] && [ $# -gt 0 ] || return 0
     echo systemd
-    if [ $# -eq 2 ]; then starter "$2"; return; fi
-    starter_of kubelet "$2"
-    starter_of "$3" "$4"
+    [ $# -gt 1 ] || starter "$1"
 }

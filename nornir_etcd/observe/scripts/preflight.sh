@@ -153,7 +153,7 @@ preflight() {
         part manifests manifests
         part kubelets kubelets
         part runtime runtime
-        part boot read_boot
+        read_boot
         part peers told <&4
         # Read the clock first and last: the less time passes outside, the more precise is the difference from the
         # controller's clock.

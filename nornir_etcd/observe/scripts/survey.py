@@ -20,6 +20,7 @@ from nornir_etcd.observe.scripts.preflight import clock_bounds, host_details_scr
 from nornir_etcd.observe.scripts.start import parse_start, start_script
 from nornir_etcd.runtimes import Runtime
 from nornir_etcd.runtimes.container import Container
+from nornir_etcd.runtimes.systemd import NO_APISERVER
 from nornir_etcd.settings.addresses import ip
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.texts.pod import SIZE_LIMIT
@@ -161,7 +162,7 @@ class Survey(NamedTuple):
             addresses=output.read("addresses", lambda text: frozenset(re.findall(_ADDRESS, text)), "addresses"),
             apiserver=_apiserver(output, files, texts, paths, runtime),
             host_details=parse_host_details(output, paths, runtime, peers, times) if self.host_details else NOT_READ,
-            boot=output.read("boot", parse_boot, "the start at boot"),
+            boot=parse_boot(output),
             targets=targets.targets_at(self.address, sockets, output),
             last_start=output.read("start", parse_start) if self.host_details else None,
         )
@@ -280,7 +281,7 @@ def _apiserver(
     if files[path].kind != "absent":
         return ApiServerState(unreadable, containers)
     if isinstance(containers, Unknown):
-        return containers
+        return None if NO_APISERVER in output["containers"].stdout.splitlines() else containers
     return ApiServerState(None, containers) if any(container.running for container in containers) else None
 
 

@@ -17,6 +17,7 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.deployment.origin import data_elsewhere, log_elsewhere, unclaimed
 from nornir_etcd.plan.deployment.stopped import unwritable_definitions
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
+from nornir_etcd.plan.mounts import may_be_unmounted, mount_first, unmounted_data
 from nornir_etcd.plan.unlisted import never_started, unlisted
 from nornir_etcd.texts.pod import capabilities, container, pod, user_of
 from nornir_etcd.unknown import Unknown
@@ -126,7 +127,9 @@ def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]
     """Yield why etcd must not start from a host's data directory: the data is foreign, doubtful or lost."""
     data = member.host.data
     directory = member.settings.etcd_data_dir
-    if elsewhere := data_elsewhere(member) or log_elsewhere(member):
+    if unmounted := unmounted_data(member):
+        yield unmounted.refusal("data.unmounted", member.name)
+    elif elsewhere := data_elsewhere(member) or log_elsewhere(member):
         yield elsewhere.refusal("data.elsewhere", member.name)
     elif isinstance(data, Unknown):
         yield Refusal(
@@ -139,8 +142,8 @@ def data_refusals(member: MemberState, state: ClusterState) -> Iterator[Refusal]
         why = "its first start was interrupted, or its WAL is lost"
         remedy = "see etcd's log, then run the same command again"
         if member.entry is not None and not never_started(member.entry):  # a kubelet restarts it for ever
-            why = "it has lost its data"
-            remedy = returning(member.name)
+            why = "its data is missing" if may_be_unmounted(member) else "it has lost its data"
+            remedy = mount_first(member, returning(member.name))
         yield Refusal("data.lost", member.name, f"{directory} has member/snap but no member/wal: {why}", remedy=remedy)
     elif data.state == "other":
         remedy = "find out what needs it, and empty the directory or set etcd_data_dir to another one"
@@ -255,10 +258,12 @@ def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
     absent = f"{member.settings.etcd_data_dir} is absent or empty"
     entry = member.entry
     lost = "it lost its data and must not start again under its old ID"
+    if may_be_unmounted(member):
+        lost = "without its data, it must not start again under its old ID"
     # An entry without client URLs does not prove that the member has never voted, but the guard directory does.
     if entry is not None and not (member.is_prepared and never_started(entry)):
         fault = f"{absent}, but {entry.name} ({hexadecimal(entry.id)}) has been a member: {lost}"
-        yield Refusal("data.lost", member.name, fault, remedy=returning(member.name))
+        yield Refusal("data.lost", member.name, fault, remedy=mount_first(member, returning(member.name)))
     elif member.is_prepared:
         return
     elif member.has_definition:
@@ -266,6 +271,7 @@ def _lost_data(member: MemberState, state: ClusterState) -> Iterator[Refusal]:
         if all(host.host.error is None and not host.has_data for host in state.members):
             new = f"to create a new cluster, move {member.paths.definition} away on all hosts"
             remedy = f"restore a backup with `nornir-etcd restore`; {new}"
+        remedy = mount_first(member, remedy)
         yield Refusal(
             "data.lost", member.name, f"{absent}, but the member has a {member.form.noun}: {lost}", remedy=remedy
         )

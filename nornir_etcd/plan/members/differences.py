@@ -25,6 +25,7 @@ from nornir_etcd.model.own_urls import (
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.live import LiveMember
 from nornir_etcd.plan.members.data_directory import MOVE_AWAY, contents, lacks_log, obsolete_data
+from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.plan.unlisted import LEAVES, UNLISTED, is_joining, never_started, unlisted_remedy
 from nornir_etcd.unknown import Unknown
 
@@ -337,6 +338,8 @@ def _unread(host: MemberState, data: Unknown) -> str:
 
 def _unfit(host: MemberState) -> Refusal | None:
     """Return why a member must not start on a host; None if its data directory is missing or empty."""
+    if unmounted := unmounted_data(host):
+        return unmounted.refusal("data.unmounted", host.name)
     data = host.data
     if isinstance(data, Unknown):
         problem = f"not added: its data directory could not be read: {data.reason}"
@@ -354,6 +357,7 @@ def _without_data(host: MemberState, entry: LiveMember, differences: Differences
     remedy = "set etcd_data_dir to the directory with its data"
     data = host.data
     has_started = not never_started(entry)
+    is_mounted = unmounted_data(host) is None
     if isinstance(data, Unknown) and entry.healthy:
         if entry.is_learner:
             differences.changes.append(_resume(host, entry))
@@ -362,7 +366,7 @@ def _without_data(host: MemberState, entry: LiveMember, differences: Differences
         remedy = f"make its host readable; only if it is lost for good, {replace}"
         fault = f"is not known to be healthy, and its host could not be read: {_unread(host, data)}"
         differences.notes.append(f"{host.name}: {member} {fault}; {LOST}; {remedy}")
-    elif not entry.healthy and has_started and not isinstance(data, Unknown) and lacks_log(data):
+    elif not entry.healthy and has_started and not isinstance(data, Unknown) and lacks_log(data) and is_mounted:
         differences.changes += _repair(host, entry)
     elif unfit := _unfit(host):
         differences.refusals.append(unfit)

@@ -6,6 +6,7 @@ A recovery may lose writes, so it is only advised if too few members are known t
 from nornir_etcd.etcd.log import damage
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState, hiding_refusal
+from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.unknown import Unknown
 
 RECOVER = "too few members have their data; if the others have lost theirs for good, run `nornir-etcd recover`"
@@ -18,8 +19,10 @@ def quorum_remedy(state: ClusterState) -> str:
     needed = state.cluster.quorum
     intact = [member for member in state.members if _is_intact(member, state)]
     unread = [member for member in state.members if isinstance(member.data, Unknown)]
-    if len(intact) >= needed:
-        return _starting(intact, needed)
+    unmounted = [member.name for member in state.members if unmounted_data(member)]
+    if len(intact) >= needed or unmounted:
+        mounting = f"mount the disk with the data on {', '.join(unmounted)}, and start etcd there"
+        return _starting(intact, needed) if len(intact) >= needed else mounting
     if len(intact) + len(unread) < needed:
         return RECOVER if unread or any(member.has_data for member in state.members) else _without_data(state)
     silent = [member.name for member in unread if _is_silent(member)]

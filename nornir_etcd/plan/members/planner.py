@@ -21,6 +21,7 @@ from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.members import data_directory
 from nornir_etcd.plan.members.differences import Change, Differences, member_differences
 from nornir_etcd.plan.members.order import in_safe_order, stages, steps_of
+from nornir_etcd.plan.mounts import may_be_unmounted
 from nornir_etcd.plan.quorum import login_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves
 from nornir_etcd.signers.content import StoreContent
@@ -234,6 +235,8 @@ def _consents(state: ClusterState, changes: Sequence[Change], narrow: str) -> It
     for change in changes:
         if change.kind == "remove" and change.purpose == "repair" and change.votes:
             why = f"is corrupt ({change.damage})" if change.damage else "is lost"
+            if not change.damage and may_be_unmounted(state.member(change.name)):
+                why = "is lost, unless it is on a disk that is not mounted (check that first)"
             text = (
                 f"the data of member {hexadecimal(change.id)} {why}: the member is removed and joins again as a learner"
             )

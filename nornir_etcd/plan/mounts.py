@@ -1,0 +1,287 @@
+"""Decides whether the file systems with a member's files are mounted now, and again after a boot. Pure: no I/O.
+
+A mount returns if fstab or a unit asks for it (systemd.mount(5)), or if something other than systemd has made it early
+in the last boot: an initrd, ostree, or the manager of a host that is a container. systemd has the time of each mount,
+so no list of such programs is needed.
+"""
+
+import posixpath
+import re
+import shlex
+from collections.abc import Iterator
+
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.host_paths import FILES
+from nornir_etcd.model.machine import FSTAB, Boot, Disks, DiskUnit, Mounted, MountEntry
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.texts.pod import on_host
+from nornir_etcd.unknown import Maybe, Unknown
+
+IN_MEMORY = ("tmpfs", "ramfs")
+_BIND = frozenset({"bind", "rbind"})
+_OPTIONAL = frozenset({"noauto", "nofail", "_netdev", "x-systemd.automount"})
+"""With one of these options, local-fs.target does not need the device."""
+_ON_SEVERAL_DEVICES = ("btrfs", "bcachefs")
+_LINKS_OF_UDEV = "/dev/disk"
+
+
+def mount_faults(member: MemberState, boot: Boot) -> Iterator[Maybe[Fault | None]]:
+    """Yield what the mounts after a boot would do to each file that a member needs."""
+    disks = boot.disks
+    for path, noun in _with_sources(_needed(member, boot), disks).items():
+        above = _mounts_above(path, disks)
+        if noun == "its WAL" and above and above[-1].type in IN_MEMORY:
+            yield Fault(f"its WAL in {path} is on {above[-1].type}, and is lost at boot", "put the WAL on a disk")
+        for mount in above:
+            if mount.path != "/" and not _is_mounted_by_service(mount, member):
+                yield _return_fault(mount, boot, f"{noun} is on the mount {mount.path}")
+        for entry in _unmounted_above(path, disks) if member.has_data else ():
+            if _is_mounted_at_boot(entry, boot) and entry.source not in disks.missing and entry.source != entry.path:
+                problem = f"{entry.origin} mounts {entry.source} on {entry.path} at boot, which would hide {noun}"
+                yield Fault(problem, f"{_removal(entry)}, or move the files to that disk while etcd is stopped")
+    yield from _blocked_boot(boot)
+
+
+def _needed(member: MemberState, boot: Boot) -> dict[str, str]:
+    """Return what the member has at each path. A link and its target are both needed."""
+    paths = member.paths
+    disks = boot.disks
+    nouns = {
+        "its data": [paths.data, paths.guard, paths.database],
+        "its WAL": [disks.wal, member.flag("wal-dir"), _wal_of_container(member), f"{paths.guard}/wal"],
+        "its program": [disks.program],
+        f"its {member.form.noun}": [paths.definition] if member.has_definition else [],
+        **{f"its --{flag}": [member.flag(flag)] for flag in FILES},
+        "the kubelet's configuration": [boot.kubelet.config] if boot.kubelet else [],
+        "its image": [boot.runtime.root] if boot.runtime else [],
+    }
+    needed: dict[str, str] = {}
+    for noun, places in nouns.items():
+        for path in filter(posixpath.isabs, places):
+            needed.setdefault(disks.real.get(path, path), noun)
+            needed.setdefault(path, noun)
+    return needed
+
+
+def _wal_of_container(member: MemberState) -> str:
+    """Return where the kernel shows the --wal-dir of a container on the host, after all links."""
+    process = member.host.process
+    if process is None or isinstance(process.flags, Unknown) or not process.flags.get("wal-dir"):
+        return ""
+    return on_host(process.mounts, process.flags["wal-dir"])
+
+
+def _with_sources(needed: dict[str, str], disks: Disks) -> dict[str, str]:
+    """Return these paths with the folders and image files that fstab mounts above them."""
+    needed = dict(needed)
+    for entry in reversed(disks.fstab):  # A line comes after the one that provides its source.
+        noun = next((noun for path, noun in needed.items() if _is_below(path, entry.path)), "")
+        if noun and entry.source in disks.real and not entry.source.startswith("/dev/"):
+            needed.setdefault(disks.real[entry.source], noun)
+    return needed
+
+
+def _is_below(path: str, folder: str) -> bool:
+    return bool(folder) and f"{path}/".startswith(f"{folder.rstrip('/')}/")
+
+
+def _mounts_above(path: str, disks: Disks) -> list[Mounted]:
+    """Return the mounts on the way to a path, the outermost first. Of two at one place, the later one counts."""
+    by_path = {mount.path: mount for mount in disks.mounted if _is_below(path, mount.path) and mount.type != "autofs"}
+    return [by_path[place] for place in sorted(by_path)]
+
+
+def _entries(disks: Disks) -> list[MountEntry]:
+    """Return the mounts that are written down, whether or not a boot makes them."""
+    units = [unit.entry for unit in disks.units.values() if unit.name.endswith(".mount") and _has_own_file(unit)]
+    return [*units, *(entry for entry in disks.fstab if entry.type != "swap")]
+
+
+def _unmounted_above(path: str, disks: Disks) -> list[MountEntry]:
+    """Return the entries that would put another file system at a path."""
+    above = _mounts_above(path, disks)
+    if not above or disks.real.get(path, path) != path or path.startswith(("/run/", "/dev/")):
+        return []  # The survey skips the mounts in these two folders.
+    return [entry for entry in _entries(disks) if _is_below(path, entry.path) and len(entry.path) > len(above[-1].path)]
+
+
+def unit_name(path: str, kind: str) -> str:
+    """Return the name of the unit for a path, as `systemd-escape --path` does."""
+    octets = path.strip("/").encode(errors="replace")
+    escaped = re.sub(rb"^\.|[^\w:./]", lambda match: b"\\x%02x" % match[0][0], octets)
+    return f"{escaped.decode().replace('/', '-')}.{kind}"
+
+
+def is_masked(name: str, disks: Disks) -> bool:
+    """Whether a unit is masked, also after a boot."""
+    return name in disks.units and disks.units[name].state == "masked"
+
+
+def _has_own_file(unit: DiskUnit) -> bool:
+    return unit.state not in {"", "transient", "masked", "bad"} and not unit.is_from_fstab
+
+
+def starts_at_boot(unit: DiskUnit | None, boot: Boot) -> bool:
+    """Whether a boot starts a unit that does not come from fstab."""
+    if unit is None or not _has_own_file(unit):
+        return False
+    # systemd also lists links that were removed, so a target only counts for a unit that cannot be enabled.
+    is_in_target = unit.state in {"static", "generated"} and any(name.endswith(".target") for name in unit.wanted_by)
+    return unit.state == "enabled" or is_in_target or _is_wanted_by_service(unit, boot)
+
+
+def _is_wanted_by_service(unit: DiskUnit, boot: Boot) -> bool:
+    """Whether one of the member's services pulls a unit in, or another one has done so in the last boot."""
+    services = {name for name in unit.wanted_by if name.endswith(".service")}
+    if services and unit.was_started and _came_before(unit, "multi-user.target", boot.disks):
+        return True
+    return any(starter.unit in services for starter in boot.starters or ())
+
+
+def _came_before(unit: DiskUnit, target: str, disks: Disks) -> bool:
+    """Whether a unit became active before the boot reached a target, which it may not have yet."""
+    reached = disks.units[target].active_since if target in disks.units else 0
+    return not reached or unit.active_since <= reached
+
+
+def _is_mounted_at_boot(entry: MountEntry, boot: Boot) -> bool:
+    units = boot.disks.units
+    name = unit_name(entry.path, "mount")
+    if is_masked(name, boot.disks):
+        return False
+    if starts_at_boot(units.get(unit_name(entry.path, "automount")), boot):
+        return True
+    if entry.origin != FSTAB:
+        return starts_at_boot(units[entry.origin], boot)
+    if "noauto" not in entry.options or any(option.startswith("x-systemd.") for option in entry.options):
+        return True
+    return name in units and _is_wanted_by_service(units[name], boot)
+
+
+def _is_mounted_by_service(mount: Mounted, member: MemberState) -> bool:
+    """Whether the member's unit runs mount(8) for it before etcd starts."""
+    lines = re.findall(r"(?m)^ExecStartPre=.*\bmount (.*)", member.definition or "")
+    return any(mount.path in re.split(r"[\s\"';]", line) for line in lines)
+
+
+def _return_fault(mount: Mounted, boot: Boot, subject: str) -> Maybe[Fault | None]:
+    """Return that a boot would not make a mount again. `subject` begins the message."""
+    disks = boot.disks
+    name = unit_name(mount.path, "mount")
+    unit = disks.units.get(name)
+    entries = [entry for entry in _entries(disks) if entry.path == mount.path]
+    is_by_others = unit is not None and not unit.was_started
+    is_early = unit is not None and is_by_others and _came_before(unit, "basic.target", disks)
+    if entry := next((entry for entry in entries if _is_mounted_at_boot(entry, boot)), None):
+        # For a unit that is active, systemd shows the source that is mounted, not the one in its file.
+        return None if is_early or entry.origin != FSTAB else _source_fault(entry, mount, disks, subject)
+    # ZFS keeps its mount points in the pool. Without systemd, nothing shows who has made a mount.
+    if is_early or (mount.type == "zfs" and is_by_others and not entries) or boot.starters is None:
+        return None
+    if unit is None:
+        return Unknown(f"{subject}, which systemd does not list")
+    if is_by_others and _came_before(unit, "multi-user.target", disks):
+        return Unknown(f"{subject}, which a program made during the last boot, and not {FSTAB} or a mount unit")
+    return _why_not_mounted(unit, entries).within(f"{subject}, which does not return at boot")
+
+
+def _why_not_mounted(unit: DiskUnit, entries: list[MountEntry]) -> Fault:
+    name = shlex.quote(unit.name)
+    if unit.state == "masked":
+        return Fault(f"{unit.name} is masked", f"run `systemctl unmask {name}` on the host")
+    if not entries:
+        remedy = f"add it to {FSTAB}; `findmnt {shlex.quote(unit.entry.path)}` on the host shows what is mounted"
+        return Fault(f"it has no line in {FSTAB} and no mount unit", remedy)
+    if entries[0].origin == FSTAB:
+        return Fault(f"its line in {FSTAB} has noauto", "remove that option")
+    remedy = f"run `systemctl enable {name}` on the host"
+    if unit.state == "static":
+        remedy = f"give it WantedBy=local-fs.target, and {remedy}"
+    return Fault(f"{unit.name} is not enabled", remedy)
+
+
+def _source_fault(entry: MountEntry, mount: Mounted, disks: Disks, subject: str) -> Maybe[Fault | None]:
+    """Return that a line of fstab names something other than what is mounted."""
+    problem = f"{subject}, for which {FSTAB} names {entry.source}"
+    remedy = f"correct that line; `findmnt -o +UUID {shlex.quote(mount.path)}` on the host shows what is mounted"
+    if entry.source.startswith(_LINKS_OF_UDEV) and _LINKS_OF_UDEV in disks.missing:
+        return Unknown(f"{problem}, and the host has no {_LINKS_OF_UDEV} to look it up")
+    if _is_missing(entry, disks):
+        return Fault(f"{problem}, which does not exist", remedy)
+    return Fault(f"{problem}, which is not what is mounted now", remedy) if _differs(entry, mount, disks) else None
+
+
+def _is_missing(entry: MountEntry, disks: Disks) -> bool:
+    """Whether a source is known not to exist. udev spells a label with other characters differently."""
+    is_plain = re.fullmatch(r"/dev/disk/[\w-]+/[\w#+.:=@-]+|(?!/dev/disk/)[^:]*", entry.source)
+    return entry.source in disks.missing and bool(is_plain)
+
+
+def _differs(entry: MountEntry, mount: Mounted, disks: Disks) -> bool:
+    source = disks.real.get(entry.source, "")
+    if entry.type in IN_MEMORY:
+        return mount.type not in IN_MEMORY
+    if entry.options & _BIND:
+        above = _mounts_above(source, disks)
+        if not source or not above or _is_below(source, mount.path) or source.startswith("/run/"):
+            return False
+        root = posixpath.normpath(posixpath.join(above[-1].root, source[len(above[-1].path) :].lstrip("/")))
+        return (above[-1].device, root) != (mount.device, mount.root)
+    if mount.type in _ON_SEVERAL_DEVICES:
+        subvolumes = [option.removeprefix("subvol=") for option in entry.options if option.startswith("subvol=")]
+        return any(subvolume.strip("/") != mount.root.strip("/") for subvolume in subvolumes)
+    is_comparable = source.startswith("/dev/") and disks.missing.isdisjoint((entry.source, mount.source))
+    return is_comparable and (source != disks.real.get(mount.source, source) or mount.root != "/")
+
+
+def _blocked_boot(boot: Boot) -> Iterator[Fault]:
+    """Yield the devices without which systemd ends in emergency mode. In a container, it skips such lines."""
+    disks = boot.disks
+    if not disks.units or _LINKS_OF_UDEV in disks.missing:
+        return
+    for entry in disks.fstab:
+        is_required = entry.type != "swap" and entry.path != "/" and not entry.options & _OPTIONAL
+        is_gone = entry.source.startswith("/dev/") and _is_missing(entry, disks)
+        if is_required and is_gone and _is_mounted_at_boot(entry, boot):
+            problem = f"{FSTAB} names {entry.source} for {entry.path}, which does not exist"
+            yield Fault(f"the boot would end in emergency mode: {problem}", "correct that line, or add nofail to it")
+
+
+def _removal(entry: MountEntry) -> str:
+    return f"remove its line from {FSTAB}" if entry.origin == FSTAB else f"remove {entry.origin}"
+
+
+def unmounted_data(member: MemberState) -> Fault | None:
+    """Return that a member lacks its data while the disk for it is not mounted; None if nothing shows that."""
+    boot = member.host.boot
+    if isinstance(boot, Unknown) or member.has_data or member.status is not None:
+        return None
+    data = member.paths.data
+    real = boot.disks.real.get(data, data)
+    for entry in _unmounted_above(f"{real}/member/wal", boot.disks):
+        command = ["mount", entry.path] if entry.origin == FSTAB else ["systemctl", "start", entry.origin]
+        problem = (
+            f"{data} has no data, and {entry.path} is not mounted, although {entry.origin} names {entry.source} for it"
+        )
+        otherwise = f"only if that disk is gone for good, replace it or {_removal(entry)}"
+        return Fault(problem, f"run `{shlex.join(command)}` on the host, then `nornir-etcd deploy`; {otherwise}")
+    if data in boot.disks.missing and member.host.has(data):
+        remedy = "if that is on a disk that is not mounted, mount it; otherwise create the folder"
+        return Fault(f"{data} is a link to {real}, which does not exist", remedy)
+    return None
+
+
+def may_be_unmounted(member: MemberState) -> bool:
+    """Whether missing data may be on a disk that somebody had mounted by hand, which leaves no trace after a boot."""
+    boot = member.host.boot
+    if isinstance(boot, Unknown) or not boot.disks.mounted:
+        return False
+    data = boot.disks.real.get(member.paths.data, member.paths.data)
+    return all(mount.path != data for mount in boot.disks.mounted)
+
+
+def mount_first(member: MemberState, remedy: str) -> str:
+    """Return a remedy that gives up a member's data, after the question about its disk."""
+    if not may_be_unmounted(member):
+        return remedy
+    return f"if the data is on a disk that is not mounted, mount it and start etcd; otherwise {remedy}"

@@ -1,0 +1,139 @@
+"""Decides whether the kubelet and the container runtime can start a member's Pod. Pure: no I/O."""
+
+import re
+import shlex
+from collections.abc import Iterator, Sequence
+
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.machine import FSTAB, Boot, RuntimeStart
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.plan.mounts import is_masked, starts_at_boot, unit_name
+from nornir_etcd.unknown import Maybe, Unknown
+
+CORRECT_IT = "correct that on the host"
+
+
+def pod_faults(member: MemberState, boot: Boot) -> Iterator[Maybe[Fault | None]]:
+    """Yield why a member's Pod would not start after the kubelet and the runtime have read their files again."""
+    yield runtime_fault(member)
+    yield _kubelet_fault(member, boot)
+    yield _swap_fault(boot)
+    if boot.runtime and boot.runtime.sandbox_image:
+        yield _image_fault(member, boot.runtime, [boot.runtime.sandbox_image])
+
+
+def runtime_fault(member: MemberState) -> Fault | None:
+    """Return that the runtime of a member's Pod cannot start with its files."""
+    boot = member.host.boot
+    if isinstance(boot, Unknown) or boot.runtime is None or not boot.runtime.problem:
+        return None
+    return Fault(boot.runtime.problem, CORRECT_IT)
+
+
+def _kubelet_fault(member: MemberState, boot: Boot) -> Fault | None:
+    if boot.kubelet is None:
+        return None
+    if boot.kubelet.problem:
+        return Fault(boot.kubelet.problem, CORRECT_IT)
+    config = boot.kubelet.config
+    kubelets = member.host_details.kubelets  # Their folders were read from the files, as a new kubelet would.
+    if isinstance(kubelets, Unknown) or len(kubelets) != 1 or kubelets[0].source != config:
+        return None
+    if kubelets[0].verdict in {"same", "unreadable"} or kubelets[0].path == member.paths.definition:
+        return None
+    folder = member.paths.manifests
+    return Fault(f"with {config}, the kubelet runs no static Pods from {folder}", f"set staticPodPath: {folder} there")
+
+
+def _swap_fault(boot: Boot) -> Maybe[Fault | None]:
+    """Return that swap is on after a boot. Unless failSwapOn is false, the kubelet then exits at its start."""
+    kubelet = boot.kubelet
+    if kubelet is None or kubelet.accepts_swap:
+        return None
+    swap = next(_swap_at_boot(boot), None)
+    if swap is None:
+        if boot.disks.swaps:  # It was switched on by hand, or by a service that does so at every boot.
+            return Unknown(f"swap is on ({boot.disks.swaps[0]}), and the kubelet does not start if it returns at boot")
+        return None
+    if kubelet.accepts_swap is None:
+        return Unknown(f"{swap.problem}, and the kubelet's failSwapOn could not be read")
+    accept = f"set failSwapOn: false in {kubelet.config}" if kubelet.config else "pass --fail-swap-on=false to it"
+    return Fault(f"{swap.problem}, and the kubelet does not start with swap", f"{swap.remedy}, or {accept}")
+
+
+def _swap_at_boot(boot: Boot) -> Iterator[Fault]:
+    disks = boot.disks
+    has_target = not is_masked("swap.target", disks)
+    for entry in disks.fstab:
+        is_automatic = has_target and entry.type == "swap" and "noauto" not in entry.options
+        if is_automatic and not is_masked(unit_name(entry.source, "swap"), disks):
+            yield Fault(f"{FSTAB} switches on the swap {entry.source} at boot", "comment out that line")
+    for unit in disks.units.values():
+        is_wanted = has_target or set(unit.wanted_by) - {"swap.target"}
+        if unit.name.endswith(".swap") and is_wanted and starts_at_boot(unit, boot):
+            command = shlex.join(["systemctl", "disable" if unit.state == "enabled" else "mask", unit.name])
+            yield Fault(f"{unit.name} switches on swap at boot", f"run `{command}` on the host")
+
+
+def sandbox_fault(member: MemberState) -> Maybe[Fault | None]:
+    """Return that the running containerd lacks its sandbox image, which a new Pod needs; None for other runtimes."""
+    if not member.form.is_watched:
+        return None
+    boot = member.host.error or member.host.boot
+    if isinstance(boot, Unknown):
+        return boot
+    if boot.runtime is None or not boot.runtime.sandbox_image:
+        return None
+    if boot.runtime.present_sandbox_images:
+        return _image_fault(member, boot.runtime, boot.runtime.present_sandbox_images)
+    fault = _image_fault(member, boot.runtime, [boot.runtime.sandbox_image])
+    return fault and Unknown("it is not known which sandbox image the running containerd uses")
+
+
+def _image_fault(member: MemberState, runtime: RuntimeStart, images: Sequence[str]) -> Maybe[Fault | None]:
+    """Return that a host has none of these sandbox images. Only a pull shows whether a registry would provide one."""
+    tags = member.host.images
+    if isinstance(tags, Unknown):
+        return tags
+    if any(_full_name(image) in tags or image.rpartition("@")[2] in runtime.digests for image in images):
+        return None
+    problem = f"containerd's sandbox image {images[0]} is not on the host, and no Pod starts unless it can be pulled"
+    otherwise = f"if that fails, set another sandbox image in {runtime.config}, and restart containerd"
+    return Fault(problem, f"run `crictl pull {shlex.quote(images[0])}` on the host; {otherwise}")
+
+
+def _full_name(image: str) -> str:
+    """Return the name under which containerd lists an image: with the default registry, namespace and tag."""
+    if not re.match(r"(localhost|[^/.:]*[.:][^/]*)/", image):
+        image = f"docker.io/{image}"
+    image = re.sub(r"^docker\.io/(?=[^/]*$)", "docker.io/library/", image)
+    return image if ":" in image.rpartition("/")[2] else f"{image}:latest"
+
+
+def kubelet_error(member: MemberState) -> str:
+    """Return the kubelet's recent error as a clause; empty if it has none, or only waits after a crash of etcd."""
+    boot = member.host.boot
+    error = "" if isinstance(boot, Unknown) or boot.kubelet is None else boot.kubelet.last_error
+    return f"the kubelet reports: {error}" if error and "CrashLoopBackOff" not in error else ""
+
+
+def unstarted_pod(member: MemberState) -> Fault | None:
+    """Return that a member is down because of its kubelet or runtime, which no command of ours repairs."""
+    host = member.host
+    boot = host.boot
+    if isinstance(boot, Unknown) or boot.kubelet is None or not host.is_idle or not member.has_definition:
+        return None
+    error = kubelet_error(member)
+    read_log = f"read `{member.form.start_log}` on the host, and correct what it shows"
+    if member.host_details.kubelets == ():
+        fault = _kubelet_fault(member, boot) or Fault(error, read_log)
+        remedy = f"{fault.remedy}; then run `systemctl start kubelet` there"
+        return Fault(fault.problem, remedy).within("etcd does not run, because no kubelet runs")
+    if not host.is_down_since_boot and "sandbox" not in error.lower():
+        return None
+    subject = "its Pod has not started since the host booted" if host.is_down_since_boot else "its Pod does not start"
+    cause = _kubelet_fault(member, boot) or sandbox_fault(member)
+    if isinstance(cause, Fault):
+        remedy = f"{cause.remedy}; `{member.form.start_log}` shows more"
+        return Fault(error or cause.problem, remedy).within(subject)
+    return Fault(error, read_log).within(subject)
