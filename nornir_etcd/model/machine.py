@@ -80,6 +80,7 @@ class RuntimeStart(NamedTuple):
     sandbox_image: str = ""  # after its next start
     present_sandbox_images: tuple[str, ...] = ()  # the running one uses one of these
     digests: frozenset[str] = frozenset()  # of all its images, including those without a tag
+    is_running: bool = True
 
 
 class Boot(NamedTuple):

@@ -15,19 +15,12 @@ CORRECT_IT = "correct that on the host"
 
 def pod_faults(member: MemberState, boot: Boot) -> Iterator[Maybe[Fault | None]]:
     """Yield why a member's Pod would not start after the kubelet and the runtime have read their files again."""
-    yield runtime_fault(member)
+    if boot.runtime and boot.runtime.problem:
+        yield Fault(boot.runtime.problem, CORRECT_IT)
     yield _kubelet_fault(member, boot)
     yield _swap_fault(boot)
     if boot.runtime and boot.runtime.sandbox_image:
         yield _image_fault(member, boot.runtime, [boot.runtime.sandbox_image])
-
-
-def runtime_fault(member: MemberState) -> Fault | None:
-    """Return that the runtime of a member's Pod cannot start with its files."""
-    boot = member.host.boot
-    if isinstance(boot, Unknown) or boot.runtime is None or not boot.runtime.problem:
-        return None
-    return Fault(boot.runtime.problem, CORRECT_IT)
 
 
 def _kubelet_fault(member: MemberState, boot: Boot) -> Fault | None:
@@ -117,6 +110,20 @@ def kubelet_error(member: MemberState) -> str:
     return f"the kubelet reports: {error}" if error and "CrashLoopBackOff" not in error else ""
 
 
+def stopped_runtime(member: MemberState) -> Fault | None:
+    """Return that the runtime of a member's Pod neither answers nor has a process."""
+    boot = member.host.boot
+    if isinstance(boot, Unknown) or boot.runtime is None:
+        return None
+    if boot.runtime.is_running or not isinstance(member.host.containers, Unknown):
+        return None
+    name = member.form.runtime.name
+    remedy = f"run `systemctl start {name}` on the host; `journalctl --unit={name}` shows why it ended"
+    if boot.runtime.problem:
+        remedy = f"{CORRECT_IT}; then run `systemctl start {name}` there"
+    return Fault(boot.runtime.problem, remedy).within(f"{name} is stopped")
+
+
 def unstarted_pod(member: MemberState) -> Fault | None:
     """Return that a member is down because of its kubelet or runtime, which no command of ours repairs."""
     host = member.host
@@ -126,9 +133,13 @@ def unstarted_pod(member: MemberState) -> Fault | None:
     error = kubelet_error(member)
     read_log = f"read `{member.form.start_log}` on the host, and correct what it shows"
     if member.host_details.kubelets == ():
-        fault = _kubelet_fault(member, boot) or Fault(error, read_log)
-        remedy = f"{fault.remedy}; then run `systemctl start kubelet` there"
-        return Fault(fault.problem, remedy).within("etcd does not run, because no kubelet runs")
+        fault = Fault(error, f"run `systemctl start kubelet` on the host; `{member.form.start_log}` shows why it ended")
+        if boot.kubelet.problem:
+            fault = Fault(boot.kubelet.problem, f"{CORRECT_IT}; then run `systemctl start kubelet` there")
+        elif "swap on" in error:
+            lasting = next(_swap_at_boot(boot), "find out what has switched it on")
+            fault = Fault(error, f"run `swapoff -a` and `systemctl start kubelet` on the host; {lasting}")
+        return fault.within("etcd does not run, because no kubelet runs")
     if not host.is_down_since_boot and "sandbox" not in error.lower():
         return None
     subject = "its Pod has not started since the host booted" if host.is_down_since_boot else "its Pod does not start"

@@ -94,9 +94,9 @@ def test_an_emptied_member_does_not_come_back_by_itself_and_verify_reports_why(w
     run = workspace.verify(code=1)
     (finding,) = run.findings("member.data", "critical")
     assert finding["subject"] == "node-2"
-    assert "lost its data" in finding["message"]
+    assert "must not start again" in finding["message"]
     refused = workspace.deploy(code=3)
-    assert any("lost its data" in line for line in refused.cluster["refusals"])
+    assert any("must not start again" in line for line in refused.cluster["refusals"])
     assert stay_down(workspace, "node-2")
 
 
@@ -109,7 +109,7 @@ def test_an_emptied_only_member_does_not_come_back_by_itself_and_verify_reports_
     assert stay_down(workspace, "node-1")
     run = workspace.verify(code=1)
     (finding,) = run.findings("member.data", "critical")
-    assert "lost its data" in finding["message"]
+    assert "must not start again" in finding["message"]
     assert workspace.deploy(code=3).cluster["outcome"] == "refused"
     assert stay_down(workspace, "node-1")
 
@@ -125,6 +125,6 @@ def test_all_members_emptied_do_not_come_back_as_a_new_cluster_and_verify_report
     run = workspace.verify(code=1)
     lost = run.findings("member.data", "critical")
     assert [finding["subject"] for finding in lost] == list(NODES)
-    assert all("lost its data" in finding["message"] for finding in lost)
+    assert all("must not start again" in finding["message"] for finding in lost)
     assert workspace.deploy(code=3).cluster["outcome"] == "refused"
     assert stay_down(workspace, *NODES)

@@ -17,7 +17,7 @@ from nornir_etcd.plan.deployment.releases import remedy_for
 from nornir_etcd.plan.deployment.stopped import DEPLOY, masking, missing_definition_remedy
 from nornir_etcd.plan.members.data_directory import returning
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
-from nornir_etcd.plan.pod_start import kubelet_error, runtime_fault, unstarted_pod
+from nornir_etcd.plan.pod_start import kubelet_error, stopped_runtime, unstarted_pod
 from nornir_etcd.report.figures import DAY, moment, plural
 from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
@@ -40,7 +40,7 @@ def _container(check: Check, member: MemberState) -> Container | None:
 
 
 def _see_runtime(member: MemberState) -> str:
-    if fault := runtime_fault(member):
+    if fault := stopped_runtime(member):
         return str(fault)
     return f"check that {member.form.runtime.client} works on the host"
 
@@ -58,7 +58,12 @@ def _running(check: Check, member: MemberState) -> Finding:
     Remedy: Run the command in the finding. Mostly it is `nornir-etcd deploy`, which corrects the files and waits for
     the member. A member with damaged data is replaced with `nornir-etcd members apply`.
     """
-    container = _container(check, member)
+    if member.is_surely_down and (fault := stopped_runtime(member)):
+        return check.critical(f"etcd does not run, because {fault.reason}", fault.remedy)
+    return _judge_container(check, member, _container(check, member))
+
+
+def _judge_container(check: Check, member: MemberState, container: Container | None) -> Finding:
     runtime = member.form.runtime
     if member.is_moving and member.host.listens_on(CLIENT_PORT):
         remedy = f"{DEPLOY} to move it to that form of deployment, or correct etcd_deploy_mode"

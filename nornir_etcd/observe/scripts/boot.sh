@@ -26,7 +26,7 @@ disks() (
         if (/automount/) $0 = $1
         for (at = 1; at < 3; at++) if ($at ~ /^\/[^\/]/) { gsub(/\\040/, " ", $at); print $at } }')
     # A server that does not answer would block this, so network file systems were skipped, like automounts.
-    targets -m "$@" | while read -r real; do [ -e "$1" ] && gone=0 || gone=1; printf 'path %s|%s|%s\n' $gone "$1" "$real"; shift; done
+    targets -m "$@" | while read -r real; do [ -e "$1" ] && gone=0 || gone=1; printf 'path %s|%s|%s\n' "$gone" "$1" "$real"; shift; done
     for pid in $members; do ! has_host_files "$pid" || list_links "/proc/$pid/exe" "/proc/$pid/fd" | grep -E 'exe ->|wal$'; done
     :
 )

@@ -76,10 +76,11 @@ def parse_runtime(text: str, images: str) -> RuntimeStart:
     return RuntimeStart(
         config=config,
         problem=problem,
-        root=_setting(text, "root"),
+        root=_setting(text, "root") or ("/var/lib/containerd" if image else ""),
         sandbox_image=image,
         present_sandbox_images=tuple(sorted(set(present))),
         digests=frozenset(re.findall(r"sha256:[0-9a-f]{64}", images)),
+        is_running="running" in text.splitlines(),
     )
 
 

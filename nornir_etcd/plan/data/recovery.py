@@ -26,6 +26,7 @@ from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.gate.question import SEE
 from nornir_etcd.plan.members.data_directory import lacks_log
 from nornir_etcd.plan.members.planner import joins, plan_members
+from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.plan.quorum import login_refusal, runtime_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
 from nornir_etcd.signers.content import StoreContent
@@ -294,7 +295,9 @@ def _member_refusals(member: MemberState, lost: frozenset[str]) -> Iterator[Refu
             remedy = f"start the host, or pass {argument('lost')} {member.name} if its disk is gone for good"
             yield host.unreadable.with_remedy(remedy)
         return
-    if isinstance(data, Unknown):
+    if member.name not in lost and (unmounted := unmounted_data(member)):  # That disk may have the newest writes.
+        yield unmounted.refusal("data.unmounted", member.name)
+    elif isinstance(data, Unknown):
         copied = f"copy {member.paths.guard}/snap/db to this machine"
         remedy = f"if its log is damaged, {copied}, and run `nornir-etcd restore --file db`"
         yield Refusal(
