@@ -23,6 +23,8 @@ _OPTIONAL = frozenset({"noauto", "nofail", "_netdev", "x-systemd.automount"})
 """With one of these options, local-fs.target does not need the device."""
 _ON_SEVERAL_DEVICES = ("btrfs", "bcachefs")
 _LINKS_OF_UDEV = "/dev/disk"
+_NOT_LISTED = r"^/((proc|sys|dev|snap)/|run/[^m])|/(pods|plugins|overlay2|containers)/"
+"""The places whose mounts observe/scripts/boot.sh skips, because a host may have thousands there."""
 
 
 def mount_faults(member: MemberState, boot: Boot) -> Iterator[Maybe[Fault | None]]:
@@ -100,8 +102,8 @@ def _entries(disks: Disks) -> list[MountEntry]:
 def _unmounted_above(path: str, disks: Disks) -> list[MountEntry]:
     """Return the entries that would put another file system at a path."""
     above = _mounts_above(path, disks)
-    if not above or disks.real.get(path, path) != path or path.startswith(("/run/", "/dev/")):
-        return []  # The survey skips the mounts in these two folders.
+    if not above or disks.real.get(path, path) != path or re.search(_NOT_LISTED, path):
+        return []
     return [entry for entry in _entries(disks) if _is_below(path, entry.path) and len(entry.path) > len(above[-1].path)]
 
 
@@ -223,7 +225,7 @@ def _differs(entry: MountEntry, mount: Mounted, disks: Disks) -> bool:
         return mount.type not in IN_MEMORY
     if entry.options & _BIND:
         above = _mounts_above(source, disks)
-        if not source or not above or _is_below(source, mount.path) or source.startswith("/run/"):
+        if not source or not above or _is_below(source, mount.path) or re.search(_NOT_LISTED, source):
             return False
         root = posixpath.normpath(posixpath.join(above[-1].root, source[len(above[-1].path) :].lstrip("/")))
         return (above[-1].device, root) != (mount.device, mount.root)

@@ -44,6 +44,7 @@ def test_a_mount_behind_a_link_needs_a_line_or_a_unit(systemd_lab: Lab) -> None:
         return fault(f"printf '%s\\n' '{source} /var/lib/etcd none {options}' > /etc/fstab")
 
     systemd_lab.run("node-1", "systemctl is-system-running --wait || :")
+    systemd_lab.run("node-1", fault(":").split("`")[1])  # An empty host lacks the sandbox image.
     assert not fault("mkdir '/srv/a disk' /srv/data /srv/other; ln -s /srv/data /var/lib/etcd")
     assert "no line in /etc/fstab" in fault("mount --bind '/srv/a disk' /srv/data")
     assert "not what is mounted" in fstab("/srv/other")

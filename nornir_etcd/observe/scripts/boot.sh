@@ -6,7 +6,7 @@
 # path among them really is. Of the mounts in /run, only those in /run/media and /run/mount are disks.
 disks() (
     IFS=$newline
-    table=$(awk '$5 !~ /^\/(proc|sys|dev|snap|run\/[^m])|\/(pods|plugins|overlay2|containers)\// { print "mount " $0 }' /proc/self/mountinfo
+    table=$(awk '$5 !~ /^\/((proc|sys|dev|snap)(\/|$)|run\/[^m])|\/(pods|plugins|overlay2|containers)\// { print "mount " $0 }' /proc/self/mountinfo
         grep -sH '^[^#]' /etc/fstab /proc/swaps)
     set --
     for path in /etc/systemd/system/*mount /etc/systemd/system/*.swap; do [ ! -e "$path" ] || set -- "$@" "${path##*/}"; done
