@@ -69,6 +69,7 @@ class KubeletStart(NamedTuple):
     problem: str = ""  # why it could not start
     accepts_swap: bool | None = None  # also true if something switches swap off at boot; None: unknown
     last_error: str = ""  # in its log, about itself or etcd's Pod; only read if etcd does not run
+    has_failed: bool = False  # it does not run, although nobody has stopped it
 
 
 class RuntimeStart(NamedTuple):

@@ -4,10 +4,9 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.machine import Starter
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.plan.mounts import IN_MEMORY, mount_faults
-from nornir_etcd.plan.pod_start import pod_faults, sandbox_fault
+from nornir_etcd.plan.pod_start import pod_faults
 from nornir_etcd.unknown import Maybe, Unknown
 
-__all__ = ["boot_fault", "has_systemd", "sandbox_fault", "starter_fault"]
 
 
 def has_systemd(member: MemberState) -> bool:

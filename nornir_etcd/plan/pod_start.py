@@ -19,6 +19,8 @@ def pod_faults(member: MemberState, boot: Boot) -> Iterator[Maybe[Fault | None]]
         yield Fault(boot.runtime.problem, CORRECT_IT)
     yield _kubelet_fault(member, boot)
     yield _swap_fault(boot)
+    if boot.kubelet and boot.kubelet.has_failed:  # its containers keep running without it
+        yield Fault("the kubelet has failed", f"read `{member.form.start_log}` on the host, and correct what it shows")
     if boot.runtime and boot.runtime.sandbox_image:
         yield _image_fault(member, boot.runtime, [boot.runtime.sandbox_image])
 

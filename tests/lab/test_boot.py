@@ -9,7 +9,8 @@ from nornir_etcd.lab import Lab
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.scripts.survey import Survey
-from nornir_etcd.plan.boot import boot_fault, sandbox_fault
+from nornir_etcd.plan.boot import boot_fault
+from nornir_etcd.plan.pod_start import sandbox_fault
 from tests.faults.faults import wait_for
 from tests.lab.test_gate import deployed
 from tests.unit.builders import make_cluster
@@ -62,6 +63,13 @@ def test_a_mount_behind_a_link_needs_a_line_or_a_unit(systemd_lab: Lab) -> None:
     assert "is not enabled" in fault("systemctl disable srv-data.mount")
     requiring = r"printf '[Unit]\nRequiresMountsFor=/srv/data\n' >> /etc/systemd/system/kubelet.service"
     assert not fault(f"{requiring}; systemctl daemon-reload")
+
+
+def test_a_kubelet_that_keeps_failing_would_start_no_pod_but_a_stopped_one_would(systemd_lab: Lab) -> None:
+    assert boot_fault(after(systemd_lab, "systemctl stop kubelet; systemctl reset-failed")) is None
+    broken = "sed -i 's|^ExecStart=.*|ExecStart=/bin/false|' /etc/systemd/system/kubelet.service"
+    member = after(systemd_lab, f"{broken}; systemctl daemon-reload; systemctl start kubelet; sleep 0.3")
+    assert "the kubelet has failed" in str(boot_fault(member))
 
 
 def test_a_service_is_read_without_containerd(systemd_lab: Lab) -> None:

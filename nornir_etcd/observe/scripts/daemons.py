@@ -31,7 +31,8 @@ def parse_kubelet(text: str) -> KubeletStart:
         accepts_swap = flags[-1].lower() in _FALSE
     if "swapoff" in head.splitlines():
         accepts_swap = True
-    return KubeletStart(config, problem, accepts_swap, _logged_error(_value(head, "error")))
+    has_failed = _value(head, "state") in {"failed", "activating"}  # the latter is the pause before another attempt
+    return KubeletStart(config, problem, accepts_swap, _logged_error(_value(head, "error")), has_failed)
 
 
 @lru_cache(maxsize=16)

@@ -29,9 +29,11 @@ END
     echo "${pid:+running}"
 }
 
-# next_kubelet UNIT: also prints what switches swap off at boot, its last error if etcd is down, and its configuration.
+# next_kubelet UNIT: also prints what switches swap off at boot, its last error if etcd is down, its configuration,
+# and the state of its service if it has no process.
 next_kubelet() {
     daemon kubelet "$1"
+    [ -n "$pid" ] || echo "state $(systemctl is-active "$serving")"
     ! grep -rqs '^[^#]*swapoff' /etc/rc.local /etc/crontab /etc/cron.d /var/spool/cron /etc/systemd/system/*.wants/* || echo swapoff
     [ -n "$members" ] || journalctl -b -u "$serving" -S -10min -n 500 -o cat |
         grep -E '^[EF].*(pod="kube-system/etcd-|"command failed"|ailed to (run|load) .ubelet)' | sed -n '$s/^/error /p'

@@ -10,6 +10,7 @@ from nornir_etcd.model.start import LastStart
 from nornir_etcd.plan.boot import boot_fault
 from nornir_etcd.plan.deployment.releases import has_older_program
 from nornir_etcd.plan.deployment.stopped import mask_fault
+from nornir_etcd.plan.pod_start import sandbox_fault
 from nornir_etcd.plan.start import certificates, pod, rules, service
 from nornir_etcd.plan.start.differences import differences
 from nornir_etcd.plan.start.next_start import NextStart
@@ -133,6 +134,8 @@ def _of_the_stop(member: MemberState, stop: Disturbance, start: NextStart | None
         yield boot_fault(member)
         if form.is_watched and (registry := pod.needed_registry(member)):
             yield Unknown(registry.reason)
+    elif start is not None and (start.planned or stop == "offline") and not member.is_moving:
+        yield sandbox_fault(member)  # the kubelet makes a new sandbox
     if stop != "offline":
         return
     if not form.can_start:
