@@ -149,9 +149,14 @@ class Service(Form):
         return edited_unit(text, flags, image.rpartition(":")[2].partition("-")[0].removeprefix("v"))
 
     def files(self, text: str) -> tuple[FormFile, ...]:
-        """Return the files with the settings, then the unit. `restart` installs the program."""
-        program = service.program_of(text)
-        files = [FormFile(path, content, self.file_mode) for path, content in parts(text).items() if path != program]
+        """Return the files with the settings, then the unit. `restart` installs the program.
+
+        A drop-in of all services belongs to its host, so a new member does not get it.
+        """
+        skipped = {service.program_of(text), *(path for path in parts(text) if "/service.d/" in path)}
+        files = [
+            FormFile(path, content, self.file_mode) for path, content in parts(text).items() if path not in skipped
+        ]
         return tuple(sorted(files, key=lambda file: file.path == self.file))
 
     def install(self, text: str) -> str:

@@ -7,6 +7,7 @@ change. A space in PATH is escaped as in fstab(5), so that a comment which begin
 
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from fnmatch import fnmatchcase
 from functools import lru_cache
 from itertools import chain
@@ -93,10 +94,15 @@ def without_comments(text: str) -> str:
 
 
 def with_drop_ins(text: str, present: str) -> str:
-    """Return a text with the drop-ins of the present one, with which operators change a unit."""
+    """Return a text with the drop-ins of the present one, with which operators change a unit, and their files."""
     (path, content), *files = parts(text).items()
     drop_ins = {path: content for path, content in parts(present).items() if re.search(_DROP_IN, path)}
-    return joined({path: content, **drop_ins, **dict(files)})
+    units = {path: content, **drop_ins}
+    named = {}
+    with suppress(Hidden):  # whoever reads the flags reports a specifier that is not supported
+        contents = units | parts(present) | units
+        named = {name: contents[name] for name in environment_files(joined(contents))} if drop_ins else {}
+    return joined(units | named | dict(files))
 
 
 def word(text: str) -> str:

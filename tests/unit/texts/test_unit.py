@@ -125,6 +125,14 @@ def test_a_file_with_a_space_in_its_path_is_edited() -> None:
     assert "ETCD_NAME=b\n" in unit.parts(edited_unit(text, {"name": "b"}, "3.5.16"))["/etc/my etcd"]
 
 
+def test_the_file_that_a_drop_in_names_stays_with_it() -> None:
+    own = {"/etc/systemd/system/etcd.service": "[Service]\nExecStart=/bin/etcd\n"}
+    added = {"/etc/systemd/system/service.d/a.conf": "[Service]\nEnvironmentFile=/etc/proxy\n", "/etc/proxy": "A=b\n"}
+    program = {"/bin/etcd": "etcd Version: 3.5.16\n"}
+    present = unit.joined(own | added | program)
+    assert unit.with_drop_ins(unit.joined(own | program), present) == present
+
+
 def test_a_drop_in_of_all_services_is_read_and_not_edited() -> None:
     text = BY_HAND.replace("etcd.service.d", "service.d")
     assert unit_flags(text) == unit_flags(BY_HAND)
