@@ -1,14 +1,18 @@
 """Fetches the SSH host keys that a server offers."""
 
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, cast
+
 import paramiko
 from nornir.core.configuration import Config
 from nornir.core.inventory import ConnectionOptions, Host
-from paramiko.ssh_exception import IncompatiblePeer
 
-from nornir_etcd.exceptions import HostUnreachable
 from nornir_etcd.ssh.known_hosts import HostKey, HostKeyCheck
 from nornir_etcd.ssh.options import merged_options
 from nornir_etcd.ssh.session import open_session
+
+if TYPE_CHECKING:
+    from nornir_etcd.ssh.transport import Transport
 
 KINDS = (
     ("ssh-ed25519",),
@@ -21,12 +25,23 @@ KINDS = (
 class _KeySeen(Exception):
     """Ends a session as soon as its key is known, before the login."""
 
+    def __init__(self, key: HostKey, other_algorithms: set[str]) -> None:
+        super().__init__(key, other_algorithms)
+        self.key = key
+        self.other_algorithms = other_algorithms
+
 
 class _Interrupt(HostKeyCheck):
     """Accepts no host key, and ends the session as soon as it sees one."""
 
-    def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:  # noqa: ARG002 - paramiko's interface
-        raise _KeySeen(HostKey(hostname, key.get_name(), key.get_base64()))
+    is_probe = True
+
+    def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:
+        transport = cast("Transport", client.get_transport())
+        offered = transport.offered.host_keys if transport.offered else ()
+        used = next((kind for kind in KINDS if transport.host_key_type in kind), ())
+        others = set(offered).intersection(transport.own_algorithms.host_keys).difference(used)
+        raise _KeySeen(HostKey(hostname, key.get_name(), key.get_base64()), others)
 
 
 def fetch_keys(host: Host, config: Config) -> list[HostKey]:
@@ -43,27 +58,24 @@ def fetch_keys(host: Host, config: Config) -> list[HostKey]:
         RemoteError: the host is unreachable.
     """
     options = merged_options(host)
-    keys = [key for kind in KINDS if (key := _fetch_key(host.name, options, config, kind)) is not None]
-    if not keys:
-        raise HostUnreachable("the host offers no host key of type Ed25519, ECDSA or RSA", host=host.name)
+    first = _handshake(host.name, options, config, ())
+    keys = [first.key]
+    for kind in KINDS:
+        if first.other_algorithms.intersection(kind):  # sshd also counts a handshake that fails, see `penalties`
+            excluded = [name for algorithms in KINDS if algorithms != kind for name in algorithms]
+            keys.append(_handshake(host.name, options, config, excluded).key)
     return keys
 
 
-def _fetch_key(host: str, options: ConnectionOptions, config: Config, kind: tuple[str, ...]) -> HostKey | None:
-    """Return the host's key of one type, or None if it has none."""
+def _handshake(host: str, options: ConnectionOptions, config: Config, excluded: Sequence[str]) -> _KeySeen:
+    """Return the key that the host shows without these algorithms, and the algorithms of its other keys."""
     extras = dict(options.extras or {})
     disabled = extras.get("disabled_algorithms") or {}
-    other_algorithms = [name for algorithms in KINDS if algorithms != kind for name in algorithms]
-    extras["disabled_algorithms"] = {**disabled, "keys": [*disabled.get("keys", ()), *other_algorithms]}
+    extras["disabled_algorithms"] = {**disabled, "keys": [*disabled.get("keys", ()), *excluded]}
     # The user's private key and the known_hosts file may not exist yet.
     extras |= {"key_file": None, "use_keys": False, "alt_key_file": None, "alt_host_keys": False}
     try:
         open_session(host, ConnectionOptions(**(options.dict() | {"extras": extras})), config, _Interrupt(None))
     except _KeySeen as offered:
-        key: HostKey = offered.args[0]
-        return key
-    except HostUnreachable as error:
-        if isinstance(error.__cause__, IncompatiblePeer):
-            return None
-        raise
+        return offered
     raise AssertionError("a session without a key")  # paramiko calls its policy for every unknown key

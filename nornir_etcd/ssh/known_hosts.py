@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import lru_cache
 from pathlib import Path
-from typing import Literal
+from typing import ClassVar, Literal
 
 import paramiko
 
@@ -214,6 +214,8 @@ class HostKeyCheck(paramiko.MissingHostKeyPolicy):
     path: Path | None
     is_strict: bool = True
     adds_keys: bool = False
+    is_probe: ClassVar[bool] = False
+    """Whether it ends every session before the login."""
 
     def kinds(self, name: str) -> set[str]:
         """Return the types of the keys that are known for a host. Like ssh, a session asks for them first."""

@@ -16,6 +16,8 @@ from netmiko.channel import SSHChannel
 from netmiko.linux.linux_ssh import LinuxSSH
 
 from nornir_etcd.exceptions import AuthenticationFailed, HostRefused, HostUnreachable, RemoteError
+from nornir_etcd.ssh import penalties
+from nornir_etcd.ssh.algorithms import mismatch_error
 from nornir_etcd.ssh.known_hosts import HostKeyCheck
 from nornir_etcd.ssh.login_key import Client, load_login_key
 from nornir_etcd.ssh.options import Destination
@@ -35,7 +37,8 @@ logging.getLogger("paramiko").addHandler(logging.NullHandler())
 class ConnectionDropped(HostUnreachable):
     """The host or a jump host closed the connection before the handshake, so no login was sent.
 
-    sshd does this at random if many log in at once (MaxStartups in sshd_config(5)).
+    sshd does this at random if many log in at once (MaxStartups in sshd_config(5)), and for a while after failed
+    logins from the same address (PerSourcePenalties). The client cannot tell them apart.
     """
 
 
@@ -78,16 +81,29 @@ class LeanLinux(LinuxSSH):
             self.transport.set_keepalive(int(self.keepalive))
 
     def _connect(self) -> None:
+        penalties.await_expiry(self._server, 0 if self.host_key_check.is_probe else penalties.ALLOWED_SECONDS)
         client = self.remote_conn_pre = self._build_ssh_client()
         try:
             client.connect(**self._connect_params_dict())
         except (paramiko.SSHException, OSError, EOFError) as cause:
             error = explain_session_error(cause, self, self._proxies[-1] if self._proxies else None)
-            self.paramiko_cleanup()
+            has_tried_login = isinstance(error, AuthenticationFailed)
+            self._abandon(penalties.FAILED_LOGIN_SECONDS if has_tried_login else penalties.NO_LOGIN_SECONDS)
             raise error from cause
         except BaseException:
-            self.paramiko_cleanup()
+            self._abandon(penalties.NO_LOGIN_SECONDS)
             raise
+
+    def _abandon(self, penalty_seconds: float) -> None:
+        """Close a connection that has not logged in, and note what sshd counts for it."""
+        if transport := self.transport:
+            penalties.note_penalty(self._server, transport.remote_version, penalty_seconds)
+        self.paramiko_cleanup()
+
+    @property
+    def _server(self) -> tuple[str, int, str]:
+        """What tells one sshd from another. Behind different jump hosts, two may have the same address."""
+        return self.host, self.port, self.destination.proxy_command
 
     @property
     def transport(self) -> Transport | None:
@@ -181,7 +197,8 @@ def explain_session_error(cause: Exception, session: LeanLinux, proxy: Proxy | N
         error = ConnectionDropped(
             f"no SSH session with {session.host}:{session.port}",
             found="the connection was closed at once",
-            remedy="check whether sshd allows this address, and its MaxStartups",
+            remedy="check whether sshd allows this address, its MaxStartups, and its PerSourcePenalties, which lock an "
+            "address out for up to 10 minutes after failed logins; sshd's log has the reason",
         )
     else:
         error = _explain_connection(cause, session, output)
@@ -194,6 +211,10 @@ def _explain_connection(cause: Exception, session: LeanLinux, output: str) -> Re
     if isinstance(cause, ConnectionRefusedError) or "connect failed: Connection refused" in output:
         remedy = "check that sshd runs there and that the port is right"
         return HostRefused(problem, found="connection refused", remedy=remedy)
+    if (transport := session.transport) and transport.offered:
+        has_disabled = any((transport.disabled_algorithms or {}).values())
+        if error := mismatch_error(problem, transport.own_algorithms, transport.offered, has_disabled=has_disabled):
+            return error
     remedy = "check address, port, routes and firewalls"
     if isinstance(cause, socket.gaierror):
         remedy = "correct hostname in the inventory, or check DNS on this machine"

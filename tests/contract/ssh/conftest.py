@@ -25,7 +25,7 @@ from tests.ports import free_port
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-SSHD = shutil.which("sshd", path="/usr/sbin:/usr/local/sbin:/usr/bin")
+SSHD = os.environ.get("TEST_SSHD") or shutil.which("sshd", path="/usr/sbin:/usr/local/sbin:/usr/bin")
 LIFETIME = 120  # seconds after which timeout(1) ends an sshd that a killed test left behind
 
 
