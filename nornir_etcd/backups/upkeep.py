@@ -27,11 +27,18 @@ class ClusterStore(NamedTuple):
     store: Store
     settings: Settings
 
-    @classmethod
-    def of(cls, cluster: Cluster) -> ClusterStore:
-        """Return that of a cluster in the inventory."""
+
+def cluster_stores(clusters: Iterable[Cluster]) -> list[ClusterStore]:
+    """Return the stores of clusters that are read in turn. Each store is opened once: a folder needs a process."""
+    stores: dict[object, Store] = {}
+    of_clusters = []
+    for cluster in clusters:
         settings = cluster.members[0].settings
-        return cls(cluster.name, backup_store(settings), settings)
+        place = settings.etcd_backup_store, settings.etcd_backup_endpoint
+        if place not in stores:
+            stores[place] = backup_store(settings)
+        of_clusters.append(ClusterStore(cluster.name, stores[place], settings))
+    return of_clusters
 
 
 class Listing(NamedTuple):
@@ -86,7 +93,8 @@ def _collected(errors: list[NornirEtcdError]) -> Iterator[None]:
     try:
         yield
     except NornirEtcdError as error:
-        errors.append(error)
+        if str(error) not in map(str, errors[-1:]):  # a store fails alike for all its clusters
+            errors.append(error)
 
 
 def _with_other_clusters(stores: Sequence[ClusterStore]) -> Iterator[ClusterStore]:

@@ -11,6 +11,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from functools import wraps
 from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
@@ -22,6 +23,7 @@ from nornir_etcd.exceptions import BackupError
 LIMIT = 60.0
 """Seconds for a step. A drive may need half of it to wake up."""
 
+_EXIT_SECONDS = 1.0
 _CODE = "import sys; sys.path.append({!r}); from nornir_etcd.backups.folder import serve_steps; serve_steps({}, {!r})"
 _Method = TypeVar("_Method", bound=Callable[..., Any])
 _failed: dict[Path, float] = {}
@@ -71,30 +73,54 @@ class WatchedFolder(FolderStore):
         with self._lock:
             if time.monotonic() - _failed.get(self._root, -LIMIT) < LIMIT:
                 raise late
+            process = self._process = self._process or self._start()
             try:
-                if self._process is None:
-                    self._start()
                 self._connection.send((name, arguments))
                 if not self._connection.poll(LIMIT):
-                    raise TimeoutError  # noqa: TRY301 - like a closed connection
+                    raise TimeoutError  # noqa: TRY301 - the process is ended below
                 result, error, cause = self._connection.recv()
             except BaseException as failure:  # after any error, also an interrupt, the call may still be running
-                if self._process:  # it must not continue later, nor answer the next call
-                    self._process.kill()
-                    self._process = None
-                if isinstance(failure, (OSError, EOFError)):
+                self._process = None
+                if isinstance(failure, (EOFError, ConnectionError)):
+                    with suppress(subprocess.TimeoutExpired):
+                        process.wait(_EXIT_SECONDS)
+                status = process.returncode
+                process.kill()  # it must not continue later, nor answer the next call
+                if isinstance(failure, TimeoutError):
                     _failed[self._root] = time.monotonic()
                     raise late from failure
+                if isinstance(failure, (OSError, EOFError, MemoryError)):
+                    raise self._process_error("failed", failure, status) from failure
                 raise
         if error:
             raise error from cause
         return result
 
-    def _start(self) -> None:
+    def _process_error(self, outcome: str, failure: Exception, status: int | None = None) -> BackupError:
+        """Return the error for a fault of the other process, which says nothing about the folder."""
+        if status:
+            reason = f"killed by signal {-status}" if status < 0 else f"exit code {status}"
+        elif isinstance(failure, MemoryError):
+            reason = "out of memory"
+        else:
+            reason = getattr(failure, "strerror", None) or "its connection was closed"
+        remedy = "check this machine's free memory, and the limits in `ulimit -a`"
+        return BackupError(self.place, found=f"the process that accesses it {outcome}: {reason}", remedy=remedy)
+
+    def _start(self) -> subprocess.Popen[bytes]:
+        try:
+            process = self._spawn()
+        except (OSError, MemoryError) as failure:
+            raise self._process_error("did not start", failure) from None
+        with suppress(RuntimeError):  # if there is no room for a thread, subprocess collects the exit status later
+            threading.Thread(target=process.wait, daemon=True, name="backup store").start()
+        return process
+
+    def _spawn(self) -> subprocess.Popen[bytes]:
         self._connection, theirs = Pipe()
         with theirs:
             code = _CODE.format(str(Path(__file__).parents[2]), theirs.fileno(), str(self._root))
-            self._process = subprocess.Popen(  # noqa: S603 - this Python
+            return subprocess.Popen(  # noqa: S603 - this Python
                 [sys.executable, "-I", "-S", "-c", code],
                 pass_fds=[theirs.fileno()],
                 start_new_session=True,  # Ctrl-C is for this process
@@ -102,4 +128,3 @@ class WatchedFolder(FolderStore):
                 stdout=subprocess.DEVNULL,  # if it hangs, nobody waits for the end of this program's output
                 stderr=subprocess.DEVNULL,
             )
-        threading.Thread(target=self._process.wait, daemon=True, name="backup store").start()

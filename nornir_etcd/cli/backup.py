@@ -161,11 +161,11 @@ class _Inventory(NamedTuple):
 
 def _inventory(config: Path, settings: list[str] | None) -> _Inventory:
     """Return the clusters of the inventory, and where their backups are. Exits if the inventory is wrong."""
-    from nornir_etcd.backups.upkeep import ClusterStore
+    from nornir_etcd.backups.upkeep import cluster_stores
 
     with prompts.errors_reported():
         nr, clusters = read_inventory(config, settings)
-        stores = [ClusterStore.of(cluster) for cluster in clusters]
+        stores = cluster_stores(clusters)
     return _Inventory(nr, {cluster.name: cluster for cluster in clusters}, stores)
 
 

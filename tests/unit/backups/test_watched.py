@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import resource
 import threading
 import time
 from typing import TYPE_CHECKING
@@ -11,8 +12,10 @@ import pytest
 
 from nornir_etcd.backups import watched
 from nornir_etcd.backups.folder import PART
+from nornir_etcd.backups.upkeep import cluster_stores
 from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.exceptions import BackupError
+from tests.unit.builders import make_cluster
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -76,5 +79,30 @@ def test_the_other_process_ends_with_the_store_and_removes_an_unfinished_file(
     store._connection.close()  # as at the end of this process, however it ends
     store._process.wait(20)
     assert sorted(path.name for path in (tmp_path / "east").iterdir()) == ["pipe"]
-    with pytest.raises(BackupError, match="no answer within"):
+    with pytest.raises(BackupError, match="its connection was closed"):
         writing.__exit__(None, None, None)
+
+
+@pytest.mark.costly
+def test_a_fault_of_the_other_process_is_not_blamed_on_the_folder(tmp_path: Path) -> None:
+    store = WatchedFolder(tmp_path)
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (3, limits[1]))
+    try:
+        with pytest.raises(BackupError, match="did not start: Too many open files"):
+            store.folders()
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+    assert store.folders() == ()
+    assert store._process is not None
+    store._process.kill()
+    with pytest.raises(BackupError, match="killed by signal 9"):
+        store.folders()
+    assert store.folders() == ()
+
+
+def test_clusters_with_one_folder_share_its_process() -> None:
+    folders = {"east": "/srv/a", "north": "/srv/b", "west": "/srv/a/"}
+    clusters = [make_cluster(1, deploy_name=name, etcd_backup_store=folder) for name, folder in folders.items()]
+    east, north, west = cluster_stores(clusters)
+    assert east.store is west.store is not north.store
