@@ -200,7 +200,7 @@ class _Limited:
 
     def read(self, size: int = -1, /) -> bytes:
         if size > _MOST_ZIP_DIRECTORY:
-            raise too_many_files(self._name)
+            raise over_limit(self._name, f"{_MOST_ZIP_DIRECTORY // CHUNK} MiB in the directory of a zip")
         data = self._file.read(size)
         self._done += len(data)
         self._tell(self._done)

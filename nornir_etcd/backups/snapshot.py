@@ -217,7 +217,7 @@ class _Search:
             raise over_limit(stream.name, f"{MOST_BYTES // GIB} GiB of a packed database")
         with ExitStack() as opened:
             most = meta.size + _SPARE_BYTES
-            content = f"a database of {meta.size:,} bytes"
+            content = f"a database of {meta.size:,} bytes and {_SPARE_BYTES // CHUNK} MiB after its last page"
             file = opened.enter_context(temporary_copy(stream, most, content, least=meta.size))
             self._take(file, stream.name, Path(f"/proc/self/fd/{file.fileno()}"), meta, opened)
 

@@ -106,7 +106,8 @@ def temporary_copy(stream: Stream, most: int, content: str, least: int = 0) -> I
 def _check_room(size: int, free: int) -> None:
     needed = size * 100 // USABLE_PERCENT
     if needed > free:
-        raise no_room(f"{free // CHUNK:,} MiB free, and the snapshot needs at least {needed // CHUNK + 1:,} MiB")
+        sizes = f"{free // CHUNK:,} MiB free, and the snapshot needs at least {needed // CHUNK + 1:,} MiB"
+        raise no_room(f"{sizes}, because it may only fill {USABLE_PERCENT} %")
 
 
 def no_room(reason: str) -> BackupError:

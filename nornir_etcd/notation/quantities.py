@@ -95,6 +95,13 @@ def percent_in(value: object) -> Fraction | None:
     return number_in(_text(value).removesuffix("%"))
 
 
+def length_remedy(value: object) -> str:
+    """Return the remedy for a value that no reader takes because of its length; empty for any other."""
+    is_long_number = isinstance(value, int) and abs(value) >= 10**MAX_LENGTH
+    is_long_text = isinstance(value, str) and len(value.strip()) > MAX_LENGTH
+    return f"write it with at most {MAX_LENGTH} characters" if is_long_number or is_long_text else ""
+
+
 def _text(value: object) -> str:
     """Return a number or a string as text without spaces around it; empty for anything else, or if it is too long."""
     if isinstance(value, bool) or not isinstance(value, (str, int, float)):

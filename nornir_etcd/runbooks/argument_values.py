@@ -6,7 +6,7 @@ from typing import Any
 
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.notation.lists import items_in
-from nornir_etcd.notation.quantities import DAY, number_in, seconds_in, whole
+from nornir_etcd.notation.quantities import DAY, length_remedy, number_in, seconds_in, whole
 from nornir_etcd.settings.problems import Unwanted, shortened
 
 _SWITCHES = {
@@ -52,7 +52,7 @@ def _days(value: object) -> int:
     seconds = seconds_in(value, DAY)
     days = None if seconds is None else whole(seconds / DAY)
     if days is None or days < 0:
-        raise Unwanted("a whole number of days, such as 30, 30d or 4w")
+        raise Unwanted("a whole number of days, such as 30, 30d or 4w", length_remedy(value))
     return days
 
 

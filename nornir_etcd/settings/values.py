@@ -101,7 +101,8 @@ def _within(
         if number is not None and number.denominator == 1 and least <= number <= most:
             return int(number)
         is_misread = number is None or (unit == "percent" and 0 < number < 1)
-        raise Unwanted(f"a whole number of {unit} from {least} to {most}", notation if is_misread else "")
+        remedy = quantities.length_remedy(value) or (notation if is_misread else "")
+        raise Unwanted(f"a whole number of {unit} from {least} to {most}", remedy)
 
     return check
 
@@ -129,15 +130,22 @@ def member_name(value: object) -> str:
     return name
 
 
+def _path_text(value: object, expected: str) -> str:
+    text = string(value, expected)
+    if len(text) > _MAX_PATH:
+        raise Unwanted(f"a path of at most {_MAX_PATH:,} characters")
+    return text
+
+
 def node_path(value: object) -> str:
     """Return a normalized absolute path on a host, without a trailing slash.
 
     Colons are not allowed, because a volume's mountPath must not contain one (Kubernetes API, VolumeMount).
     """
     expected = "an absolute path of letters, digits and . _ + @ = , - without '..'"
-    text = string(value, expected)
+    text = _path_text(value, expected)
     path = posixpath.normpath(text).replace("//", "/", 1) if text else ""
-    if len(text) > _MAX_PATH or ".." in text.split("/") or not re.fullmatch(_NODE_PATH, path):
+    if ".." in text.split("/") or not re.fullmatch(_NODE_PATH, path):
         raise Unwanted(expected)
     if re.fullmatch(_SYSTEM_FOLDER, path):
         raise Unwanted("a separate folder", f"{path} is a system folder: use a folder below it")
@@ -152,14 +160,14 @@ def node_paths(value: object) -> tuple[str, ...]:
 def controller_path(value: object) -> str:
     """Return a path on the controller, absolute or relative to the working directory."""
     expected = "a path, absolute or relative to the working directory"
-    text = string(value, expected)
+    text = _path_text(value, expected)
     if text.startswith("~"):
         raise Unwanted(expected, "~ is not expanded: write the path out")
     if text.startswith("$"):
         raise Unwanted(expected, "variables of the shell are not expanded: write the path out")
     if is_remote(text):
         raise Unwanted(expected, f"if it is on another machine, mount it; {LOCAL_NAME}")
-    if not text or text != text.strip() or not text.isprintable() or len(text) > _MAX_PATH:
+    if not text or text != text.strip() or not text.isprintable():
         raise Unwanted(expected)
     path = posixpath.normpath(text)
     if not path.strip("./"):
