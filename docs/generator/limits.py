@@ -59,7 +59,8 @@ def _sizes() -> dict[str, str]:
         "the manifest of a static Pod, rendered or on a host": f"{_size(pod.SIZE_LIMIT)}, {_MOST_NODES:,} values, "
         f"{_MAX_BRACKETS:,} brackets, no aliases",
         "an API server's encryption configuration": (
-            f"{encryption_config.MOST_KEYS:,} keys of all resources together, {yaml_text.DEEPEST} open brackets"
+            f"{_size(encryption_config.MAX_BYTES)}, {encryption_config.MOST_KEYS:,} keys of all resources together, "
+            f"{yaml_text.DEEPEST} open brackets"
         ),
         "etcd's `--config-file` on a host": f"{config_file.MOST_VALUES:,} values, {yaml_text.DEEPEST} open brackets",
         "the variables in the command of a unit": f"{unit.MOST_EXPANDED:,} characters",

@@ -12,15 +12,26 @@ import yaml
 
 from nornir_etcd.etcd.encryption import ENCRYPTED, IDENTITY, KMS, Encryption, encryption_of
 from nornir_etcd.etcd.keys import key_text
-from nornir_etcd.texts.yaml_text import BROKEN, FewBrackets
+from nornir_etcd.texts.yaml_text import BROKEN, FewBrackets, OverLimit
 
+MAX_BYTES = 256 * 1024
 MOST_KEYS = 20_000
 """Of all resources together. With aliases, a small file can name billions."""
+_MOST_MERGES = 20
 _WITH_KEYS = ("aescbc", "aesgcm", "secretbox")
+_FIELDS = ("resources", "providers", "keys", "name", "secret", IDENTITY, KMS, *_WITH_KEYS)
 
 
 class _Loader(FewBrackets, yaml.BaseLoader):
     """Keeps a name such as 2024-01-01 as it is written."""
+
+    def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:
+        """Add what a mapping merges with `<<`. Only known fields are copied, so that merges cannot fill the memory."""
+        mapping = super().construct_mapping(node, deep)
+        merged = mapping.pop("<<", [])
+        for source in merged[:_MOST_MERGES] if isinstance(merged, list) else [merged]:
+            mapping = {field: source[field] for field in _FIELDS if field in source.keys()} | mapping  # noqa: SIM118 - only a mapping has keys
+        return mapping
 
 
 class Key(NamedTuple):
@@ -85,6 +96,8 @@ def parse_config(outline: str, fingerprints: Sequence[str]) -> EncryptionConfig:
         # JSON may have tabs.
         document = yaml.load(outline.expandtabs(1), Loader=_Loader)  # noqa: S506 - it only makes texts
         pairs = list(islice(_resources_and_keys(document, fingerprints), MOST_KEYS + 1))
+    except OverLimit as error:
+        raise ValueError(f"it has {error}") from None
     except BROKEN:
         raise ValueError("it is not an EncryptionConfiguration") from None
     if len(pairs) > MOST_KEYS:

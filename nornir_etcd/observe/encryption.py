@@ -16,7 +16,7 @@ from nornir_etcd.etcd.encryption_counts import SECRETS, EncryptionCount
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.encryption import EncryptionState, ServerKeys, StoredValue, hosts_lacking
-from nornir_etcd.model.encryption_config import EncryptionConfig, Key, parse_config
+from nornir_etcd.model.encryption_config import MAX_BYTES, EncryptionConfig, Key, parse_config
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.state import ClusterState
@@ -26,10 +26,9 @@ from nornir_etcd.plan.apiserver.storage import storing_servers
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
-DEADLINE = 30.0
-"""Seconds to read a file of a few KB."""
 ASK_SECONDS = 3
 """Time limit for one request to an API server."""
 MOST_EXAMPLES = 10
@@ -72,7 +71,9 @@ def read_keys(nr: Nornir, state: ClusterState) -> tuple[ServerKeys, ...]:
         server = servers[task.host.name]
         script = config_script(server.path, salt)
         purpose = "read the API server's encryption configuration"
-        done = run_script(task.host, task.nornir.config, script, deadline=DEADLINE, purpose=purpose, check=False)
+        timeout = state.member(server.host).settings.etcd_host_timeout
+        with naming_timeout():
+            done = run_script(task.host, task.nornir.config, script, deadline=timeout, purpose=purpose, check=False)
         if done.exit_status:
             return server._replace(config=Unknown(last_lines(done.stderr) or f"exit status {done.exit_status}"))
         try:
@@ -88,7 +89,7 @@ def read_keys(nr: Nornir, state: ClusterState) -> tuple[ServerKeys, ...]:
 
 def config_script(path: str, salt: str) -> str:
     """Return the script that reads a file. Fingerprints can be compared if they have the same salt."""
-    return load_scripts("observe/encryption_config.sh", path=path, salt=salt)
+    return load_scripts("observe/encryption_config.sh", path=path, salt=salt, limit=MAX_BYTES)
 
 
 def parse_output(output: bytes) -> tuple[EncryptionConfig, int]:

@@ -1,8 +1,9 @@
 # shellcheck shell=sh
 # Reads an API server's EncryptionConfiguration, so that its keys stay on the host.
-: "${salt?}" "${path?}"
+: "${salt?}" "${path?}" "${limit?}"
 
 [ -f "$path" ] || { echo 'there is no such file' >&2; exit 1; }
+[ "$(wc -c <"$path")" -le "$limit" ] || { echo "it has more than the limit of $((limit / 1024)) KiB" >&2; exit 1; }
 # The time of the last change also shows that an older file was moved here, or that a link now points to one.
 of_file=$(stat -L -c %Z -- "$path") || exit
 of_link=$(stat -c %Z -- "$path") || exit
@@ -10,9 +11,14 @@ echo "$((of_link > of_file ? of_link : of_file))"
 # Prints a salted SHA-256 for each secret, an empty line, and the file with their positions in place of the secrets.
 # Of the rest, only punctuation, field names, key names and resources are printed: comments may have former keys.
 # If it meets anything that it does not know, it prints nothing of the file.
-head -c 262144 -- "$path" | awk -v salt="$salt" -v quote="'" '
-    function refuse() {
-        print "line " NR " has a form of YAML that nornir-etcd does not read" | "cat >&2"
+# Like the API server, it only reads the first document.
+head -c "$limit" -- "$path" | awk -v salt="$salt" -v quote="'" '
+    function refuse() { fail("line " number " has a form of YAML that nornir-etcd does not read") }
+    function refuse_name(line) {
+        fail("the name in line " line " may contain a secret, so the file is not read; check that each key has a name and a secret")
+    }
+    function fail(message) {
+        print message | "cat >&2"
         refused = 1
         exit 1
     }
@@ -33,9 +39,10 @@ head -c 262144 -- "$path" | awk -v salt="$salt" -v quote="'" '
     }
     function scalar(written, text) {
         if (rest ~ /^[ \t]*:/) {
-            if (text !~ /^[A-Za-z]+$/ || length(text) > 12) refuse()
+            if (text !~ /^([A-Za-z]+|<<)$/ || length(text) > 12) refuse()
             field = text
-            field_line = NR
+            field_line = number
+            fields[field]++
             values = 0
             return written
         }
@@ -46,33 +53,52 @@ head -c 262144 -- "$path" | awk -v salt="$salt" -v quote="'" '
         if (values++) refuse()
         if (field == "secret") return secret(text)
         # After a slip in the file, a secret can stand where a name is expected. The shortest has 22 letters.
-        if (field == "name" && length(text) > 21 && (NR != field_line || text ~ /[ \t]|secret:|=$/)) refuse()
+        if (field == "name" && length(text) > 21) {
+            if (text ~ /=$/ && match(text, /[A-Za-z0-9+\/]+=+$/) && RLENGTH > 21) refuse_name(number)
+            if (number != field_line || text ~ /[][{}, \t]|secret:|=$/) doubtful = number
+        }
         return field == "name" ? written : "x"
     }
-    {
-        rest = $0
-        sub(/\r$/, "", rest)
-        if (NR == 1) sub(/^\357\273\277/, "", rest)
+    function read_line() {
+        if (!number++) sub(/^\357\273\277/, "", rest)
+        if (begun && rest ~ /^(---|\.\.\.)([ \t]|$)/) exit
+        if (!begun && rest ~ /^%YAML[ \t]/) rest = ""
+        if (rest !~ /^[ \t]*(#|$)/) begun = 1
         while (rest != "" && rest !~ /^#/) {
             if (match(rest, /^[][{},: \t]+/) || match(rest, /^(-|---|[|>][+-]?)([ \t]|$)/)) {
                 outline = outline take(RLENGTH)
+                brackets += gsub(/[[{]/, "", token) - gsub(/[]}]/, "", token)
+            } else if (match(rest, /^!!(str|map|seq)([ \t]+|$)/)) {
+                take(RLENGTH)
             } else if (match(rest, /^[&*][A-Za-z0-9_-]+/)) {
                 outline = outline anchor(take(RLENGTH))
-            } else if (match(rest, /^"([^"\\]|\\.)*"/) || match(rest, "^" quote "[^" quote "]*" quote)) {
+            } else if (match(rest, /^"([^"\\]|\\.)*"/) || match(rest, "^(" quote "[^" quote "]*" quote ")+")) {
                 take(RLENGTH)
                 outline = outline scalar(token, substr(token, 2, length(token) - 2))
             } else if (rest ~ /^["!&*?%]/ || index(rest, quote) == 1) {
                 refuse()
             } else {
-                match(rest " #", /[ \t]*([][{},]|:[ \t]|[ \t]#)/)
+                # Outside of brackets, a name may have commas and brackets.
+                if (field == "name" && number == field_line && !brackets) match(rest " #", /[ \t]*(:[ \t]|[ \t]#)/)
+                else match(rest " #", /[ \t]*([][{},]|:[ \t]|[ \t]#)/)
                 take(RSTART - 1)
                 outline = outline scalar(token, token)
             }
         }
         outline = outline "\n"
     }
+    {
+        sub(/\r$/, "")
+        row_count = split($0 "\r", rows, "\r")
+        for (row = 1; row < row_count; row++) {
+            rest = rows[row]
+            read_line()
+        }
+    }
     END {
         if (refused) exit 1
+        # If no secret is missing, none has slipped into a name.
+        if (doubtful && fields["name"] != fields["secret"] + fields["kms"]) refuse_name(doubtful)
         for (each = 0; each < found; each++) {
             print salt secrets[each] | "sha256sum"
             close("sha256sum")

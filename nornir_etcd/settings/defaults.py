@@ -140,6 +140,9 @@ class Settings(BaseModel):
     # Enough for three elections with etcd's default (1 s).
     etcd_timeout: Seconds = 3
     """Seconds that the controller waits for an answer from a port or a member."""
+    # A healthy host takes well under one second. If a runtime does not answer, crictl alone waits for 2 s.
+    etcd_host_timeout: Seconds = 30
+    """Seconds for a command that reads a host over SSH. All hosts of a cluster wait for the slowest one."""
     etcd_initial_cluster_token: Name = "etcd-{{ deploy_name }}"  # noqa: S105 - no secret
     """Value of etcd's --initial-cluster-token, from which a new cluster derives its ID."""
     etcd_quota_backend_bytes: Annotated[int, BeforeValidator(values.size(2**20))] = 2**31

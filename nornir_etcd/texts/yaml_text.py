@@ -33,13 +33,17 @@ _NULL = "tag:yaml.org,2002:null"
 _MERGE = "tag:yaml.org,2002:merge"
 
 
+class OverLimit(ValueError):
+    """A document exceeds a limit. The message names the limit, and quotes nothing of the document."""
+
+
 class FewBrackets(yaml.scanner.Scanner):
     """Ends a loader in Python at `DEEPEST` open brackets. For each token, PyYAML looks at all that are open."""
 
     def fetch_flow_collection_start(self, TokenClass: type[yaml.Token]) -> None:  # noqa: N803 - PyYAML's name
         """Read an opening bracket."""
         if self.flow_level >= DEEPEST:
-            raise ValueError(f"more than the limit of {DEEPEST} open brackets")
+            raise OverLimit(f"more than the limit of {DEEPEST} open brackets")
         super().fetch_flow_collection_start(TokenClass)
 
 

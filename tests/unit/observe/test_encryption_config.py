@@ -184,6 +184,42 @@ def test_another_document_is_no_configuration(tmp_path: Path, text: str) -> None
         read(tmp_path, text)
 
 
+PLAIN = by_hand(f"secret: {SECRET}").removeprefix("\ufeff")
+NOTATIONS = {
+    "marker": f"{PLAIN}---\n",
+    "end": f"%YAML 1.1\n--- # keys\n{PLAIN}...",
+    "second document": f"{PLAIN}--- # former\n{LOWER}: [\n",
+    "CR": PLAIN.replace("\n", "\r"),
+    "tag": PLAIN.replace("key1", "!!str key1"),
+    "merge": PLAIN.replace("name: key1", "<<: {name: key1}"),
+}
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+@pytest.mark.parametrize("notation", NOTATIONS)
+def test_the_first_document_is_read_in_any_notation(tmp_path: Path, shell: str, notation: str) -> None:
+    assert read(tmp_path, NOTATIONS[notation], shell) == {"secrets": (key("aescbc", "key1", SECRET), Key())}
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+@pytest.mark.parametrize(
+    "name", ["the key of the first quarter", "rotated in May, by [ops]", "'Ann''s'", f"\n{' ' * 16}{'long-' * 5}key"]
+)
+def test_a_key_may_have_any_name(tmp_path: Path, shell: str, name: str) -> None:
+    assert read(tmp_path, PLAIN.replace("key1", name), shell)["secrets"][0].name == yaml.safe_load(name)
+
+
+@pytest.mark.parametrize(("name", "line"), [(f"key1 secret {LOWER}", ""), (f"a,{LOWER}", ""), (SECRET, "secret: a")])
+def test_a_secret_in_a_name_stays_on_the_host(tmp_path: Path, name: str, line: str) -> None:
+    done = output(tmp_path, by_hand(line).replace("key1", name))
+    assert (done.returncode, len(done.stdout.split())) == (1, 1)
+    assert b"the name in line 9 may contain a secret" in done.stderr
+
+
+def test_a_large_file_is_not_cut_off(tmp_path: Path) -> None:
+    assert b"limit of 256 KiB" in output(tmp_path, PLAIN + "\n" * 2**18).stderr
+
+
 def test_a_resource_comes_before_its_group_and_that_before_all() -> None:
     config = {name: (Key("aescbc", name),) for name in ("events", "*", "*.apps", "*.*")}
     resources = ("events", "secrets", "deployments.apps", "jobs.batch")

@@ -126,7 +126,7 @@ def test_a_file_with_many_open_brackets_is_refused(opening: str, closing: str) -
         config_flags(f"{excess}name: a")
     resources = "resources: [{resources: [secrets], providers: [identity: {}]}]"
     assert list(parse_config(allowed + resources, [])) == ["secrets"]
-    with pytest.raises(ValueError, match="not an EncryptionConfiguration"):
+    with pytest.raises(ValueError, match="limit of 100 open brackets"):
         parse_config(excess + resources, [])
 
 

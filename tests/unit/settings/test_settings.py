@@ -126,6 +126,7 @@ def test_the_defaults_are_the_roles() -> None:
         "etcd_fragmentation_warning_bytes": 104857600,
         "etcd_fragmentation_warning_percent": 45,
         "etcd_compaction_revisions": 1000,
+        "etcd_host_timeout": 30,
         "etcd_maintenance_timeout": 600,
         "etcd_divert_clients": "auto",
         "etcd_restarts_warning": 3,
@@ -768,3 +769,14 @@ def test_no_name_of_ours_nearly_misses_another() -> None:
 def test_a_host_whose_certificate_would_have_the_path_of_anothers_key_is_refused() -> None:
     with pytest.raises(InventoryError, match=r"x-key: name: expected a name that does not end in -key"):
         load_settings([HostVariables("x-key", "192.0.2.11", ())])
+
+
+@pytest.mark.parametrize(
+    ("name", "longest"),
+    [("etcd_data_dir", "/a" * 512), ("etcd_backup_store", "/a" * 512), ("etcd_timeout", "1".zfill(100))],
+    ids=["host", "controller", "number"],
+)
+def test_a_value_that_is_too_long_is_refused_with_the_limit(name: str, longest: str) -> None:
+    load(**{name: longest})
+    (problem,) = problems(**{name: f"{longest}1"})
+    assert f"at most {len(longest):,} characters" in problem
