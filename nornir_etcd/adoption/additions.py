@@ -75,8 +75,14 @@ def has_member(nr: Nornir, connections: Mapping[str, Connection]) -> bool:
     return False
 
 
-def find_additions(
-    nr: Nornir, file: Path, connections: Mapping[str, Connection], ansible_hosts: Sequence[AnsibleHost], trust: Trust
+def find_additions(  # noqa: PLR0913 - one for each option of adopt
+    nr: Nornir,
+    file: Path,
+    connections: Mapping[str, Connection],
+    ansible_hosts: Sequence[AnsibleHost],
+    trust: Trust,
+    *,
+    host_timeout: int | None = None,
 ) -> Additions:
     """Return the live members that an inventory does not name.
 
@@ -87,6 +93,7 @@ def find_additions(
             URL.
         ansible_hosts: hosts of an Ansible inventory.
         trust: decides about new host keys.
+        host_timeout: seconds for a command that reads a host. By default, `etcd_host_timeout` of the first member.
 
     Raises:
         InventoryError: the inventory is invalid, or the name or peer URL of a new member is.
@@ -103,7 +110,11 @@ def find_additions(
             continue
         check_urls(infos)
         first = nr.inventory.hosts[cluster.members[0].name]
-        with TemporaryDirectory(prefix="nornir-etcd-") as folder, closing(Sessions(Path(folder), trust)) as sessions:
+        timeout = host_timeout or cluster.members[0].settings.etcd_host_timeout
+        with (
+            TemporaryDirectory(prefix="nornir-etcd-") as folder,
+            closing(Sessions(Path(folder), trust, timeout)) as sessions,
+        ):
             members = hosts_of(sessions, infos, read_hosts(sessions, connections), ansible_hosts, _connection(first))
             keys = sessions.known_hosts.read_text(encoding="utf-8")
         unread += [f"{member.info.label}: not added: {member.problem}" for member in members if member.problem]

@@ -12,7 +12,7 @@ from nornir_etcd.adoption.members import ClusterMember, adoption_notes, check_na
 from nornir_etcd.adoption.origin import Origin
 from nornir_etcd.adoption.reading import Credentials, for_all_members, read_refusal, with_ca_key
 from nornir_etcd.adoption.search import AnsibleHost, read_ansible_hosts, search
-from nornir_etcd.adoption.session import Sessions, SshLogin, Trust, connection_of
+from nornir_etcd.adoption.session import HOST_TIMEOUT, Sessions, SshLogin, Trust, connection_of
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import ConvertedInventory, other_groups_remedy
 from nornir_etcd.ansible.nornir_inventory import inventory_files, left_out
@@ -58,6 +58,7 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
     ca_key: bool = True,
     trust: Trust = lambda _: False,
     group: str = "",
+    host_timeout: int = HOST_TIMEOUT,
 ) -> Adopted:
     """Write a workspace for a cluster that already runs. Nothing is changed on its hosts.
 
@@ -70,6 +71,7 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
         ca_key: also copy the key of etcd's CA, if a host has it. It is needed to renew certificates and to add members.
         trust: decides about host keys that are not in ~/.ssh/known_hosts. By default they are refused.
         group: the group of the members in `inventories`, if it is not `etcd`.
+        host_timeout: seconds for a command that reads a host.
 
     Raises:
         InventoryError: the directory is in use, or this is no cluster that can be taken over.
@@ -82,7 +84,7 @@ def adopt(  # noqa: PLR0913 - one keyword for each option
         if inventories and not targets:
             fault = "no host was passed, and the group etcd has no hosts"
             raise InventoryError(f"{fault}; {other_groups_remedy(inventories)}")
-        with closing(Sessions(stage, trust)) as sessions:
+        with closing(Sessions(stage, trust, host_timeout)) as sessions:
             logins = connections(targets, ansible_hosts, login)
             origin, members, credentials, doubts = search(sessions, logins, ansible_hosts, stage)
             credentials = for_all_members(credentials, sessions, members)

@@ -17,16 +17,17 @@ from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import GROUP, AnsibleMember, ConvertedInventory
 from nornir_etcd.ansible.nornir_inventory import SSH_KEYS, default_keys, nornir_inventory
 from nornir_etcd.context.threads import ThreadPool
-from nornir_etcd.exceptions import AuthenticationFailed, HostKeyUnknown, InventoryError, NornirEtcdError
+from nornir_etcd.exceptions import AuthenticationFailed, HostKeyUnknown, InventoryError, NornirEtcdError, argument
 from nornir_etcd.ssh import known_hosts
 from nornir_etcd.ssh.host_keys import fetch_keys
 from nornir_etcd.ssh.known_hosts import OWN, HostKey
 from nornir_etcd.ssh.options import Destination, look_up_destination
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.session import connect
+from nornir_etcd.ssh.timeout import naming_timeout
 
 T = TypeVar("T")
-DEADLINE = 30.0
+HOST_TIMEOUT = 30
 """Seconds for a script. On a healthy host it takes well under one."""
 Trust = Callable[[Mapping[str, Sequence[HostKey]]], bool]
 """Decides whether to trust new host keys, which it gets by host."""
@@ -89,9 +90,11 @@ class Sessions:
     Args:
         folder: a private folder, which gets the keys of trusted hosts.
         trust: decides about new host keys.
+        timeout: seconds for a script.
     """
 
-    def __init__(self, folder: Path, trust: Trust) -> None:
+    def __init__(self, folder: Path, trust: Trust, timeout: float = HOST_TIMEOUT) -> None:
+        self._timeout = timeout
         self.config = Config()
         self.known_hosts = folder / "known_hosts"
         self.known_hosts.touch(0o600)
@@ -158,7 +161,9 @@ class Sessions:
         Raises:
             RemoteError: see `run_script`.
         """
-        return parse_rows(run_script(self[name], self.config, script, deadline=DEADLINE, purpose=purpose).stdout)
+        with naming_timeout(argument("host_timeout")):
+            done = run_script(self[name], self.config, script, deadline=self._timeout, purpose=purpose)
+        return parse_rows(done.stdout)
 
     def close(self) -> None:
         """Close all sessions."""

@@ -21,10 +21,9 @@ from nornir_etcd.model.kubeadm_config import (
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import shell_call
+from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.unknown import Maybe, Unknown, maybe
 
-DEADLINE = 30.0
-"""Seconds for one request to the API server."""
 _URL = f"/api/v1/namespaces/kube-system/configmaps/{NAME}"
 
 
@@ -95,8 +94,12 @@ def _read_config_map(task: Task, cluster: Cluster) -> dict[str, Any]:
 
 
 def _kubectl(task: Task, cluster: Cluster, verb: str, *options: str, payload: bytes = b"") -> bytes:
-    config = f"{cluster.member(task.host.name).settings.kube_base_dir}/admin.conf"
+    settings = cluster.member(task.host.name).settings
+    config = f"{settings.kube_base_dir}/admin.conf"
     script = shell_call("kubectl", f"--kubeconfig={config}", "--request-timeout=10s", verb, f"--raw={_URL}", *options)
     script = f"take {len(payload)} 2>/dev/null | {script}" if payload else script
     purpose = f"access the ConfigMap {NAME}"
-    return run_script(task.host, task.nornir.config, script, deadline=DEADLINE, purpose=purpose, payload=payload).stdout
+    timeout = settings.etcd_host_timeout
+    with naming_timeout():
+        done = run_script(task.host, task.nornir.config, script, deadline=timeout, purpose=purpose, payload=payload)
+    return done.stdout

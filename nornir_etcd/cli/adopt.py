@@ -55,6 +55,10 @@ def adopt(
     ask_sudo_password: Annotated[
         bool, typer.Option("-K", "--ask-sudo-password", help="Ask for the sudo password.")
     ] = False,
+    host_timeout: Annotated[
+        int | None,
+        typer.Option(metavar="SECONDS", min=1, max=86400, help="Time limit for reading a host. Default: 30."),
+    ] = None,
     no_ca_key: Annotated[
         bool, typer.Option("--no-ca-key", help="Leave the private key of etcd's CA on its host.")
     ] = False,
@@ -72,11 +76,11 @@ def adopt(
     from nornir_etcd.adoption.adopt import adopt as run
     from nornir_etcd.adoption.adopt import connections, discard_stages
     from nornir_etcd.adoption.search import read_ansible_hosts
-    from nornir_etcd.adoption.session import SshLogin
+    from nornir_etcd.adoption.session import HOST_TIMEOUT, SshLogin
     from nornir_etcd.report.console import print_view
 
     hosts = items_in(*hosts or ())
-    with prompts.errors_reported(), spelled_as_options({"group": "--group"}):
+    with prompts.errors_reported(), spelled_as_options({"group": "--group", "host_timeout": "--host-timeout"}):
         if group and not from_ansible:
             raise InventoryError("--group: requires --from-ansible")
         password = ""
@@ -90,7 +94,7 @@ def adopt(
             named = connections(hosts, in_ansible, login) if hosts else {}
             selected = named or {host.name: host.connection for host in in_ansible if host.is_etcd}
             if config.parent == directory or not selected or _has_cluster(config, selected):
-                _add(config, named, in_ansible, confirmed=yes)
+                _add(config, named, in_ansible, host_timeout, confirmed=yes)
                 return
         adopted = run(
             hosts,
@@ -98,6 +102,7 @@ def adopt(
             login=login,
             inventories=from_ansible or [],
             group=group,
+            host_timeout=host_timeout or HOST_TIMEOUT,
             ca_key=not no_ca_key,
             trust=partial(_trusted, confirmed=yes),
         )
@@ -123,7 +128,12 @@ def _has_cluster(config: Path, connections: Mapping[str, Connection]) -> bool:
 
 
 def _add(
-    config: Path, connections: Mapping[str, Connection], ansible_hosts: Sequence[AnsibleHost], *, confirmed: bool
+    config: Path,
+    connections: Mapping[str, Connection],
+    ansible_hosts: Sequence[AnsibleHost],
+    host_timeout: int | None,
+    *,
+    confirmed: bool,
 ) -> None:
     """Show the members that a workspace lacks, and add them if the user confirms it."""
     from nornir_etcd.adoption.additions import append_hosts, find_additions
@@ -137,7 +147,7 @@ def _add(
         raise InventoryError(f"{config}: {expected}, found {inventory.plugin}; add new members where it reads them")
     host_file = workspace_of(config) / Path(inventory.options.get("host_file", FILES["host_file"])).expanduser()
     trust = partial(_trusted, confirmed=confirmed)
-    additions = find_additions(nr, host_file, connections, ansible_hosts, trust)
+    additions = find_additions(nr, host_file, connections, ansible_hosts, trust, host_timeout=host_timeout)
     for note in additions.notes:
         prompts.say(f"! {note}")
     if additions.hosts:

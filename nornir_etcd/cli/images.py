@@ -195,13 +195,12 @@ def _load(nr: Nornir, members: Mapping[str, Member], chosen: Mapping[str, Chosen
 
     def work(member: Member) -> str:
         image = chosen[member.settings.etcd_image]
-        runtime = member.settings.container_runtime
         host = nr.inventory.hosts[member.name]
         begin = partial(transfers.begin, member.name)
         if member.form.has_programs:
-            loaded = load_programs(host, nr.config, image, begin)
+            loaded = load_programs(host, nr.config, member.settings, image, begin)
         else:
-            loaded = load_image(host, nr.config, runtime, image, begin)
+            loaded = load_image(host, nr.config, member.settings, image, begin)
         return f"{member.name}: {image.reference}: {'loaded' if loaded else 'already there'}"
 
     code = 0

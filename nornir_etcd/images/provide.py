@@ -18,11 +18,12 @@ from nornir_etcd.images import programs
 from nornir_etcd.images.blob import local_file
 from nornir_etcd.images.bundle import Bundle
 from nornir_etcd.images.reference import parse_reference
-from nornir_etcd.runtimes import Runtime, runtime
+from nornir_etcd.runtimes import runtime
 from nornir_etcd.runtimes.systemd import PROGRAMS, Systemd
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.ssh.transfer import upload, use_upload
 
 if TYPE_CHECKING:
@@ -50,7 +51,7 @@ https://github.com/containerd/platforms)."""
 def load_image(
     host: Host,
     config: Config,
-    container_runtime: str,
+    settings: Settings,
     chosen: ChosenImage,
     begin: Callable[[int], Callable[[int], None]],
 ) -> bool:
@@ -59,7 +60,7 @@ def load_image(
     Args:
         host: a host of the inventory.
         config: Nornir's configuration.
-        container_runtime: the host's setting of that name.
+        settings: the host's settings.
         chosen: the image.
         begin: called with the size in bytes. Returns a function that is then called with the number of bytes sent.
 
@@ -76,10 +77,10 @@ def load_image(
         cause = "it cannot be loaded from an archive: a runtime only knows the digests of images that it has pulled"
         remedy = "remove the digest from etcd_image, or push the image to a registry"
         raise error(found=cause, remedy=remedy)
-    host_runtime = runtime(container_runtime)
+    host_runtime = runtime(settings.container_runtime)
     purpose = f"load {reference}"
     build = chosen.build_for(host.name, platform_of(host, config))
-    is_listed = partial(_is_listed, host, config, host_runtime, reference.tagged, {build.config, build.digest})
+    is_listed = partial(_is_listed, host, config, settings, reference.tagged, {build.config, build.digest})
     if is_listed():
         return False
     bundle = Bundle(reference, build)
@@ -95,9 +96,12 @@ def load_image(
     return True
 
 
-def _is_listed(host: Host, config: Config, host_runtime: Runtime, name: str, digests: set[str]) -> bool:
+def _is_listed(host: Host, config: Config, settings: Settings, name: str, digests: set[str]) -> bool:
     """Return whether a runtime lists an image under a name, by its ID or, as in newer Dockers, by its manifest."""
-    answer = run_script(host, config, host_runtime.list_images(), deadline=ASK_DEADLINE, purpose="list the images")
+    host_runtime = runtime(settings.container_runtime)
+    timeout = settings.etcd_host_timeout
+    with naming_timeout():
+        answer = run_script(host, config, host_runtime.list_images(), deadline=timeout, purpose="list the images")
     try:
         listed = host_runtime.parse_digests(answer.stdout.decode(errors="replace"))
     except ValueError as error:
@@ -164,13 +168,14 @@ def provide(
 
 
 def load_programs(
-    host: Host, config: Config, chosen: ChosenImage, begin: Callable[[int], Callable[[int], None]]
+    host: Host, config: Config, settings: Settings, chosen: ChosenImage, begin: Callable[[int], Callable[[int], None]]
 ) -> bool:
     """Upload the programs of an image from archives: like `load_image`, for hosts that run etcd as a service."""
     image = str(chosen.reference)
-    listed = run_script(
-        host, config, RELEASES.list_images(), deadline=ASK_DEADLINE, purpose="list the installed releases"
-    ).stdout
+    purpose = "list the installed releases"
+    timeout = settings.etcd_host_timeout
+    with naming_timeout():
+        listed = run_script(host, config, RELEASES.list_images(), deadline=timeout, purpose=purpose).stdout
     if image in RELEASES.parse_images(listed.decode(errors="replace")):
         return False
     build = chosen.build_for(host.name, platform_of(host, config))

@@ -16,9 +16,9 @@ from nornir_etcd.objects.api import Server
 from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.ssh.timeout import naming_timeout
 
 DEFAULT_PREFIX = b"/registry/"
-_DEADLINE = 30.0
 
 
 @dataclass(frozen=True)
@@ -67,13 +67,14 @@ class ControlPlane:
             raise StepFailed(problem, host=self.host.name, remedy=remedy) from error
 
 
-def find_control_plane(hosts: Sequence[Host], config: Config, kubeconfig: str) -> ControlPlane:
+def find_control_plane(hosts: Sequence[Host], config: Config, kubeconfig: str, timeout: float) -> ControlPlane:
     """Return the first host on which an API server runs.
 
     Args:
         hosts: where to look.
         config: Nornir's configuration.
         kubeconfig: the file with the access of the administrator; empty if that is not needed.
+        timeout: seconds to read a host.
 
     Raises:
         StepFailed: there is none.
@@ -82,7 +83,8 @@ def find_control_plane(hosts: Sequence[Host], config: Config, kubeconfig: str) -
     errors = []
     for host in hosts:
         try:
-            output = run_script(host, config, script, deadline=_DEADLINE, purpose="find the API server").stdout
+            with naming_timeout():
+                output = run_script(host, config, script, deadline=timeout, purpose="find the API server").stdout
         except RemoteError as error:
             errors.append(error)
             continue

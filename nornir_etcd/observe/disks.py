@@ -20,10 +20,10 @@ from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.result import Completed, last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.ssh.transfer import DOWNLOAD_CHUNK, read_part
 from nornir_etcd.unknown import Maybe, Unknown, maybe
 
-DEADLINE = 15.0
 PURPOSE = "read the WAL"
 V2_DEADLINE = 120.0
 """Seconds. The tool reads the whole WAL: five files of 64 MB or more."""
@@ -54,17 +54,18 @@ def _read_disk(task: Task, cluster: Cluster, observation: ClusterObservation) ->
         cluster: the host's cluster.
         observation: shows whether a recovery has replaced the data. Then the former data is read.
     """
-    folder = layout(cluster.member(task.host.name).settings).guard
+    settings = cluster.member(task.host.name).settings
+    folder = layout(settings).guard
     data = observation.hosts[task.host.name].data
     if not isinstance(data, Unknown) and data.replaced:
         folder += f"{REPLACED}{data.replaced[0]}"
     try:
-        return maybe(partial(disk_at, task.host, task.nornir.config, f"{folder}/wal"))
+        return maybe(partial(disk_at, task.host, task.nornir.config, f"{folder}/wal", settings.etcd_host_timeout))
     except ValueError as error:
         return Unknown(f"{task.host.name}: {folder}/wal: {error}")
 
 
-def disk_at(host: Host, config: Config, folder: str) -> Disk:
+def disk_at(host: Host, config: Config, folder: str, timeout: float) -> Disk:
     """Read the end of the raft log in a folder with WAL files: as many of the last files as are needed.
 
     The content of the files stays in memory: it has values of keys.
@@ -73,14 +74,15 @@ def disk_at(host: Host, config: Config, folder: str) -> Disk:
         host: a host of the inventory.
         config: Nornir's configuration.
         folder: the folder `member/wal` of a data directory.
+        timeout: seconds to list it.
 
     Raises:
         RemoteError: the folder could not be read.
         ValueError: it has no WAL of etcd.
     """
-    listed = run_script(
-        host, config, "\n".join([_LIST, shell_call("list", folder)]), deadline=DEADLINE, purpose=PURPOSE
-    )
+    script = "\n".join([_LIST, shell_call("list", folder)])
+    with naming_timeout():
+        listed = run_script(host, config, script, deadline=timeout, purpose=PURPOSE)
     rows = [line.split(" ", 2) for line in listed.stdout.decode().splitlines()]
     read = partial(read_part, host, config, f"{folder.removesuffix('wal')}snap/db", purpose="read the database")
     committed = last_applied_entry(read)  # before the log, which may grow

@@ -24,14 +24,12 @@ from nornir_etcd.observe.scripts.preflight import clock_offset
 from nornir_etcd.observe.scripts.survey import READ_CLOCK, Survey
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.texts.harmless import harmless
 from nornir_etcd.unknown import Unknown, maybe
 
 logger = logging.getLogger(__name__)
 
-SURVEY_DEADLINE = 30.0
-"""Time limit in seconds for the command that reads a host. On a healthy host it takes well under one second; if a
-runtime does not answer, crictl alone waits for 2 s. All hosts of a cluster wait for the slowest one."""
 CLOCK_READINGS = 8
 CLOCK_PAUSE = 0.15
 """How often to repeat the reading of a clock that is not known precisely enough, and the seconds in between. A busy
@@ -80,12 +78,13 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
 
 
 def _read(task: Task, survey: Survey) -> HostObservation:
-    done = _survey(task, survey.script(), "inspect the host")
+    timeout = survey.paths.form.settings.etcd_host_timeout
+    done = _survey(task, survey.script(), "inspect the host", timeout)
     times = (time.time() - done.seconds, time.time())
     host = replace(survey.parse(task.host.name, done.stdout, times), sudo_seconds=done.sudo_seconds)
     details = host.host_details
     if not isinstance(details, Unknown) and isinstance(details.offset, ClockOffset):
-        host = replace(host, host_details=details._replace(offset=_read_closely(task, details.offset)))
+        host = replace(host, host_details=details._replace(offset=_read_closely(task, details.offset, timeout)))
     return host
 
 
@@ -115,18 +114,19 @@ def with_program(host: HostObservation, member: Member) -> HostObservation:
     return replace(host, host_details=details._replace(digests=digests))
 
 
-def _survey(task: Task, script: str, purpose: str, *, as_root: bool = True) -> Completed:
-    run = partial(run_script, task.host, task.nornir.config, script, deadline=SURVEY_DEADLINE, check=False)
-    return run(purpose=purpose, as_root=as_root)
+def _survey(task: Task, script: str, purpose: str, timeout: float, *, as_root: bool = True) -> Completed:
+    run = partial(run_script, task.host, task.nornir.config, script, deadline=timeout, check=False)
+    with naming_timeout():
+        return run(purpose=purpose, as_root=as_root)
 
 
-def _read_closely(task: Task, offset: ClockOffset) -> ClockOffset:
+def _read_closely(task: Task, offset: ClockOffset, timeout: float) -> ClockOffset:
     """Read the clock again until it is clear whether it is wrong. Usually the first reading is enough."""
     for _ in range(CLOCK_READINGS):
         if offset.most <= CLOCK_LIMIT or offset.least > CLOCK_LIMIT:
             break
         time.sleep(CLOCK_PAUSE)
-        done = maybe(lambda: _survey(task, READ_CLOCK, "read the host's clock", as_root=False))
+        done = maybe(lambda: _survey(task, READ_CLOCK, "read the host's clock", timeout, as_root=False))
         if isinstance(done, Unknown):
             break
         clock = done.stdout.decode(errors="replace")

@@ -17,11 +17,11 @@ from nornir_etcd.etcd_client.https import HttpAnswer
 from nornir_etcd.model.machine import OtherEtcd, OtherMember
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.observe.curl import Request, get_on_host
-from nornir_etcd.observe.host import SURVEY_DEADLINE
 from nornir_etcd.observe.scripts.processes import EtcdProcess, parse_processes, processes_script
 from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.ssh.run import run_script
+from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.unknown import Maybe, Unknown
 
 PURPOSE = "inspect the other etcds on the host"
@@ -37,7 +37,9 @@ def observe_other_etcds(task: Task, members: Sequence[MemberState]) -> tuple[Oth
     Raises:
         RemoteError: the host could not be read.
     """
-    done = run_script(task.host, task.nornir.config, processes_script(), deadline=SURVEY_DEADLINE, purpose=PURPOSE)
+    timeout = members[0].settings.etcd_host_timeout
+    with naming_timeout():
+        done = run_script(task.host, task.nornir.config, processes_script(), deadline=timeout, purpose=PURPOSE)
     processes = parse_processes(done.stdout.decode(errors="replace"))
     addresses = members[0].host.addresses
     remote = set() if isinstance(addresses, Unknown) else {each for each in addresses if not is_loopback(each)}

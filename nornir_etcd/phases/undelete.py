@@ -175,7 +175,8 @@ def _control_plane(session: Session, situation: Situation, kubeconfig: str) -> C
         key=lambda member: (member.name not in ready, member.name not in state.healthy, member.name == state.leader),
     )
     hosts = [situation.nr.inventory.hosts[member.name] for member in members if member.host.error is None or via]
-    return find_control_plane([session.via] if session.via else hosts, situation.nr.config, kubeconfig)
+    timeout = max(member.settings.etcd_host_timeout for member in situation.cluster.members)
+    return find_control_plane([session.via] if session.via else hosts, situation.nr.config, kubeconfig, timeout)
 
 
 def _history(situation: Situation) -> History:

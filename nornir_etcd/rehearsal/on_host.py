@@ -36,12 +36,12 @@ from nornir_etcd.settings import Settings
 from nornir_etcd.ssh.relay import RelayingTunnel
 from nornir_etcd.ssh.run import run_script, start_script
 from nornir_etcd.ssh.script import shell_call
+from nornir_etcd.ssh.timeout import naming_timeout
 
 if TYPE_CHECKING:
     from nornir_etcd.rehearsal.workplace import Workplace
 
 _PURPOSE = "test-restore the backup"
-_LIST_DEADLINE = 30.0
 _DIAL_SECONDS = 30.0
 _PIECE_BYTES = 256 * 1024
 _PROBLEMS = {"restore": temporary_etcd.NOT_RESTORED, "start": temporary_etcd.NOT_STARTED}
@@ -158,7 +158,9 @@ def _runtime_on(host: Host, default: str) -> Runtime:
 
 def _provide_image(host: Host, config: Config, runtime: Runtime, settings: Settings) -> None:
     image = settings.etcd_image
-    listed = run_script(host, config, runtime.list_images(), deadline=_LIST_DEADLINE, purpose=_PURPOSE).stdout
+    timeout = settings.etcd_host_timeout
+    with naming_timeout():
+        listed = run_script(host, config, runtime.list_images(), deadline=timeout, purpose=_PURPOSE).stdout
     if image in runtime.parse_digests(listed.decode(errors="replace")):
         return
     if isinstance(runtime, Systemd):

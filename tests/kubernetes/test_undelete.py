@@ -338,7 +338,7 @@ def test_the_api_server_may_be_on_a_host_that_is_no_member(small: Plane, shop: S
 def api(small: Plane, monkeypatch: pytest.MonkeyPatch) -> Iterator[Api]:
     monkeypatch.chdir(small.workspace.directory)
     with small.workspace.nornir() as nr:
-        found = find_control_plane([nr.inventory.hosts["node-1"]], nr.config, "/etc/kubernetes/admin.conf")
+        found = find_control_plane([nr.inventory.hosts["node-1"]], nr.config, "/etc/kubernetes/admin.conf", 30)
         with closing(Tunnel(found.host, nr.config)) as tunnel, closing(Api(found.server(), tunnel)) as opened:
             yield opened
 

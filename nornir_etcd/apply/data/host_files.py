@@ -19,10 +19,9 @@ from nornir_etcd.signers.content import CA_CERTIFICATES, CA_KEYS
 from nornir_etcd.signers.store import TRUST, store_of
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.texts.pod import on_host
 
-DEADLINE = 30.0
-"""Seconds to read a host's files, which have a few KB each."""
 # Names of kubeadm (https://kubernetes.io/docs/setup/best-practices/certificates/) and cfssl, in the folder of the CAs.
 _PAIRS = ("ca", "front-proxy-ca")
 _SERVICE_ACCOUNTS = ("sa.key", "sa.pub", "sa-key.pem", "sa.pem")
@@ -108,7 +107,8 @@ def files_of_hosts(hosts: Mapping[str, Host], config: Config, cluster: Cluster) 
 def _files_of_host(host: Host, config: Config, member: Member) -> tuple[dict[str, tuple[int, bytes]], list[str]]:
     """Read a host's files in one round trip. If its API server encrypts, a second one reads the file with the keys."""
     paths = layout(member.settings)
-    files = _read_files(host, config, expected_files(paths))
+    timeout = member.settings.etcd_host_timeout
+    files = _read_files(host, config, expected_files(paths), timeout)
     manifest = paths.apiserver_manifest
     if manifest not in files:
         return files, []
@@ -119,17 +119,18 @@ def _files_of_host(host: Host, config: Config, member: Member) -> tuple[dict[str
     if not server.encryption_config:
         return files, []
     path = on_host(server.mounts, server.encryption_config)
-    if path and (encryption := _read_files(host, config, (path,))):
+    if path and (encryption := _read_files(host, config, (path,), timeout)):
         return files | encryption, []
     problem = f"{path or server.encryption_config} does not exist"
     return files, [f"{member.name}: the backup lacks the API server's encryption keys: {problem}"]
 
 
-def _read_files(host: Host, config: Config, paths: Sequence[str]) -> dict[str, tuple[int, bytes]]:
+def _read_files(host: Host, config: Config, paths: Sequence[str], timeout: float) -> dict[str, tuple[int, bytes]]:
     """Return mode and content of each file that exists, by path."""
     functions = load_scripts("ssh/failing.sh", "apply/data/host_files.sh", work="backup")
     script = "\n".join((functions, *(shell_call("show", path) for path in paths)))
-    output = run_script(host, config, script, deadline=DEADLINE, purpose="read the host's files").stdout
+    with naming_timeout():
+        output = run_script(host, config, script, deadline=timeout, purpose="read the host's files").stdout
     parts = re.split(rb"^file ([0-7]+) (.+)\n", output, flags=re.MULTILINE)[1:]
     # A path names a file in the archive. With another one, a host could add a file in the name of another host.
     requested = {path.encode() for path in paths}
