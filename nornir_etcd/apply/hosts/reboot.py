@@ -19,8 +19,12 @@ from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
 
-REBOOT_COMMAND = "if [ -d /run/systemd/system ]; then systemctl reboot; else reboot; fi"
-"""The folder exists if systemd has booted the host (sd_booted(3))."""
+REBOOT_COMMAND = (
+    "export SYSTEMCTL_SKIP_AUTO_SOFT_REBOOT=1 SYSTEMCTL_SKIP_AUTO_KEXEC=1; "
+    "if [ -d /run/systemd/system ]; then systemctl reboot; else reboot; fi"
+)
+"""The folder exists if systemd has booted the host (sd_booted(3)). Without the variables, systemd keeps the running
+kernel if /run/nextroot is prepared, or starts one that kexec may have loaded before the update (systemctl(1))."""
 
 _STARTED = ("running", "degraded", "none")
 """The states of `systemctl is-system-running` after a boot. degraded: a unit has failed. none: there is no systemd."""
