@@ -7,11 +7,17 @@ from typing import NamedTuple
 from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.problems import member_names
+from nornir_etcd.texts.harmless import harmless
 
 LAST_LINES = 10
 """Lines of a shortened output. It keeps the end, where programs print their result or their error."""
 LINE_LENGTH = 200
 """Characters of each line in a shortened output."""
+
+_APT_SUMMARY = r"E: (Sub-process \S*dpkg |Some index files |Unable to (fetch some|lock|acquire) )|N: "
+"""apt ends with such a line, whatever the cause was."""
+_APT_CAUSE = r"(?m)^(?:E: .*|dpkg: (?:error|unrecoverable).*(?:\n .*)?)"
+_DPKG_CONSEQUENCE = "dependency problems - leaving"
 
 
 class Output(NamedTuple):
@@ -41,4 +47,19 @@ def shortened(output: str) -> str:
     lines = plain_lines(output).split("\n")
     if len(lines) > LAST_LINES + 1:
         lines = [f"[{plural(len(lines) - LAST_LINES, 'earlier line')} left out]", *lines[-LAST_LINES:]]
-    return "\n".join(line if len(line) <= LINE_LENGTH else f"{line[: LINE_LENGTH - 3]}..." for line in lines)
+    return "\n".join(map(_cut, lines))
+
+
+def failure_line(output: str) -> str:
+    """Return the last line of a failed task that has a word. If apt only sums up there, return the cause above it."""
+    text = re.sub(r"\x1b\[[0-9;]*[A-Za-z]", "", plain_lines(output))
+    line = next((line for line in reversed(text.split("\n")) if re.search(r"\w", line)), "")
+    if re.match(_APT_SUMMARY, line):
+        errors = reversed(re.findall(_APT_CAUSE, text))
+        causes = (error for error in errors if not re.match(_APT_SUMMARY, error) and _DPKG_CONSEQUENCE not in error)
+        line = next(causes, line)
+    return _cut(harmless(" ".join(line.split())))
+
+
+def _cut(line: str) -> str:
+    return line if len(line) <= LINE_LENGTH else f"{line[: LINE_LENGTH - 3]}..."

@@ -13,8 +13,9 @@ from nornir.core.state import GlobalState
 from nornir.core.task import AggregatedResult, MultiResult, Result, Task
 
 from nornir_etcd.apply.hosts.shell import shell
-from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
+from nornir_etcd.exceptions import CommandFailed, InventoryError, NornirEtcdError, one_line
 from nornir_etcd.report.model import TASK, StepReport, StepStatus
+from nornir_etcd.report.task_output import failure_line
 from nornir_etcd.runbooks.custom.session import Session
 
 logger = logging.getLogger(__name__)
@@ -135,7 +136,7 @@ def _with_results(step: StepReport, call: TaskCall, results: MultiResult, *, is_
         "changed": None if status is StepStatus.PLANNED else results.changed and not is_dry,
         "output": _end_of("\n".join(filter(None, outputs))),
         "diff": _end_of("\n".join(dict.fromkeys(_as_text(result.diff) for result in shown if result.diff))),
-        "error": _error_line(step.host, call, results[0]) if has_failed else "",
+        "error": _error_line(step, call, results[0]) if has_failed else "",
     }
     return step.model_copy(update=update)
 
@@ -165,14 +166,24 @@ def _end_of(text: str) -> str:
     return text if left_out <= 0 else f"[{left_out:,} earlier characters left out]\n{text[left_out:]}"
 
 
-def _error_line(host: str, call: TaskCall, result: Result) -> str:
-    """Return why a task failed, from its innermost subtask."""
+def _error_line(step: StepReport, call: TaskCall, result: Result) -> str:
+    """Return which task failed and why, from its innermost subtask."""
+    while isinstance(result.exception, NornirSubTaskError):
+        result = result.exception.result[0]
+    host = step.host
     error = result.exception
-    while isinstance(error, NornirSubTaskError):
-        error = error.result.exception
+    name = step.title.removeprefix(f"{TASK} ")
+    failed = f'{host}: the task "{name}" failed'
+    last_line = "" if call.hide_output or _is_traceback(result) else failure_line(_end_of(_as_text(result.result)))
+    exit_code = getattr(result, "exit_code", None)
+    if error is None or (isinstance(error, CommandFailed) and exit_code is not None):
+        if exit_code is not None:
+            failed += f" with exit code {exit_code}"
+        return f"{failed}; {HIDDEN}" if call.hide_output else f"{failed}: {last_line or 'it has no output'}"
     if isinstance(error, NornirEtcdError):
-        return one_line(error) if error.host else f"{host}: {one_line(error)}"
-    if error is None:
-        return f"{host}: the task {call.short_name} failed; {HIDDEN if call.hide_output else 'see its output'}"
+        reason = one_line(error).removeprefix(f"{host}: ")
+        if last_line:
+            reason += f"; its last output was: {last_line}"
+        return f"{failed}: {reason}" if call.action == TASK else f"{host}: {reason}"
     details = f"; {HIDDEN}" if call.hide_output else f": {_end_of(one_line(Exception(error)))[:300]}; see the log"
     return f"{host}: the task {call.short_name} raised {type(error).__name__}{details}"

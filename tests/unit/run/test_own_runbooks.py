@@ -79,6 +79,25 @@ def test_a_task_that_raises_is_one_line_and_hidden_output_is_nowhere(
     assert "s3cret" not in hidden.model_dump_json() + caplog.text
 
 
+@pytest.mark.parametrize(
+    ("output", "hide_output", "ending"),
+    [
+        ("10%\r\x1b[31mdisk full\x1b[0m\r\n-----\n\n", False, ": disk full"),
+        ("E: Could not get lock x\nE: Unable to lock directory y\n", False, ": E: Could not get lock x"),
+        ("", False, ": it has no output"),
+        ("s3cret", True, "; its output is hidden"),
+    ],
+)
+def test_the_error_of_a_task_has_its_name_and_last_line(
+    nr: Nornir, output: str, ending: str, *, hide_output: bool
+) -> None:
+    def outer(task: Task) -> None:
+        task.run(task=lambda task: Result(task.host, result=output, failed=True, exit_code=7))
+
+    report = reading(nr, outer, name="make room", hide_output=hide_output)
+    assert report.plan[0].error == f'h0: the task "make room" failed with exit code 7{ending}'
+
+
 def test_after_a_failed_task_nothing_runs_whatever_the_runbook_catches(nr: Nornir) -> None:
     calls = []
 
