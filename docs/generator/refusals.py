@@ -42,6 +42,10 @@ CODES: Final = {
         "etcd.unreachable": "The controller cannot ask the members. The cluster may be healthy.",
         "tls.not_mutual": "The command needs mutual TLS on both ports.",
     },
+    "Your own runbooks": {
+        "turn.done_but_down": "A host counts as done, but a member or the API server on it does not serve.",
+        "turn.other_down": "Another host does not serve, and the runbook may have caused that.",
+    },
     "Locks": {
         "lock.held": "Another run holds the cluster's lock.",
         "lock.hold": "Somebody has a hold from `safe-to-stop`.",

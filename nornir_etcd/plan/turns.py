@@ -9,6 +9,8 @@ from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.dangers import objections
 from nornir_etcd.plan.gate.question import Question
+from nornir_etcd.plan.gate.voters import needs_downtime
+from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.plan.step import Step
 
 
@@ -20,16 +22,15 @@ def next_host(state: ClusterState, pending: Sequence[str]) -> str:
 def keeps_its_lock(state: ClusterState) -> bool:
     """Whether etcd can hold a lock while one of its members is away."""
     is_replaced = any(member.endpoint.replaced_cluster for member in state.members)
-    return state.life == "live" and len(state.voters) > 1 and not is_replaced
+    without_one = Margin(staying=len(state.voters) - 1, voters=len(state.voters))
+    return state.life == "live" and without_one.spare >= 0 and not is_replaced
 
 
 def machine_refusal(question: Question, *, accept_downtime: bool, accept_unknown: bool) -> Refusal | None:
     """Return why the turn of a host must not begin; None if it may. Any task may stop the whole machine."""
-    if len(question.state.voters) == 1 and not question.is_harmless and not accept_downtime:
+    if not accept_downtime and (downtime := _downtime(question)):
         confirm = f"pass {argument('accept_downtime', '=True')} to confirm"
-        return Refusal(
-            "quorum.lost", question.host, "not changed: it is the only member, so etcd would stop", remedy=confirm
-        )
+        return Refusal("quorum.lost", question.host, f"not changed: {downtime}, so etcd would stop", remedy=confirm)
     neighbours = tuple(replace(other, accept_downtime=accept_downtime) for other in question.neighbours)
     for objection in objections(replace(question, accept_downtime=accept_downtime, neighbours=neighbours)):
         refusal = objection.within("not changed").refusal(objection.code, question.host)
@@ -38,6 +39,15 @@ def machine_refusal(question: Question, *, accept_downtime: bool, accept_unknown
         if not accept_unknown:
             return replace(refusal, remedy=f"{refusal.remedy}, or pass {argument('accept_unknown', '=True')}")
     return None
+
+
+def _downtime(question: Question) -> str:
+    """Return why a cluster on the machine is too small to serve without it; empty if none is."""
+    for part in (question, *question.neighbours):
+        if needs_downtime(part) and not part.is_harmless:
+            reason = "it is the only member" if len(part.state.voters) == 1 else "the quorum needs both members"
+            return reason if part is question else f"it also runs {part.host} of cluster {part.state.name}: {reason}"
+    return ""
 
 
 def hand_over(state: ClusterState, hosts: Collection[str]) -> list[Step]:

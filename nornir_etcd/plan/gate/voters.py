@@ -138,6 +138,12 @@ def margin(question: Question) -> Margin:
     return Margin(staying=len(staying(question)), voters=len(question.state.voters) - leaves)
 
 
+def needs_downtime(question: Question) -> bool:
+    """Whether the quorum is lost although all other voters stay, as in a cluster of one or two."""
+    remaining = margin(question)
+    return remaining.spare < 0 and remaining.staying == len(question.state.voters) - 1
+
+
 def lost_quorum(question: Question) -> Objection | None:
     """Too few voters stay for a quorum."""
     remaining = margin(question)
@@ -145,13 +151,13 @@ def lost_quorum(question: Question) -> Objection | None:
         return None
     voters = len(question.state.voters)
     confirm = f"pass {argument('accept_downtime', '=True')} to confirm"
-    if question.disturbance in {"pause", "offline"} and remaining.staying == voters - 1:
+    if question.disturbance in {"pause", "offline"} and needs_downtime(question):
         effect = "pause" if question.disturbance == "pause" else "stop"
         why = "the quorum needs both members" if voters > 1 else f"it is the only member, so etcd would {effect}"
         return None if question.accept_downtime else Objection(why, confirm)
     if question.disturbance == "restart" and voters == 1:
         return None if question.accept_downtime else Objection("it is the only member, so etcd would stop", confirm)
-    if voters == 1 and question.disturbance == "machine" and question.accept_downtime:
+    if question.disturbance == "machine" and question.accept_downtime and needs_downtime(question):
         return None
     if voters == 1:
         return Objection("it has the only member", "add two more members first")

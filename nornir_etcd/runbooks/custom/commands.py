@@ -138,9 +138,10 @@ class PlannedCommand:
             raise InventoryError("a plan can only be applied once; call run.plan again")
         session.end_steps()
         self._waves = self._change.carry_out(self._prepared)
+        started = frozenset(step.host for step in self._prepared.plan.steps if step.action.starts)
         try:
             while host := self._advance(stop=not session.may_continue):
-                turn = MemberTurn(session, host, self._prepared.situation)
+                turn = MemberTurn(session, host, self._prepared.situation, repaired=started)
                 self._applying = turn
                 try:
                     yield turn

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Annotated, Any, get_args, get_origin, get_type
 
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.runbooks.arguments import (
-    AcceptDowntime,
     Batch,
     Canary,
     DryRun,
@@ -42,9 +41,9 @@ def _changing(
     hosts: Hosts = None,
     overrides: Overrides = None,
     dry_run: DryRun = None,
-    accept_downtime: AcceptDowntime = False,
+    accept_downtime: Annotated[bool, Option("Allow stopping a cluster of one or two members.")] = False,
     accept_unknown: Annotated[
-        bool, Option("Continue if an API server, another etcd, a link or the start at boot cannot be checked.")
+        bool, Option("Continue if something cannot be checked, such as an API server, a link or the next start.")
     ] = False,
     pause: Pause = None,
     canary: Canary = 0,

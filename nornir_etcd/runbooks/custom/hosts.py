@@ -1,7 +1,7 @@
 """The parts of a user's runbook that change hosts with their own tasks: all at once, or one at a time."""
 
 from collections.abc import Callable, Generator, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from time import monotonic, sleep
 
 from nornir.core.task import AggregatedResult
@@ -20,7 +20,7 @@ from nornir_etcd.run.reading import read_cluster
 from nornir_etcd.run.situation import Situation
 from nornir_etcd.runbooks.custom.session import Ended, Session
 from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
-from nornir_etcd.runbooks.custom.turns import MemberTurn, gate_refusal, observed_machine
+from nornir_etcd.runbooks.custom.turns import MemberTurn, gate_refusal, observed_machine, outages_beside
 
 _GUARDS = Planner(lambda *_: Plan(), refuses=(guards.other_etcd, *guards.UNCLEAR_CLUSTER))
 """It has no steps, and refuses what every command refuses."""
@@ -51,13 +51,15 @@ def turns_of_hosts(session: Session, is_done: Callable[[str], bool]) -> Generato
     if not pending:
         return
     locks = Locks(etcd=keeps_its_lock)
-    if refusals := list(filter(None, [held(situation, locks), *_predicted_refusals(session, situation, pending)])):
+    predicted = _predicted_refusals(session, situation, pending, is_done)
+    if refusals := dict.fromkeys(filter(None, [held(situation, locks), *predicted])):
         raise session.refuse(*refusals)
+    with_turns = frozenset(pending)
     with _locked(session, situation, locks):
         while pending:
             host = next_host(situation.state, pending)
             pending.remove(host)
-            turn = MemberTurn(session, host, situation)
+            turn = MemberTurn(session, host, situation, repaired=with_turns)
             try:
                 _begin(turn)
                 yield turn
@@ -80,25 +82,40 @@ def _guarded(session: Session) -> Situation:
 def _is_skipped(session: Session, host: str, is_done: Callable[[str], bool]) -> bool:
     if not is_done(host):
         return False
+    session.done.add(host)
     step = session.new_step(host, TASK, "turn", "its turn: the runbook says that it is already done")
     session.add_step(step.model_copy(update={"status": StepStatus.SKIPPED}))
     return True
 
 
-def _predicted_refusals(session: Session, situation: Situation, pending: list[str]) -> Iterator[Refusal | None]:
+def _predicted_refusals(
+    session: Session, situation: Situation, pending: list[str], is_done: Callable[[str], bool]
+) -> Iterator[Refusal | None]:
     """Yield why the gate would end the loop on its way. If a member is down, the others depend on its turn."""
     down = [host for host in pending if host not in situation.state.healthy]
+    readable = {member.name for member in situation.state.members if member.host.error is None}
+    unasked = readable - set(session.selected)
     for host in down or pending:
         with observed_machine(session, host) as machine:
+            failing = {outage.host for outage in outages_beside(machine)} | (readable - situation.state.healthy)
+            for other in sorted(failing & unasked):
+                _ask_about_unselected(session, other, is_done)
+            unasked -= failing
             yield gate_refusal(session, machine)
+
+
+def _ask_about_unselected(session: Session, host: str, is_done: Callable[[str], bool]) -> None:
+    """Record whether a host is done, so that leaving a broken one out of `--hosts` does not break the next."""
+    with suppress(LookupError):  # the function may look it up in results that only have the selected hosts
+        if is_done(host):
+            session.done.add(host)
 
 
 def _begin(turn: MemberTurn) -> None:
     session = turn.session
+    turn.pass_gate()
     if session.run.dry_run:
         session.applied.steps += map(step_report, hand_over(turn.situation.state, [turn.host]))
-    else:
-        turn.pass_gate()
 
 
 def _ask_to_continue(session: Session, host: str) -> None:

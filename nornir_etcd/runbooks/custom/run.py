@@ -178,11 +178,13 @@ class Run:
         """Yield the selected members under the cluster's locks, the leader last.
 
         Before each, the gate must allow its whole machine to stop, and a leader hands over. After each, all members on
-        that machine must be healthy again.
+        that machine must be healthy again. While a host that is done has no healthy member, only members that are down
+        get a turn.
 
         Args:
             is_done: returns whether a member needs no turn, so that the same command continues a run that has ended
-                early. It is called for all members first, and may use `Member.read`.
+                early. It is called first, for the selected members and for others that are down. It may use
+                `Member.read`.
         """
         from nornir_etcd.runbooks.custom.hosts import turns_of_hosts
 

@@ -43,6 +43,7 @@ class Session:
         applied: the steps since then.
         locks: those that it holds; None without any.
         first_state: the cluster before the first change of a task; None if there was none.
+        done: the hosts that have had a turn, or that `is_done` has skipped.
         turn_of: the host whose turn it is; empty outside a loop.
         is_in_plan: whether `applied` is that of a command's plan, whose report will have these steps.
         is_stopped: whether the operator or the runbook has ended it early.
@@ -60,6 +61,7 @@ class Session:
     applied: Applied = field(default_factory=Applied)
     locks: ClusterLocks | None = None
     first_state: ClusterState | None = None
+    done: set[str] = field(default_factory=set)
     turn_of: str = ""
     is_in_plan: bool = False
     is_stopped: bool = False

@@ -16,6 +16,7 @@ from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.steps import wave_refusal
+from nornir_etcd.plan.outages import Outage, outage_refusal, outages
 from nornir_etcd.plan.step import Step
 from nornir_etcd.plan.turns import hand_over, machine_refusal, not_back
 from nornir_etcd.report.model import REBOOT, StepStatus
@@ -39,12 +40,22 @@ def observed_machine(session: Session, host: str) -> Iterator[ObservedMachine]:
 
 
 def gate_refusal(session: Session, machine: ObservedMachine) -> Refusal | None:
-    """Return why a machine must not stop; None if it may."""
-    return machine_refusal(
+    """Return why a machine must not have its turn; None if it may."""
+    refusal = machine_refusal(
         machine.question(),
         accept_downtime=session.run.options.accept_downtime,
         accept_unknown=bool(session.shared.get("accept_unknown")),
     )
+    return refusal or _outage_refusal(session, outages_beside(machine))
+
+
+def outages_beside(machine: ObservedMachine) -> list[Outage]:
+    """Return what serves on a machine, and is down on others."""
+    return list(outages([(tenant.state, tenant.hosts) for tenant in machine.tenants]))
+
+
+def _outage_refusal(session: Session, down: list[Outage]) -> Refusal | None:
+    return outage_refusal(down, session.done, accept_unknown=bool(session.shared.get("accept_unknown")))
 
 
 @dataclass
@@ -55,6 +66,7 @@ class MemberTurn:
         session: the runbook on its cluster.
         host: the member's host.
         situation: an earlier one of the cluster, for the steps of this package.
+        repaired: the hosts whose members a dry run expects to serve by now, even if they are down.
         is_over: whether the turn has ended.
         allowed: the machine as the gate has allowed it to stop; None if the gate has to be asked.
         is_disturbed: whether a task may have disturbed the member since it was last seen healthy.
@@ -64,6 +76,7 @@ class MemberTurn:
     session: Session
     host: str
     situation: Situation
+    repaired: frozenset[str] = frozenset()
     is_over: bool = False
     allowed: ObservedMachine | None = None
     is_disturbed: bool = False
@@ -96,6 +109,7 @@ class MemberTurn:
         """Ask the gate on a new observation, and take the leadership away. A dry run only asks in advance."""
         session = self.session
         if session.run.dry_run:
+            self._foresee_outages()
             return
         machine = self._observed()
         refusal = gate_refusal(session, machine)
@@ -147,8 +161,15 @@ class MemberTurn:
                 self.await_health()
         finally:
             self.is_over = True
+            self.session.done.add(self.host)
             self.session.turn_of = ""
             self._resources.close()
+
+    def _foresee_outages(self) -> None:
+        """End a dry run at the turn at which a member that stays down would end the real one."""
+        down = outages([(self.situation.state, [self.host])])
+        if refusal := _outage_refusal(self.session, [outage for outage in down if outage.host not in self.repaired]):
+            raise self.session.refuse(refusal)
 
     def _observed(self) -> ObservedMachine:
         """Observe the machine, with the locks of the other clusters on it."""

@@ -1,0 +1,89 @@
+"""Keeps a user's runbook from breaking one host after the other. Pure: no I/O.
+
+The gate only protects the quorum, so it lets a second of five members stop. But if a runbook's tasks have broken the
+first, they will break the second too. There is no journal: a later run knows of that only by what does not serve.
+"""
+
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
+
+from nornir_etcd.exceptions import argument
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ApiServerState
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.state import ClusterState, is_blind
+from nornir_etcd.plan.gate.question import SEE
+from nornir_etcd.settings.addresses import is_loopback
+from nornir_etcd.unknown import Unknown
+
+
+class Outage(NamedTuple):
+    """A member or an API server that does not serve.
+
+    Attributes:
+        host: its machine, by the name that it has in the runbook's cluster, if it has one there.
+        problem: what does not serve.
+        is_certain: false if only the controller's connection has failed.
+    """
+
+    host: str
+    problem: str
+    is_certain: bool = True
+
+
+def outages(clusters: Sequence[tuple[ClusterState, Collection[str]]]) -> Iterator[Outage]:
+    """Yield what is down on other machines, and still serves on this one. So a turn that repairs stays possible.
+
+    Args:
+        clusters: each cluster on the machine whose turn is next, with its hosts there; the runbook's own first.
+    """
+    own = clusters[0][0]
+    for state, hosts in clusters:
+        if state.healthy.isdisjoint(hosts):
+            continue
+        has_ready_apiserver = not state.observation.ready_apiservers.isdisjoint(hosts)
+        for member in state.members:
+            if member.name in hosts or member.entry is None:
+                continue
+            host = member.name if state is own else _name_in(own, member)
+            subject = f"the member on {host}" if state is own else f"the member of cluster {state.name} on {host}"
+            if member.name in state.healthy:
+                if has_ready_apiserver and _has_failing_apiserver(member, state):
+                    yield Outage(host, f"the API server on {host} is not ready")
+            elif is_blind(member.endpoint):
+                yield Outage(host, f"the controller cannot ask {subject}", is_certain=False)
+            else:
+                yield Outage(host, f"{subject} is not healthy")
+
+
+def _name_in(own: ClusterState, neighbour: MemberState) -> str:
+    """Return the host of a cluster on whose machine a member of another cluster runs; without one, that member's."""
+    for member in own.members:
+        addresses = () if isinstance(member.host.addresses, Unknown) else member.host.addresses
+        if neighbour.address in {member.address, *addresses} and not is_loopback(neighbour.address):
+            return member.name
+    return neighbour.name
+
+
+def _has_failing_apiserver(member: MemberState, state: ClusterState) -> bool:
+    may_be_ready = {*state.observation.ready_apiservers, *state.observation.unclear_apiservers}
+    return isinstance(member.host.apiserver, ApiServerState) and member.name not in may_be_ready
+
+
+def outage_refusal(down: Sequence[Outage], done: Collection[str], *, accept_unknown: bool) -> Refusal | None:
+    """Return why no other host gets a turn; None if one may.
+
+    Args:
+        down: what does not serve on the other machines.
+        done: the hosts that have had their turn, or need none by the runbook's `is_done`.
+        accept_unknown: whether the operator accepts an outage that is not known to follow a turn.
+    """
+    for outage in down:
+        if outage.host in done and outage.is_certain:
+            problem = f"it counts as done, but {outage.problem}, so the runbook may break the next host too"
+            return Refusal("turn.done_but_down", outage.host, problem, remedy=f"repair it first, {SEE}")
+    if not down or accept_unknown:
+        return None
+    problem = f"{down[0].problem}, and it is not known whether this runbook has caused that"
+    remedy = f"repair it first, {SEE}, or pass {argument('accept_unknown', '=True')}"
+    return Refusal("turn.other_down", down[0].host, problem, remedy=remedy)
