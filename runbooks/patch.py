@@ -1,44 +1,84 @@
-"""Install updates and reboot, one host at a time. Your own runbook: change it as you need.
+r"""Install updates and reboot, one host at a time. Your own runbook: change it as you need.
 
 python runbooks/patch.py --dry-run
 python runbooks/patch.py --output patch.html
-python runbooks/patch.py --refresh "dnf makecache" --pending "dnf check-update" --install "dnf -y upgrade"
+python runbooks/patch.py --refresh "dnf -y --refresh '--setopt=*.skip_if_unavailable=0' makecache" \
+    --pending "dnf check-update" --install "dnf -y upgrade"
 """
 
+import time
 from typing import Annotated
+
+from nornir.core.task import Result, Task
 
 from nornir_etcd import Member, Run, runbook
 from nornir_etcd.cli import script
 from nornir_etcd.tasks import shell
 
-REFRESH = "apt-get update"
-PENDING = "list=$(apt-get --simulate upgrade) && if echo \"$list\" | grep -q '^Inst '; then exit 100; fi"
-INSTALL = "DEBIAN_FRONTEND=noninteractive apt-get -y -o Dpkg::Options::=--force-confold upgrade"
-NEEDS_REBOOT = "/run/reboot-required"
-"""As Debian and Ubuntu name it. A reboot removes it, so a run that ends before one is continued by the next."""
+# Without the option, apt only warns about a mirror that it cannot reach, and the host seems up to date.
+REFRESH = "apt-get update --error-on=any"
+
+# A new kernel is a new package. An interrupted update may have left dependencies to install.
+UPGRADE = "upgrade --with-new-pkgs --fix-broken --no-remove"
+
+# It prints what apt keeps back. A package that dpkg has not finished counts as an update (dpkg-query(1)).
+PENDING = f"""
+plan=$(apt-get --simulate --quiet=1 {UPGRADE}) || exit 1
+echo "$plan" | awk '/^[^ ]/ {{ show = /kept back|due to phasing/ }} show'
+if echo "$plan" | grep -q '^Inst ' || dpkg --list | grep -q '^[a-z][HUFWt]'; then exit 100; fi
+"""
+
+# Nothing asks, changed configuration files stay, and needrestart does not restart etcd without our checks.
+# dpkg first finishes an interrupted update. If that fails, apt may have a version that works.
+INSTALL = f"""
+export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+dpkg --force-confold --configure --pending
+apt-get -y -o Dpkg::Options::=--force-confold {UPGRADE}
+"""
+
+# A reboot removes both files. Packages create the second, and kured acts on it, so this runbook only reads it.
+UNFINISHED = "/run/nornir-etcd-patch"
+REBOOT_REQUIRED = "/run/reboot-required"
+
+LOCK_SECONDS = 600
 
 
 @runbook
 def patch(
     run: Run,
-    refresh: Annotated[str, "Command that fetches the list of updates."] = REFRESH,
-    pending: Annotated[str, "Command that exits with 100 if there are updates, and with 0 if not."] = PENDING,
-    install: Annotated[str, "Command that installs them."] = INSTALL,
+    refresh: Annotated[str, "Command that fetches the list of updates, instead of apt."] = "",
+    pending: Annotated[str, "Command that exits with 100 if there are updates, and with 0 if not."] = "",
+    install: Annotated[str, "Command that installs them."] = "",
 ) -> None:
     """Install updates and reboot, one host at a time, the leader last. Hosts that are up to date are left alone."""
 
     def is_patched(member: Member) -> bool:
-        command = f"test -e {NEEDS_REBOOT} && exit 100\n{pending}"
-        result = member.read(task=shell, name="look for updates", command=command, accept=(0, 100), timeout=300)
+        name = "look for updates (a dry run does not refresh the list)" if run.dry_run else "look for updates"
+        command = f"({pending or PENDING}\n) || exit\ntest ! -e {UNFINISHED} && test ! -e {REBOOT_REQUIRED} || exit 100"
+        result = member.read(task=shell, name=name, command=command, accept=(0, 100), timeout=300)
         return bool(result.exit_code == 0)
 
     run.backup()
-    run.on_all_hosts(task=shell, command=refresh, changes=False, timeout=300)
+    run.on_all_hosts(task=when_unlocked, name="refresh the list of updates", command=refresh or REFRESH, changes=False)
     for member in run.one_at_a_time(is_done=is_patched):
-        member.run(task=shell, command=f"touch {NEEDS_REBOOT}")
-        member.run(task=shell, command=install, timeout=1800)
+        member.run(task=shell, command=f"touch {UNFINISHED}")
+        member.run(task=when_unlocked, name="install updates", command=install or INSTALL, timeout=1800)
         member.reboot()
     run.verify()
+
+
+def when_unlocked(task: Task, command: str, *, timeout: float = 300, changes: bool = True) -> Result:
+    """Run a command, and repeat it while another program, such as unattended-upgrades, holds one of apt's locks.
+
+    apt's own DPkg::Lock::Timeout covers neither the lock of its lists nor that of its downloads.
+    """
+    deadline = time.monotonic() + LOCK_SECONDS
+    while True:
+        result = shell(task, command, timeout=timeout, changes=changes)
+        is_locked = any(line.startswith("E: Could not get lock") for line in str(result.result).splitlines()[-3:])
+        if not result.failed or not is_locked or time.monotonic() > deadline:
+            return result
+        time.sleep(5)
 
 
 if __name__ == "__main__":

@@ -44,7 +44,7 @@ def deployed(lab: Lab, folder: Path, hosts: dict[str, Any] | None = None, **data
     workspace.inventory(data=data, hosts=hosts)
     require_own_pid_namespaces(workspace.nornir())
     for node in NODES:
-        lab.run(node, "rm -f /etc/patched /etc/broken /run/reboot-required")
+        lab.run(node, "rm -f /etc/patched /etc/broken /run/reboot-required /run/nornir-etcd-patch")
     assert script(workspace, "deploy").cluster["outcome"] == "changed"
     return workspace
 
@@ -94,7 +94,8 @@ def test_hosts_are_patched_and_rebooted_under_a_writer_and_a_failed_update_is_co
         failed = patch(workspace, code=3)
         assert rebooted(failed) == ["node-2"]
         assert (
-            failed.cluster["plan"][-1]["error"] == "node-3: the command failed: expected exit code 0, found exit code 1"
+            failed.cluster["plan"][-1]["error"]
+            == 'node-3: the task "install updates" failed with exit code 1: it has no output'
         )
         assert [node for node in NODES if boots(lab)[node] != before[node]] == ["node-2"]
 
@@ -106,7 +107,8 @@ def test_hosts_are_patched_and_rebooted_under_a_writer_and_a_failed_update_is_co
     assert verdict.ok, (verdict.judgement, verdict.violations)
     assert rebooted(continued) == ["node-3", "node-1"], "the leader is last"
     assert [step["host"] for step in continued.steps("move-leader")] == ["node-1"]
-    assert [step["output"] for step in continued.steps("task") if step["reason"] == INSTALL] == ["installed\n"] * 2
+    installs = [step for step in continued.steps("task") if step["reason"] == "install updates"]
+    assert [step["output"] for step in installs] == ["installed\n"] * 2
     after = boots(lab)
     assert after["node-2"] == second
     assert set(after.values()).isdisjoint(before.values())
@@ -121,7 +123,7 @@ def test_services_are_patched_and_a_dry_run_and_a_second_run_change_nothing(syst
     planned = patch(workspace, "--dry-run")
     assert planned.cluster["outcome"] == "planned"
     assert rebooted(planned, "planned")[-1] == leader(workspace)
-    assert [lab.run(node, "ls /etc/patched /run/reboot-required || true").stdout for node in NODES] == [""] * 3
+    assert [lab.run(node, "ls /etc/patched /run/nornir-etcd-patch || true").stdout for node in NODES] == [""] * 3
 
     lab.run("node-3", "systemctl disable etcd")
     refused = patch(workspace, code=3)
@@ -187,7 +189,9 @@ def test_it_respects_a_hold_keeps_others_away_and_ends_at_an_interrupt(
     assert interrupted.code == 130, interrupted.out + interrupted.err
     assert boots(lab) == before
     events = [json.loads(line) for line in (workspace.directory / "events.jsonl").read_text().splitlines()]
-    assert ("step-finished", "node-1/shell-3", "done") in [(one["event"], one["step"], one["status"]) for one in events]
+    assert ("step-finished", "node-1/install updates", "done") in [
+        (one["event"], one["step"], one["status"]) for one in events
+    ]
 
     assert rebooted(patch(workspace)) == list(NODES), "the host that was updated still gets its reboot"
 
@@ -196,6 +200,12 @@ def test_a_single_member_needs_the_confirmation(systemd_lab: Lab, tmp_path: Path
     workspace = deployed(systemd_lab, tmp_path, hosts={"node-2": None, "node-3": None})
     assert "--accept-downtime" in patch(workspace, code=3).cluster["refusals"][0]
     assert rebooted(patch(workspace, "--accept-downtime")) == ["node-1"]
+
+
+def test_two_members_need_the_confirmation(systemd_lab: Lab, tmp_path: Path) -> None:
+    workspace = deployed(systemd_lab, tmp_path, hosts={"node-3": None})
+    assert "--accept-downtime" in patch(workspace, code=3).cluster["refusals"][0]
+    assert sorted(rebooted(patch(workspace, "--accept-downtime"))) == ["node-1", "node-2"]
 
 
 @runbook(options_of=nornir_etcd.deploy)

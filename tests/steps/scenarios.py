@@ -325,9 +325,9 @@ def patches(stage: Stage) -> Job:
     deployed(stage)
     require_own_pid_namespaces(stage.workspace.nornir())
     for host in THREE:
-        stage.lab.run(host, "rm -f /etc/patched /run/reboot-required")
+        stage.lab.run(host, "rm -f /etc/patched /run/nornir-etcd-patch")
     commands = ("--refresh", "true", "--pending", "test -e /etc/patched || exit 100", "--install", "touch /etc/patched")
-    is_patched = "test -e /etc/patched && test ! -e /run/reboot-required"
+    is_patched = "test -e /etc/patched && test ! -e /run/nornir-etcd-patch"
     return Job((str(ROOT / "runbooks/patch.py"), *commands), lambda: stage.holds_everywhere(is_patched))
 
 
