@@ -46,10 +46,11 @@ class Apt:
         files = {
             "DEBIAN/control": "\n".join((f"Package: {name}", f"Version: {version}", *fields, *common)),
             "DEBIAN/postinst": f"#!/bin/sh\n{postinst}",
+            f"srv/apt/{name}.txt": name,  # dpkg forgets a package whose paths all belong to another one
         }
         if conffile:
             files |= {"DEBIAN/conffiles": "/srv/tool.conf", "srv/tool.conf": conffile}
-        lines = ["cd /srv/apt; rm -rf build; mkdir -p build/DEBIAN build/srv"]
+        lines = ["cd /srv/apt; rm -rf build; mkdir -p build/DEBIAN build/srv/apt"]
         lines += [f"printf '%s\\n' {quote(text)} > build/{path}" for path, text in files.items()]
         self.run("\n".join([*lines, "chmod 755 build/DEBIAN/postinst; dpkg-deb -b build repo", _INDEX]))
 
