@@ -14,6 +14,7 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.in_place import FLAGS
+from nornir_etcd.model.kubespray import host_of
 from nornir_etcd.model.paths import key_beside
 from nornir_etcd.settings.layers import HostVariables
 from nornir_etcd.settings.load import check_hosts
@@ -93,9 +94,10 @@ def _files(host: HostFacts, origin: Origin) -> dict[str, Any]:
 
 
 def _client_certificates(host: HostFacts, used: set[str]) -> list[str]:
-    """Return the other certificates beside those of etcd. Those of all hosts are listed on each host, so equally."""
+    """Return the other certificates beside those of etcd. Each run finds kubespray's by itself."""
     authorities = {host.flags.get("trusted-ca-file"), host.flags.get("peer-trusted-ca-file")}
     paths = [path for path in sorted(host.certificates.keys() - authorities) if key_beside(path) in host.keys]
+    paths = [path for path in paths if not host_of(path, host.flags.get("cert-file", ""))]
     unused = [path for path in paths if path not in used]
     return paths if any("/member-" in path for path in unused) else unused
 

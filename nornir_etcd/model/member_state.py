@@ -50,7 +50,7 @@ class MemberState(Member):
     @cached_property
     def paths(self) -> Layout:
         """The paths of its files on the host."""
-        return layout(self.settings)
+        return layout(self.settings).with_certificates(self.host.certificates)
 
     @property
     def definition(self) -> str | None:

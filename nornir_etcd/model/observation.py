@@ -223,6 +223,7 @@ class HostObservation:
     files: dict[str, FileState] = field(default_factory=dict, repr=False)
     texts: dict[str, str] = field(default_factory=dict, repr=False)  # content of files without secrets, by path
     containers: Maybe[tuple[Container, ...]] = NOT_READ  # newest first
+    certificates: tuple[str, ...] = ()  # the paths of kubespray's, which no setting has to list
     images: Maybe[dict[str, str]] = NOT_READ  # tag -> image id
     data: Maybe[DataDirectory] = NOT_READ
     data_owners: Maybe[frozenset[int]] = NOT_READ  # user IDs that own the data directory and its content

@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from nornir_etcd.forms import Form, form_of, other_form
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from nornir_etcd.settings import Settings
 
 CERTIFICATE = "etcd.pem"
@@ -105,6 +107,10 @@ class Layout(NamedTuple):
             self.certificate: self.key,
             self.peer_certificate: self.peer_key,
         }
+
+    def with_certificates(self, paths: Iterable[str]) -> Layout:
+        """Return a copy with these further certificates of etcd's CA."""
+        return self._replace(client_certificates=tuple(dict.fromkeys((*self.client_certificates, *paths))))
 
     @property
     def ca_keys(self) -> dict[str, str]:

@@ -20,6 +20,7 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.observe.attempts import with_attempts
 from nornir_etcd.observe.handshakes import with_handshakes
+from nornir_etcd.observe.scripts.certificates import parse_search, searching_script
 from nornir_etcd.observe.scripts.preflight import clock_offset
 from nornir_etcd.observe.scripts.survey import READ_CLOCK, Survey
 from nornir_etcd.ssh.result import Completed
@@ -79,9 +80,9 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
 
 def _read(task: Task, survey: Survey) -> HostObservation:
     timeout = survey.paths.form.settings.etcd_host_timeout
-    done = _survey(task, survey.script(), "inspect the host", timeout)
+    done = _survey(task, searching_script(survey), "inspect the host", timeout)
     times = (time.time() - done.seconds, time.time())
-    host = replace(survey.parse(task.host.name, done.stdout, times), sudo_seconds=done.sudo_seconds)
+    host = replace(parse_search(survey, task.host.name, done.stdout, times), sudo_seconds=done.sudo_seconds)
     details = host.host_details
     if not isinstance(details, Unknown) and isinstance(details.offset, ClockOffset):
         host = replace(host, host_details=details._replace(offset=_read_closely(task, details.offset, timeout)))

@@ -102,6 +102,12 @@ def beside_other_tools(planned: Plan, desired: Desired, state: ClusterState) -> 
     changed = [member for member in state.on(rewritten_hosts(planned) & diffs) if not member.is_moving]
     if refusals := tuple(other_tools.program_refusals(changed, desired)):
         return Plan(refusals=refusals, notes=planned.notes)
-    cleared = [state.member(step.host) for step in planned.steps if step.action == Action.CLEAR_MEMBER]
-    notes = (*reasons(changed), *other_tools.tool_notes(changed, desired), *other_tools.notes_on_keys(cleared))
-    return planned._replace(notes=planned.notes + notes)
+    edits = [step for step in planned.steps if step.diff]
+    planned = planned.noting(edits, (*reasons(changed), *other_tools.tool_notes(changed, desired)))
+    unread = {host.name for host in state.leaving if host.host.error is not None}
+    for step in planned.steps:
+        if step.action is Action.CLEAR_MEMBER:
+            planned = planned.noting([step], other_tools.notes_on_keys([state.member(step.host)]))
+        elif step.action is Action.REMOVE_MEMBER and step.host in unread:
+            planned = planned.noting([step], other_tools.notes_on_unread_keys(step.host, state))
+    return planned

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from itertools import product
 from typing import Literal, NamedTuple
 
 from nornir_etcd.model.cluster import Member
@@ -63,6 +64,15 @@ class Plan(NamedTuple):
     horizon: int | None = None  # number of waves to carry out before that; None for all
     consents: tuple[Consent, ...] = ()
     final: bool = False  # refused for a reason that would cause all others, so the hosts are not checked further
+    lasting: tuple[tuple[Step, str], ...] = ()  # notes about what a step leaves behind: see `noting`
+
+    def noting(self, causes: Sequence[Step], notes: Iterable[str]) -> "Plan":
+        """Return a copy with notes that stay in the report once one of these steps is done.
+
+        Other notes end with their plan, and a run that plans again only reports those of its last one.
+        """
+        lines = tuple(notes)
+        return self._replace(notes=(*self.notes, *lines), lasting=(*self.lasting, *product(causes, lines)))
 
     @property
     def steps(self) -> tuple[Step, ...]:

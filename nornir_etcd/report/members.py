@@ -8,6 +8,7 @@ from nornir_etcd.etcd.answers import MemberStatus, Metrics
 from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.kubespray import left_behind
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy
@@ -82,7 +83,7 @@ def _row(member: MemberState, state: ClusterState, *, changed: bool, now: dateti
         changed=changed,
         healthy=None if is_unknown else is_healthy(endpoint),
         certificate_days_left=days_left(served, now) if served else None,
-        certificates=list(_certificates(member)),
+        certificates=list(_certificates(member, left_behind(state))),
         read_seconds=_if_known(endpoint.read_seconds),
         alarms=_alarms(member, state),
         leader_changes=_if_known(metrics.leader_changes),
@@ -128,8 +129,8 @@ def controller_certificates(files: Mapping[str, bytes]) -> list[CertificateRepor
     return [certificate for path, pem in files.items() for certificate in _certificate_reports(path, pem, {})]
 
 
-def _certificates(member: MemberState) -> Iterator[CertificateReport]:
-    """Yield the served certificates, then those on the host."""
+def _certificates(member: MemberState, unused: Collection[str]) -> Iterator[CertificateReport]:
+    """Yield the served certificates, then those on the host, except for the paths in `unused`."""
     client = _if_known(member.endpoint.served_client) or b""
     peer = _if_known(member.endpoint.served_peer) or b""
     client_port = member.client_port
@@ -137,6 +138,8 @@ def _certificates(member: MemberState) -> Iterator[CertificateReport]:
     yield from _certificate_reports("client", client, {client_port: client})
     yield from _certificate_reports("peer", peer, {peer_port: peer})
     for path in member.paths.certificates:
+        if path in unused:
+            continue
         pem = member.host.texts.get(path, "").encode()
         yield from _certificate_reports(path, pem, {client_port: client, peer_port: peer})
 

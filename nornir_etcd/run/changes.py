@@ -1,7 +1,7 @@
 """Plans the changes of a command on one cluster, and carries them out. Commands that change nothing do not load it."""
 
 import time
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 
@@ -187,7 +187,7 @@ class Change:
                 situation = read_again(self.command, situation, deep=deep)
             if not planned.again or applied.has_ended:
                 break
-        notes = list(applied.notes)
+        notes = [*applied.notes, *lasting_notes([earlier for earlier, _ in history], planned, applied)]
         joins = [step for step in last_steps if step.host == applied.learner and step.action in JOINS]
         if planned.refusals and joins:  # the learner that this run has added may not start, or may not become a voter
             if reason := self.locks.lost() or undo(self._context(situation), joins[0], applied):
@@ -213,6 +213,13 @@ class Change:
         if is_repeated(planned, situation.content, history):
             planned = Plan(refusals=(no_progress_reason(planned, situation.cluster.name),), notes=planned.notes)
         return situation, planned, findings
+
+
+def lasting_notes(plans: Iterable[Plan], last: Plan, applied: Applied) -> list[str]:
+    """Return the notes of a run's plans about the steps that are done, without those that its last plan has."""
+    done = {(step.host, step.action) for step in applied.steps if step.status is StepStatus.DONE}
+    notes = [note for planned in plans for step, note in planned.lasting if (step.host, step.action) in done]
+    return [note for note in dict.fromkeys(notes) if note not in last.notes]
 
 
 def held(situation: Situation, locks: Locks) -> Refusal | None:

@@ -97,7 +97,7 @@ class Settings(BaseModel):
         "{{ '[\"' ~ etcd_pki_dir ~ '/healthcheck-client.crt\"]' if etcd_preset == 'kubeadm' else '[]' }}"  # type: ignore[assignment]  # as below
     )
     """Client certificates on the host that etcd's CA has signed, in an adopted cluster. They are renewed together with
-    etcd's own."""
+    etcd's own. Those of kubespray are found without this list."""
     etcd_manifest_path: NodePath = "{{ kube_base_dir }}/manifests/etcd.yaml"
     """Manifest of the static Pod on the host."""
     etcd_unit_path: NodePath = "/etc/systemd/system/etcd.service"

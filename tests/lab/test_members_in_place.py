@@ -39,10 +39,11 @@ def replace(workspace: Workspace, kind: str, *words: str) -> None:
     before = workspace.lab.run("node-1", names).stdout.split()
     with writer(workspace) as writing:
         vary(workspace, "node-3", etcd_member="absent")
-        apply(workspace)
+        notes = apply(workspace).cluster["notes"]
         assert len(workspace.lab.run("node-1", names).stdout.split()) == len(before) - 1
         left = workspace.lab.run("node-3", f"ls {CA_KEYS}", check=False).stdout.splitlines()
         assert all(".removed-" in path for path in left)
+        assert sum("the key of etcd's CA stays in" in note for note in notes) == len(left)
         workspace.lab.run("node-3", LOST)
         vary(workspace, "node-3", etcd_member=None)
         apply(workspace, *words)

@@ -125,12 +125,10 @@ def with_kubeadm_servers(planned: Plan, desired: Desired, state: ClusterState) -
             config_host(state), Action.UPDATE_KUBEADM_SERVERS, "so that kubeadm keeps these endpoints", diff=diff
         )
         return planned._replace(waves=(*planned.waves, (step,)))
-    changes = any(step.action is Action.REPLACE_ETCD_SERVERS for step in planned.steps)
+    changes = [step for step in planned.steps if step.action is Action.REPLACE_ETCD_SERVERS]
     if is_kubeadms and changes and (problem or not is_listed):
         why = f"`kubeadm upgrade` resets --{endpoints.FLAG} from the ConfigMap {NAME}"
-        return planned._replace(
-            notes=(*planned.notes, f"{why}: to keep all members, run `{COMMAND} --update-kubeadm-config`")
-        )
+        return planned.noting(changes, [f"{why}: to keep all members, run `{COMMAND} --update-kubeadm-config`"])
     return planned
 
 

@@ -17,6 +17,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.exceptions import PkiError
+from nornir_etcd.model.kubespray import left_behind
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_urls import addresses_in, listed_flags, lost_addresses, own_flags
 from nornir_etcd.model.paths import key_beside
@@ -166,15 +167,18 @@ class ExistingCertificate(NamedTuple):
 def existing_certificates(state: ClusterState, store: StoreContent) -> list[ExistingCertificate]:
     """Return the certificates that etcd's CA has signed, and those that new hosts still need.
 
+    Those of former members are skipped, so they are neither renewed nor copied.
+
     Args:
         state: state of the cluster and its hosts.
         store: content of the controller's folder.
     """
     copies: defaultdict[str, list[Copy]] = defaultdict(list)
+    unused = left_behind(state)
     for member in state.members:
         for path in member.paths.pairs:
             copy = Copy.of(member, path)
-            if copy.info is not None and _signer(copy):
+            if path not in unused and copy.info is not None and _signer(copy):
                 copies[_name(path, member, state)].append(copy)
     new = list(_missing(state, store, copies))
     return [_with_copies(name, of_name, store) for name, of_name in copies.items()] + new
@@ -210,12 +214,16 @@ def _expected(member: MemberState, state: ClusterState) -> dict[str, Copy | None
     for sibling in state.members:
         for path in () if is_new(sibling) else sibling.paths.pairs:
             copy = Copy.of(sibling, path)
+            if is_kubesprays(member) and path in sibling.host.certificates:
+                models.setdefault(path, None)
             target = own_path(path, sibling_names(sibling, member))
-            if models.get(target) is None and _signer(copy) and (target in models or target != path):
+            is_expected = target in member.paths.pairs or target != path
+            if is_expected and models.get(target) is None and _signer(copy):
                 models[target] = copy
     if member.host.apiserver is None:
         models.pop(member.paths.apiserver_certificate, None)
-    return models
+    unused = left_behind(state)
+    return {path: model for path, model in models.items() if path not in unused}
 
 
 def is_new(member: MemberState) -> bool:

@@ -119,6 +119,13 @@ def notes_on_keys(members: Iterable[MemberState]) -> Iterator[str]:
             yield f"{member.name}: the key of etcd's CA stays in {folder}: {why}"
 
 
+def notes_on_unread_keys(host: str, state: ClusterState) -> Iterator[str]:
+    """Yield that a host which leaves without being read may have the key of etcd's CA, if the members have it."""
+    if keys := [key for member in state.members for key in member.paths.ca_keys.values() if member.host.has(key)]:
+        why = "anyone who can read its disk could then issue certificates for the cluster"
+        yield f"{host}: the key of etcd's CA may still be in {keys[0]}, as on the other hosts: {why}"
+
+
 def _of_kubeadm(member: MemberState, flags: Mapping[str, str], text: str, config: KubeadmConfig) -> Iterator[str]:
     """`kubeadm upgrade` renders manifests again, from its ConfigMap (cmd/kubeadm/app/phases/upgrade/staticpods.go)."""
     if METRICS in flags and member.settings.etcd_metrics_address:
@@ -172,4 +179,4 @@ def with_kubeadm_config(planned: Plan, desired: Desired, state: ClusterState) ->
         note += "; kubeadm 1.36 does not start it: upgrade etcd to 3.6 before Kubernetes"
     reason = "kubeadm starts new members with this version"
     step = Step(config_host(state), Action.UPDATE_KUBEADM_CONFIG, reason, diff=diff)
-    return planned._replace(waves=(*planned.waves, (step,)), notes=(*planned.notes, note))
+    return planned._replace(waves=(*planned.waves, (step,))).noting([step], [note])

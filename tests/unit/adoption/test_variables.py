@@ -74,7 +74,6 @@ def test_paths_with_a_hosts_name_are_the_same_for_the_whole_group() -> None:
         "etcd_server_key": f"{SSL}/member-{{{{ inventory_hostname }}}}-key.pem",
         "etcd_peer_certificate": f"{SSL}/member-{{{{ inventory_hostname }}}}.pem",
         "etcd_peer_key": f"{SSL}/member-{{{{ inventory_hostname }}}}-key.pem",
-        "etcd_client_certificates": [f"{SSL}/{kind}-{{{{ inventory_hostname }}}}.pem" for kind in ("admin", "node")],
         "etcd_heartbeat_interval": 250,
         "etcd_election_timeout": 5000,
     }
@@ -83,7 +82,7 @@ def test_paths_with_a_hosts_name_are_the_same_for_the_whole_group() -> None:
     }
 
 
-def test_certificates_that_are_on_every_host_are_listed_for_all_of_them() -> None:
+def test_certificates_that_come_and_go_with_hosts_are_not_listed() -> None:
     """kubespray copies those of all etcd hosts to each of them."""
     members = [found(1), found(2)]
     files = {path for one in members if one.host for path in one.host.certificates}
@@ -93,8 +92,7 @@ def test_certificates_that_are_on_every_host_are_listed_for_all_of_them() -> Non
         for one in members
         if one.host
     ]
-    listed = inventory(*both).groups["etcd"]["etcd_client_certificates"]
-    assert listed == [f"{SSL}/{kind}-node{number}.pem" for kind in ("admin", "member", "node") for number in (1, 2)]
+    assert "etcd_client_certificates" not in inventory(*both).groups["etcd"]
 
 
 def test_a_value_of_one_host_stays_with_this_host() -> None:

@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
 from nornir_etcd.model.cluster import load_clusters
+from nornir_etcd.model.kubespray import host_of
 from nornir_etcd.model.observation import (
     ApiServerState,
     ClusterObservation,
@@ -126,7 +127,9 @@ class Others:
         known = {path: FileState("absent") for path in (*served, f"{SSL}/ca-key.pem", f"{PKI}/etcd/ca.key")}
         manifest = {f"{PKI[:-4]}/manifests/etcd.yaml": FileState("file" if there else "absent")}
         observed = ApiServerState(None, ()) if f"{PKI}/apiserver-etcd-client.crt" in there else None
-        return HostObservation(name, hostname=name, files=known | manifest | files, texts=texts, apiserver=observed)
+        beside = tuple(path for path in texts if host_of(path, served[1]))
+        files = known | manifest | files
+        return HostObservation(name, hostname=name, files=files, texts=texts, apiserver=observed, certificates=beside)
 
     def _file(self, path: str, content: bytes) -> FileState:
         mode = 0o600 if "key" in Path(path).name else 0o644

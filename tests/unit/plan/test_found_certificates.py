@@ -236,3 +236,24 @@ def test_a_host_with_another_address_gets_certificates_with_that_one_instead(mon
     found.place()
     assert set(found.info("node2", SERVER).ip_addresses) == {"192.0.2.99", "127.0.0.1", "::1"}
     assert not ids(found)
+
+
+@pytest.mark.parametrize("variables", [{}, {"etcd_client_certificates": []}], ids=["fixed list", "no list"])
+@pytest.mark.parametrize("leaving", [{}, {"node3": {"etcd_member": "absent"}}], ids=["deleted", "absent"])
+def test_certificates_follow_a_replaced_host(variables: dict[str, object], leaving: dict[str, dict[str, str]]) -> None:
+    found = kubesprays(workers=())
+    found.issue(ALL)
+    found.place()
+    settings = found.hosts["node1"] | variables
+    found.hosts = dict.fromkeys(("node1", "node2", "node4"), settings)
+    found.hosts |= {name: settings | data for name, data in leaving.items()}
+    found.issue()
+    found.place()
+    before = dict(found.files["node4"])
+    assert {f"{SSL}/admin-node4.pem", f"{SSL}/node-node4.pem", f"{SSL}/member-node1.pem"} <= before.keys()
+    assert not [path for path in before if "node3" in path]
+    found.files["node4"][f"{SSL}/ca.pem"] = found.ca.pem
+    assert not found.plan(ALL).notes
+    found.issue(ALL, now=NOW + timedelta(days=1))
+    found.place()
+    assert all(found.files["node4"][path] != content for path, content in before.items())

@@ -1,0 +1,29 @@
+"""Lets a survey find the certificates that no setting lists. Pure: no I/O."""
+
+from dataclasses import replace
+
+from nornir_etcd.model.kubespray import certificate_patterns, host_of
+from nornir_etcd.model.observation import HostObservation
+from nornir_etcd.model.paths import key_beside
+from nornir_etcd.observe.scripts.answer import split, unpacked
+from nornir_etcd.observe.scripts.survey import Survey
+
+
+def searching_script(survey: Survey) -> str:
+    """Return the survey's script with patterns among its paths, which the host's shell expands."""
+    paths = survey.paths
+    if patterns := certificate_patterns(paths.certificate):
+        listed = [path for path in paths.client_certificates if not host_of(path, paths.certificate)]
+        paths = paths._replace(client_certificates=(*listed, *patterns))
+    return survey._replace(paths=paths).script()
+
+
+def parse_search(survey: Survey, host: str, stdout: bytes, times: tuple[float, float] | None = None) -> HostObservation:
+    """Return a host's observation from the output of that script. Only a certificate with its key counts as found."""
+    served = survey.paths.certificate
+    if not certificate_patterns(served):
+        return survey.parse(host, stdout, times)
+    texts = [name.removeprefix("text:") for name in split(unpacked(stdout), survey.token)]
+    matches = sorted(path for path in texts if host_of(path, served))
+    observation = survey._replace(paths=survey.paths.with_certificates(matches)).parse(host, stdout, times)
+    return replace(observation, certificates=tuple(path for path in matches if observation.has(key_beside(path))))
