@@ -142,6 +142,30 @@ class Form:
         return ""
 
     @property
+    def stop_command(self) -> str:
+        """The command with which an operator stops etcd, also for the next boot. It returns when etcd has stopped."""
+        return ""
+
+    @property
+    def stopped_file(self) -> str:
+        """Where `file` is after that."""
+        return self.file
+
+    @property
+    def start_command(self) -> str:
+        """The command that undoes `stop_command`. It does not wait for a quorum."""
+        return ""
+
+    @property
+    def restart_command(self) -> str:
+        """The command with which an operator applies changed files; empty if the host does that by itself."""
+        return ""
+
+    def release_remedy(self, text: str) -> str:  # noqa: ARG002
+        """Return how an operator gives a member with this text the release of its settings."""
+        return f"install etcd {self.settings.etcd_version}"
+
+    @property
     def disable_remedy(self) -> str:
         """How an operator keeps this form from starting etcd."""
         return ""

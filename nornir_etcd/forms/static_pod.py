@@ -3,6 +3,7 @@
 import posixpath
 from collections.abc import Mapping
 
+from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.forms.base import Form
 from nornir_etcd.runtimes import Runtime, runtime
 from nornir_etcd.texts import config_file, pod_edit, yaml_text
@@ -67,6 +68,22 @@ class StaticPod(Form):
     def crash_log(self, container: str) -> str:
         client = self.runtime.client
         return f"`{client} ps -a`, and `{client} logs` of the container before {container[:13]}"
+
+    @property
+    def stop_command(self) -> str:
+        wait = f"while ss -Hltn sport = :{PEER_PORT} | grep -q .; do sleep 1; done"
+        return f"mv {self.file} {self.stopped_file} && {wait}"
+
+    @property
+    def stopped_file(self) -> str:
+        return self.kept("disabled")
+
+    @property
+    def start_command(self) -> str:
+        return f"mv {self.stopped_file} {self.file}"
+
+    def release_remedy(self, text: str) -> str:  # noqa: ARG002 - as in Form
+        return f"set `image: {self.settings.etcd_image}` in {self.file}"
 
     @property
     def disable_remedy(self) -> str:

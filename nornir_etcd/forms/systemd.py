@@ -84,6 +84,22 @@ class Service(Form):
         return f"systemctl daemon-reload && systemctl enable --now {self.unit}"
 
     @property
+    def stop_command(self) -> str:
+        return f"systemctl disable --now {self.unit}"
+
+    @property
+    def start_command(self) -> str:
+        return f"systemctl daemon-reload && systemctl enable --now --no-block {self.unit}"
+
+    @property
+    def restart_command(self) -> str:
+        return f"systemctl daemon-reload && systemctl restart {self.unit}"
+
+    def release_remedy(self, text: str) -> str:
+        place = f" as {service.program_of(text)}" if service.release_of(text) else ""
+        return f"install etcd {parse_version(self.settings.etcd_version)}{place}"
+
+    @property
     def disable_remedy(self) -> str:
         return f"run `systemctl disable --now {self.unit}` on the host, and remove {self.file}"
 

@@ -60,8 +60,7 @@ def kept(member: MemberState) -> str:
         present = _present_flags(member, text)
         if present is None:  # it starts as it did before
             return text
-        changes = _changes(member, present).flags | metrics_flag(member, text, present)
-        differing = {name: value for name, value in changes.items() if not _has_flag(present, name, value)}
+        differing = _differing(member, text, present)
         release = "" if _has_release(member, text) else member.settings.etcd_version
         if release and config_file.FLAG in present and not member.hidden_by:
             _require_known_command(member, text)
@@ -69,6 +68,25 @@ def kept(member: MemberState) -> str:
     except ValueError as error:
         fault = Fault(f"{member.paths.definition}: {error}", by_hand(member, differing, release))
         raise Uneditable(member.name, fault) from error
+
+
+def differing_flags(member: MemberState) -> dict[str, str | None]:
+    """Return the flags that a member must change for the inventory; none if its flags are unknown.
+
+    Raises:
+        Uneditable: its text cannot be read, or etcd would not start with these flags.
+    """
+    text = member.definition or ""
+    try:
+        present = None if member.lacks_definition else _present_flags(member, text)
+        return {} if present is None else _differing(member, text, present)
+    except ValueError as error:
+        raise Uneditable(member.name, Fault(str(error))) from error
+
+
+def _differing(member: MemberState, text: str, present: Mapping[str, str]) -> dict[str, str | None]:
+    changes = _changes(member, present).flags | metrics_flag(member, text, present)
+    return {name: value for name, value in changes.items() if not _has_flag(present, name, value)}
 
 
 def _has_flag(present: Mapping[str, str], name: str, value: str | None) -> bool:

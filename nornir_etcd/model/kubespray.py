@@ -34,7 +34,7 @@ def host_of(path: str, served: str) -> str:
 def left_behind(state: ClusterState) -> frozenset[str]:
     """Return the paths of the certificates of hosts that have left the cluster, or are leaving it.
 
-    Only etcd hosts get a `member-` certificate. While a live member is not in the inventory, any of these may be its own.
+    Only etcd hosts get a `member-` certificate. While a live member is not in the inventory, any may be its own.
     """
     hosts = {
         path: host

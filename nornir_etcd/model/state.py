@@ -16,6 +16,7 @@ from nornir_etcd.model.member_state import NOT_QUERIED, MemberState, known_statu
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.split import two_clusters
 from nornir_etcd.unknown import Unknown
 
 Life = Literal["new", "starting", "live", "down"]
@@ -243,27 +244,22 @@ def list_disagreement(state: ClusterState) -> Fault | None:
     fault = "healthy members have different member lists"
     remedy = "run this again; if they still differ, compare `etcdctl member list` on each member"
     if len({members.cluster_id for members, _ in reports.values()}) > 1:
-        fault = "two clusters run, and it is unclear which one has replaced the other"
-        remedy = (
-            "if both are in use, set another deploy_name for the hosts of one of them; if one is left from before a "
-            "recovery, on its hosts disable etcd (move its manifest away, or disable its service), then move its data "
-            "directory away, and run "
-            "`nornir-etcd members apply --accept-no-margin --yes`"
-        )
-        if unread := [member.name for member in state.members if member.host.error is not None]:
-            remedy = f"run this again with access to {', '.join(unread)} over SSH: the data there may show it"
+        split = two_clusters(state)
+        fault = split.problem
+        remedy = split.remedy
     return Fault(f"{fault} ({' and '.join(lists)})", remedy)
 
 
 def live_list(observation: ClusterObservation) -> MemberList | None:
     """Return the member list from an endpoint that answers with a quorum, or None.
 
-    The endpoint must have answered a linearizable read. Otherwise its list may be outdated.
+    The endpoint must have answered a linearizable read. Otherwise its list may be outdated. If several clusters answer,
+    it is the list of the one with the most endpoints.
     """
-    for endpoint in observation.endpoints.values():
-        if is_healthy(endpoint) and not isinstance(endpoint.members, Unknown):
-            return endpoint.members
-    return None
+    answers = (endpoint.members for endpoint in observation.endpoints.values() if is_healthy(endpoint))
+    lists = [members for members in answers if not isinstance(members, Unknown)]
+    cluster_ids = [members.cluster_id for members in lists]
+    return max(lists, key=lambda members: cluster_ids.count(members.cluster_id), default=None)
 
 
 def quorum_answers(state: ClusterState) -> bool:

@@ -4,14 +4,13 @@ import re
 from collections.abc import Mapping
 
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.model.commands import quoted
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.texts import config_file
 from nornir_etcd.texts.arguments import variable_name
 from nornir_etcd.texts.config_edit import config_line
 from nornir_etcd.texts.config_keys import has_key, place
-
-IN_TURN = "then restart etcd, one member at a time, each after `nornir-etcd safe-to-stop HOST` allows it"
 
 
 class Uneditable(InventoryError):
@@ -33,7 +32,20 @@ def by_hand(member: MemberState, flags: Mapping[str, str | None], release: str =
     changes = [_change(member, name, value) for name, value in flags.items()]
     if release:
         changes.append(f"install etcd {release}")
-    return f"by hand, {', '.join(changes)}; {IN_TURN}" if changes else "change it there by hand"
+    return f"by hand, {', '.join(changes) or 'correct that file'}; {in_turn(member)}"
+
+
+def in_turn(member: MemberState) -> str:
+    """Return how an operator applies a change to a member without risk to the quorum."""
+    allowed = f"`nornir-etcd safe-to-stop {member.name}` allows it, one member at a time"
+    if command := member.form.restart_command:
+        return f"when {allowed}, run `{command}` there"
+    return f"that needs a restart of etcd, so only do it when {allowed}"
+
+
+def flag_changes(member: MemberState, flags: Mapping[str, str | None]) -> str:
+    """Return the lines to change for these flags, each with its file. None removes a flag."""
+    return ", ".join(_change(member, name, value) for name, value in flags.items())
 
 
 def _change(member: MemberState, flag: str, value: str | None) -> str:
@@ -47,7 +59,14 @@ def _change(member: MemberState, flag: str, value: str | None) -> str:
     where = where or _line_with(member, option)
     if value is None:
         return f"remove {name}{where and f' from {where}'}"
-    return f"set `{name}={value}` in {where}" if where else f"give etcd `{name}={value}`"
+    if re.search(r"[^\w@%+=:,./\[\]-]", value):  # a shell may read the file, and other members choose their names
+        value = quoted(value)
+    if where:
+        return f"set `{name}={value}` in {where}"
+    if where := _line_with(member, r"^ETCD_\w+="):
+        return f"add `{variable}={value}` to {where.rpartition(' line ')[0]}"
+    where = _line_with(member, r"(?<![\w-])--?(?:name|data-dir|listen-client-urls)(?![\w-])")
+    return f"give etcd `{name}={value}`{where and f' beside its flags in {where}'}"
 
 
 def _change_in_config(path: str, flag: str, value: str | None) -> str:

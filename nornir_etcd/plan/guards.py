@@ -32,7 +32,7 @@ def only_endpoints(_desired: Desired, state: ClusterState) -> list[Refusal]:
             "cluster.no_inventory",
             state.name,
             "only its endpoints are known, so it can only be verified",
-            remedy="use an inventory",
+            remedy=f"write a workspace with `nornir-etcd adopt {state.members[0].address}`, and run this there",
         )
     ]
 

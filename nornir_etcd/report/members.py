@@ -11,6 +11,7 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.kubespray import left_behind
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.split import outsiders
 from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy
 from nornir_etcd.pki.certificate import CertificateInfo, days_left, describe, split_certificates
 from nornir_etcd.report.disk_counters import disk_counters
@@ -63,7 +64,8 @@ def _row(member: MemberState, state: ClusterState, *, changed: bool, now: dateti
     served = next(iter(_certificate_infos(_if_known(endpoint.served_client) or b"")), None)
     # If two clusters run, and it is unclear which one counts, no member does.
     cluster_ids = {other.status.cluster_id for other in state.members if other.status}
-    is_unclear = state.cluster.declared and len(cluster_ids) > 1
+    others = {other.name for other in outsiders(state)}
+    is_unclear = state.cluster.declared and len(cluster_ids) > 1 and not others
     was_not_asked = endpoint.via == "ssh" and endpoint.blind is not None
     is_unknown = is_unclear or (status is None and (endpoint.client_port is True or was_not_asked))
     fields: dict[str, Any] = {}
@@ -81,7 +83,7 @@ def _row(member: MemberState, state: ClusterState, *, changed: bool, now: dateti
         address=member.address,
         ssh=host.error.reason if host.error else "ok",
         changed=changed,
-        healthy=None if is_unknown else is_healthy(endpoint),
+        healthy=None if is_unknown else is_healthy(endpoint) and member.name not in others,
         certificate_days_left=days_left(served, now) if served else None,
         certificates=list(_certificates(member, left_behind(state))),
         read_seconds=_if_known(endpoint.read_seconds),

@@ -73,8 +73,9 @@ class Change:
         command = self.command
         remedy = (command.preflight or Preflight()).without_tls
         if remedy is not None and (refusal := tls_refusal(cluster, command.name, remedy)):
-            situation = read_cluster(command._replace(reads=()), nr, cluster, run, deep=False)
-            return Progress(situation, Plan(refusals=(refusal,), final=True), is_unsupported=True)
+            situation = read_cluster(command, nr, cluster, run, deep=command.deep == "always")
+            refused = Plan(refusals=(refusal, *situation.blocked), final=True)
+            return Progress(situation, self._with_instructions(refused, situation), is_unsupported=True)
         # A dry run does not check at its end.
         deep = command.deep == "always" or (command.deep == "for checks" and not run.dry_run)
         situation = read_cluster(command, nr, cluster, run, deep=deep)
@@ -112,10 +113,18 @@ class Change:
         planned, findings = preflighted(self.command.preflight or Preflight(), desired, observation, planned)
         if refusals := write_refusals(situation.nr, situation.state, planned, desired.definitions):
             planned = Plan(refusals=tuple(refusals), notes=planned.notes)
-        planned = guarded(planned, situation)
+        planned = self._with_instructions(guarded(planned, situation), situation)
         steps = () if planned.again and planned.horizon is None else tuple(step.id for step in planned.steps)
         situation.announce("planned", status="refused" if planned.refusals else "", steps=steps)
         return planned, findings
+
+    def _with_instructions(self, planned: Plan, situation: Situation) -> Plan:
+        if not planned.refusals:
+            return planned
+        from nornir_etcd.run.instructions import instructing_refusal  # noqa: PLC0415 - it loads other planners
+
+        refusals = (instructing_refusal(refusal, self.command, situation) for refusal in planned.refusals)
+        return planned._replace(refusals=tuple(refusals))
 
     def _with_consent(self, run: RunContext, planned: Plan) -> Plan:
         """Return the plan. It is refused if the operator does not confirm it."""

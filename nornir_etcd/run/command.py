@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from nornir_etcd.checks.facts import ClusterFacts
     from nornir_etcd.model.cluster import Cluster, Member
     from nornir_etcd.model.state import ClusterState
+    from nornir_etcd.plan.desired import Desired
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.plan.step import Plan
     from nornir_etcd.report.model import ClusterReport, Finding
@@ -55,6 +56,7 @@ class Command(NamedTuple):
         checks: its final checks.
         notes: each returns further lines for the report.
         sequence: works on a cluster instead of `one_cluster.run_alone`, whose arguments it takes.
+        instead: returns what an operator types if it cannot change the cluster, from `plan.instructions`.
     """
 
     name: str
@@ -71,6 +73,7 @@ class Command(NamedTuple):
     checks: tuple[Callable[[ClusterFacts], Iterable[Finding]], ...] = ()
     notes: tuple[Callable[[ClusterState], Iterable[str]], ...] = ()
     sequence: Callable[[Command, Nornir, Inventory, Cluster, RunContext], ClusterReport] | None = None
+    instead: Callable[[Desired, ClusterState], str] | None = None
 
     @property
     def changes_hosts(self) -> bool:

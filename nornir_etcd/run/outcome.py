@@ -6,7 +6,6 @@ from datetime import datetime, timedelta, timezone
 
 from nornir_etcd.checks import KINDS, SUBJECTS, plugins, waivers
 from nornir_etcd.checks.causes import RANKS, explained
-from nornir_etcd.checks.certificates.transport import without_refused_advice
 from nornir_etcd.checks.data import backups
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.members import consensus
@@ -126,8 +125,13 @@ def _selected_findings(situation: Situation, findings: list[Finding], now: datet
     # A cause that was not selected is only shown with what it explains.
     explained_by = [finding.cause for finding in findings if finding.cause and not finding.waiver]
     causes = {(cause.code, cause.subject) for cause in explained_by}
+    is_changeable = cluster.declared and cluster.has_mutual_tls and all(host.form.can_start for host in cluster.hosts)
+    if not is_changeable and any(finding.remedy for finding in findings):
+        from nornir_etcd.run.instructions import instructing_findings  # noqa: PLC0415 - it loads the planners
+
+        findings = instructing_findings(findings, situation)
     return [
-        with_onset(without_refused_advice(finding, situation.state), situation.state)
+        with_onset(finding, situation.state)
         for finding in findings
         if selection.selects(finding.code) or (finding.code, finding.subject) in causes
     ]

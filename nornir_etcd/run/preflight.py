@@ -44,12 +44,13 @@ class Preflight(NamedTuple):
     """What hosts and members must be fit for, before a command changes them.
 
     Attributes:
-        without_tls: the remedy for a cluster without mutual TLS; None if the command works there.
+        without_tls: the remedy for a cluster without mutual TLS, unless `Command.instead` has one; None if the command
+            works there.
         access: returns why a plan must not run while etcd refuses the controller; None if that does not matter.
         checks: each returns findings, and the refusals that follow from them.
     """
 
-    without_tls: str | None = "make this change by hand"
+    without_tls: str | None = "use the tool that has built the cluster"
     access: Callable[[ClusterState, Plan], Refusal | None] | None = access_refusal
     checks: tuple[Callable[[ClusterFacts, Desired, Plan], Readiness], ...] = (ready_for_plan,)
 

@@ -53,6 +53,7 @@ def apiservers(
     from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
     from nornir_etcd.plan.apiserver.planner import KubeadmConfig, plan_apiservers, with_kubeadm_servers
     from nornir_etcd.plan.data.backup import backed_up
+    from nornir_etcd.plan.instructions.deployment import change_apiservers
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.run.command import Command
 
@@ -63,4 +64,5 @@ def apiservers(
         reads=(backups_of_others, kubeadm_servers),
         plans=Planner(plan_apiservers, completes=(with_kubeadm_servers, backed_up)),
         checks=(apiserver.check,),
+        instead=change_apiservers,
     )

@@ -46,6 +46,7 @@ def certs(
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.data.backup import backed_up
     from nornir_etcd.plan.desired import Renewal
+    from nornir_etcd.plan.instructions.deployment import replace_certificates
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.plan.renewal import plan_renewal
     from nornir_etcd.run.command import Command, Locks
@@ -65,4 +66,5 @@ def certs(
         preflight=Preflight(access=None),  # certificates need no answer of etcd, and may be the remedy
         locks=Locks(respects_hold=False),
         checks=(served.check, authorities.check),
+        instead=replace_certificates,
     )

@@ -66,6 +66,7 @@ def deploy(
     from nornir_etcd.plan.data.backup import backed_up
     from nornir_etcd.plan.deploy import plan_deploy
     from nornir_etcd.plan.deployment.metrics import with_kubeadm_metrics
+    from nornir_etcd.plan.instructions.deployment import change_flags
     from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
     from nornir_etcd.run.command import Command, Locks
     from nornir_etcd.run.preflight import Preflight, ready_to_start
@@ -87,4 +88,5 @@ def deploy(
         locks=Locks(),
         checks=SUBJECTS,
         notes=(apiserver_lines,),
+        instead=change_flags,
     )

@@ -67,6 +67,7 @@ def members_apply(
     from nornir_etcd.plan.apiserver.planner import with_kubeadm_servers
     from nornir_etcd.plan.certificates.existing import inventory_lines
     from nornir_etcd.plan.data.backup import backed_up
+    from nornir_etcd.plan.instructions.members import change_members
     from nornir_etcd.plan.members.planner import Removal, plan_members
     from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
     from nornir_etcd.run.command import Command, Locks
@@ -89,4 +90,5 @@ def members_apply(
         locks=Locks(),
         checks=SUBJECTS,
         notes=(apiserver_lines, inventory_lines),
+        instead=change_members,
     )

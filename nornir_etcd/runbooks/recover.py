@@ -43,6 +43,7 @@ def recover(
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.access import access_refusal
     from nornir_etcd.plan.data.recovery import Recovery, plan_recovery
+    from nornir_etcd.plan.instructions.data import recover_quorum
     from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
     from nornir_etcd.run.command import Command, Locks
     from nornir_etcd.run.inventory import host_names
@@ -71,4 +72,5 @@ def recover(
         preflight=Preflight(access=partial(access_refusal, replaces_data=True)),
         locks=Locks(respects_hold=False),
         checks=SUBJECTS,
+        instead=recover_quorum,
     )

@@ -52,6 +52,7 @@ def restore(
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.access import access_refusal
     from nornir_etcd.plan.data.restore import plan_restore
+    from nornir_etcd.plan.instructions.data import restore_data
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.run.command import Command, Locks
     from nornir_etcd.run.preflight import Preflight
@@ -66,10 +67,11 @@ def restore(
             covers_cluster=True,
         ),
         preflight=Preflight(
-            without_tls="restore by hand, or into a cluster that `nornir-etcd deploy` built",
+            without_tls="with a backup that can be read, it prints the steps for you to take",
             access=partial(access_refusal, replaces_data=True),
         ),
         locks=Locks(etcd=None, respects_hold=False),  # it stops etcd
         checks=SUBJECTS,
         sequence=run_restore,
+        instead=restore_data,
     )

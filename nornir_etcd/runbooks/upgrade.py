@@ -76,6 +76,7 @@ def upgrade(
     from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
     from nornir_etcd.plan.data.backup import backed_up
     from nornir_etcd.plan.deployment.other_tools import with_kubeadm_config
+    from nornir_etcd.plan.instructions.deployment import change_release
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.plan.upgrade.planner import plan_upgrade
     from nornir_etcd.plan.upgrade.rehearsal import Rehearsal
@@ -102,6 +103,7 @@ def upgrade(
         asks=(offer_all_members,),
         locks=Locks(),
         checks=SUBJECTS,
+        instead=change_release,
     )
     if not rehearse_only:
         return upgrading
@@ -109,5 +111,6 @@ def upgrade(
         inputs=(Rehearsal("only"),),
         plans=planner._replace(resumes=None, completes=()),
         locks=Locks(respects_hold=False),
+        instead=None,
         checks=(),  # they would report that the members run another release
     )

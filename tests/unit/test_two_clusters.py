@@ -11,6 +11,7 @@ from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.model.state import cluster_state, without_replaced
+from nornir_etcd.plan.data.restoration import BUMP
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.problems import headline
@@ -72,6 +73,9 @@ def returned(  # noqa: PLR0913 - one keyword for each situation
             world[number].up = False
             world[number].error = Unknown(f"{name}: no route to host")
     seen = world.observe()
+    for name, endpoint in seen.endpoints.items():
+        if not isinstance(endpoint.status, Unknown):  # a recovery raises the revision
+            seen.endpoints[name] = endpoint._replace(status=endpoint.status._replace(revision=BUMP + 7))
     has_quorum = len(back) >= quorum(size)
     for number in back:
         name = f"master-{number}"

@@ -1,6 +1,5 @@
 """Do the members use TLS with certificates on both sides, and does the inventory know what they use? Pure: no I/O."""
 
-import re
 from collections import defaultdict
 from collections.abc import Iterator
 
@@ -18,7 +17,6 @@ LACKS = {
     ("peer", "auto"): "peers do not verify each other's self-signed certificates",
     ("peer", "server"): "peers need no certificate",
 }
-_REFUSED_COMMAND = r"`nornir-etcd (apiservers|certs(?! status)|deploy|members (?:apply|plan)|recover|restore|upgrade)\b"
 
 check = Checks()
 
@@ -122,12 +120,3 @@ def _peer_scheme(check: Check, member: MemberState) -> Finding:
     expected, found = ("https", "http") if is_plain(url) else ("http", "https")
     remedy = "if that is intended, run `nornir-etcd adopt` again with a new --directory"
     return check.critical(f"expected a peer URL with {expected}:// (etcd_peer_tls), found {found}://", remedy, url=url)
-
-
-def without_refused_advice(finding: Finding, state: ClusterState) -> Finding:
-    """Return a finding that does not send the user to a command that refuses this cluster."""
-    command = re.search(_REFUSED_COMMAND, finding.remedy)
-    if command is None or not state.cluster.declared or state.cluster.has_mutual_tls:
-        return finding
-    limit = f"without mutual TLS, `{command[1]}` refuses this cluster, so make its change by hand"
-    return finding.model_copy(update={"remedy": f"{finding.remedy}; {limit}"})

@@ -209,8 +209,8 @@ def _split(check: Check) -> Finding:
     members report different member lists: one belongs to another cluster, or has outdated data.
 
     Remedy: For a host that has come back, run the `nornir-etcd members apply` command in the finding: it renames the
-    old data and adds the host as a new member. If the lists differ, compare `etcdctl member list` on each member before
-    you change anything.
+    old data and adds the host as a new member. For a host that has started an empty cluster beside a healthy majority,
+    follow the steps in the finding. Otherwise find out which cluster your clients use before you change anything.
     """
     state = check.state
     replaced = [host for host in check.state.hosts if host.endpoint.replaced_cluster]

@@ -134,7 +134,7 @@ def _plan_new_cluster(desired: Desired, state: ClusterState, source: SourceDisk 
         return Plan(waves=((start,),), again=True)
     if back := _back(desired, state):
         return Plan(waves=back, again=True)
-    if refusals := tuple(dict.fromkeys(_refusals(desired, state))):
+    if refusals := tuple(dict.fromkeys(recovery_refusals(desired, state))):
         return Plan(refusals=refusals, final=True)
     if source is None:
         return Plan(
@@ -239,7 +239,7 @@ def _uncommitted(state: ClusterState, member: MemberState) -> tuple[LogEntry, ..
     return () if disk is None or isinstance(disk, Unknown) else disk.log.uncommitted
 
 
-def _refusals(desired: Desired, state: ClusterState) -> Iterator[Refusal]:
+def recovery_refusals(desired: Desired, state: ClusterState) -> Iterator[Refusal]:
     """Yield why the cluster must not be rebuilt, one line each."""
     lost = desired.get(Recovery).lost
     name = state.name

@@ -56,7 +56,7 @@ def plan_members(desired: Desired, state: ClusterState, store: StoreContent) -> 
     if state.live is None:
         return _at_new_addresses(desired, state, store)
     entries = live.entries_of(state)
-    selected = _in_scope(state, _differing(state, entries, desired.get(Removal).given_up), desired.scope)
+    selected = in_scope(state, _differing(state, entries, desired.get(Removal).given_up), desired.scope)
     order, stuck = in_safe_order(selected.changes)
     # After an interrupted run, a kubelet may still have to act on a member's new manifest.
     voters = {member.name for member in state.members if member.has_data and member.entry in state.voters}
@@ -150,7 +150,7 @@ def joins(state: ClusterState, scope: frozenset[str] | None = None) -> frozenset
         return frozenset()
     differences = _differing(state, live.entries_of(state))
     if scope is not None:
-        differences = _in_scope(state, differences, scope)
+        differences = in_scope(state, differences, scope)
     # A member that is not running is started in the same way as a member whose manifest differs.
     changes = [change for change in differences.changes if change.purpose != "start"]
     # If a learner has lost its data, its withdrawal was interrupted.
@@ -166,7 +166,7 @@ def _differing(state: ClusterState, entries: Sequence[live.LiveMember], given_up
     return differences
 
 
-def _in_scope(state: ClusterState, differences: Differences, scope: frozenset[str]) -> Differences:
+def in_scope(state: ClusterState, differences: Differences, scope: frozenset[str]) -> Differences:
     """Omit the changes for hosts that are not selected."""
     silent = {host.name for host in state.hosts if host.host.error is not None} - scope
     refusals = [refusal for refusal in differences.refusals if refusal.host not in silent]

@@ -359,7 +359,7 @@ def test_kubeadms_two_certificates_are_not_taken_for_each_other() -> None:
 def test_nothing_is_deployed_if_only_endpoints_are_known() -> None:
     world = kubeadm()
     world.cluster = replace(deployed().cluster, declared=False)
-    assert world.refusals() == "example: only its endpoints are known, so it can only be verified; use an inventory"
+    assert "so it can only be verified; write a workspace with `nornir-etcd adopt " in world.refusals()
 
 
 def test_a_certificate_that_several_members_serve_is_a_warning_that_names_them() -> None:

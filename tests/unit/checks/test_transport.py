@@ -109,15 +109,6 @@ def test_a_second_url_without_tls_counts_if_other_hosts_reach_it(url: str, *, is
     assert messages == ["clients can also connect without TLS (master-1)"] * is_reported
 
 
-def test_advice_says_if_its_command_is_refused() -> None:
-    state = facts_of(*[("none", "none")] * 3).state
-    finding = Finding(code="a", severity=WARNING, subject="b", message="c", remedy="run `nornir-etcd deploy`")
-    assert "`deploy` refuses this cluster" in transport.without_refused_advice(finding, state).remedy
-    assert transport.without_refused_advice(finding, deployed().state) == finding
-    working = finding.model_copy(update={"remedy": "run `nornir-etcd maintain` and `nornir-etcd certs status`"})
-    assert transport.without_refused_advice(working, state) == working
-
-
 def refusal_of(command: Command, cluster: Cluster) -> str:
     """Return why a command does not work on a cluster with its kind of TLS."""
     remedy = (command.preflight or Preflight()).without_tls

@@ -13,7 +13,7 @@ from nornir_etcd.model.in_place import as_found, kept, reasons
 from nornir_etcd.model.member_state import NOT_QUERIED, MemberState
 from nornir_etcd.model.observation import ClusterObservation, FileState, HostObservation, Process
 from nornir_etcd.model.state import ClusterState, cluster_state
-from nornir_etcd.model.uneditable import IN_TURN, Uneditable, by_hand
+from nornir_etcd.model.uneditable import Uneditable, by_hand
 from nornir_etcd.plan import guards
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.edits import READING, join_refusals
@@ -30,6 +30,10 @@ if TYPE_CHECKING:
     from nornir_etcd.plan.desired import Desired
     from nornir_etcd.run.command import Command
 
+IN_TURN = (
+    "when `nornir-etcd safe-to-stop m1` allows it, one member at a time, "
+    "run `systemctl daemon-reload && systemctl restart etcd.service` there"
+)
 SCRIPT = service(ETCD, program="#!/bin/sh\nexec /opt/etcd \\\n  --experimental-max-wals=1 \\\n  --max-wals=5\n")
 SHELL = service(f"/bin/sh -c '{ETCD} --name=m1 --data-dir=/data --initial-cluster=m1=https://192.0.2.1:2380'")
 
@@ -121,7 +125,7 @@ BOTH = service(
         (BOTH, "cert-file", "/c", f"set `--cert-file=/c` in {UNIT} line 5"),
         (BOTH, "name", "m2", f"set `ETCD_NAME=m2` in {VARIABLES} line 1"),
         (BOTH, "cors", None, f"remove --cors from {UNIT} line 6"),
-        (BOTH, "max-wals", "2", "give etcd `--max-wals=2`"),
+        (BOTH, "max-wals", "2", f"add `ETCD_MAX_WALS=2` to {VARIABLES}"),
         (SHAPES["Patroni"], "peer-key-file", "/k", f'set `key-file: "/k"` under peer-transport-security in {CONFIG}'),
         (SHAPES["Patroni"], "peer-key-file", None, f"remove key-file from peer-transport-security in {CONFIG}"),
         (

@@ -1,0 +1,65 @@
+"""Decides which of several clusters on the inventory's hosts is the right one. Pure: no I/O."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nornir_etcd.model.commands import numbered, set_data_aside, stop
+from nornir_etcd.model.fault import Fault
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nornir_etcd.model.member_state import MemberState
+    from nornir_etcd.model.state import ClusterState
+
+
+def outsiders(state: ClusterState) -> list[MemberState]:
+    """Return the hosts that run another cluster than a healthy majority does; none if that may be the right one.
+
+    A majority alone proves nothing: after a recovery on one host, the two that were given up may come back. So the
+    other cluster must have begun empty, on the hosts of former members or without a write since.
+    """
+    others = [member for member in state.members if member.status and member.status.cluster_id != state.cluster_id]
+    has_majority = state.cluster.declared and state.live is not None and len(state.healthy) >= state.cluster.quorum
+    return others if has_majority and all(map(_was_set_up_again, others)) else []
+
+
+def _was_set_up_again(member: MemberState) -> bool:
+    """A new cluster is at revision 1, and each write takes an entry of its log. A restore begins a new log."""
+    status = member.status
+    if status is None or status.revision > status.raft_index:
+        return False
+    return not _may_have_writes(member) or (member.entry is not None and bool(member.entry.client_urls))
+
+
+def _may_have_writes(member: MemberState) -> bool:
+    """Writes through the API v2, which Patroni may use, raise no revision."""
+    return member.status is None or member.status.revision > 1 or member.has_switch("enable-v2")
+
+
+def two_clusters(state: ClusterState) -> Fault:
+    """Return which of the clusters that run is the right one, if that is known, and how to give up the other."""
+    if others := outsiders(state):
+        names = ", ".join(member.name for member in others)
+        majority = ", ".join(member.name for member in state.on(state.healthy))
+        problem = f"two clusters run: {majority} are the majority; the one on {names} began empty"
+        if any(map(_may_have_writes, others)):
+            problem += ", and the majority lacks what clients have written to it"
+        return Fault(problem, giving_up(others))
+    problem = "two clusters run, and it is unclear which one has replaced the other"
+    if unread := [member.name for member in state.members if member.host.error is not None]:
+        return Fault(problem, f"run this again with access to {', '.join(unread)} over SSH: the data there may show it")
+    hosts: dict[int, list[MemberState]] = {}
+    for member in state.members:
+        if member.status:
+            hosts.setdefault(member.status.cluster_id, []).append(member)
+    choices = "; ".join(f"to give up cluster {number:x}: {giving_up(members)}" for number, members in hosts.items())
+    both = "if both are in use, set another deploy_name for the hosts of one of them"
+    return Fault(problem, f"{both}; if one is left from before a recovery, give up only that one; {choices}")
+
+
+def giving_up(members: Sequence[MemberState]) -> str:
+    """Return the steps with which hosts leave another cluster, keep its data aside, and join this one."""
+    join = "run `nornir-etcd members apply --accept-no-margin --yes`"
+    return numbered([*map(stop, members), *map(set_data_aside, members), join])

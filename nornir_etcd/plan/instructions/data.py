@@ -1,0 +1,113 @@
+"""The steps of a restore and of a recovery (https://etcd.io/docs/v3.5/op-guide/recovery/). Pure: no I/O."""
+
+import posixpath
+
+from nornir_etcd.backups.manifest import DATABASE
+from nornir_etcd.etcd.versions import BUMP_REVISION, ETCDUTL, has_feature, parse_version, version_or_none
+from nornir_etcd.model.commands import command_line, numbered, quoted, run_on, set_data_aside, start, stop
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.own_urls import peer_urls
+from nornir_etcd.model.state import ClusterState, list_disagreement
+from nornir_etcd.plan.data.recovery import RESTORE, Recovery, recovery_refusals, source_of
+from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.deployment.origin import origin_refusals
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.instructions.members import edit_stopped
+from nornir_etcd.settings import Settings
+
+SNAPSHOT = f"/root/{DATABASE}"
+"""Where the operator puts the snapshot on each host. Other users must not read it."""
+DANGER = "with it, each start removes all other members"
+
+
+def restore_data(desired: Desired, state: ClusterState) -> str:
+    """Return the steps that give all members the data of a backup. No member stops before all have it."""
+    restoration = desired.find(Restoration)
+    members = state.members
+    unread = [member.host.unreadable for member in members if member.host.error is not None]
+    if restoration is None:
+        return ""
+    if fault := list_disagreement(state) or next(iter(unread or origin_refusals(state)), None):
+        return f"first correct this: {fault}"
+    if bare := [member.name for member in members if member.lacks_definition]:
+        return f"first set up etcd on {', '.join(bare)} without starting it"
+    steps = _copying(restoration, members[0].settings)
+    steps += [_restore(member, restoration, state) for member in members]
+    steps += ["stop etcd's clients", *map(stop, members), *map(set_data_aside, members)]
+    steps += [_move_in(member, restoration) for member in members]
+    steps += [*map(start, members), "run `nornir-etcd verify`, and start the clients"]
+    return f"only if all writes since {restoration.name} may be lost: {numbered(steps)}"
+
+
+def recover_quorum(desired: Desired, state: ClusterState) -> str:
+    """Return the steps that make a cluster of the member with the newest data, if the rules of `recover` allow it."""
+    if state.live is not None:
+        return "a quorum answers, so there is nothing to recover; to replace a member, run `nornir-etcd members apply`"
+    if refusal := next(recovery_refusals(desired, state), None):
+        return f"first correct this: {refusal}"
+    source = source_of(state, desired.get(Recovery))
+    if source is None or source.disk.log.damage:
+        return f"no member can start with the newest data: {RESTORE}"
+    member = source.member
+    readable = [host for host in state.hosts if host.host.error is None]
+    steps = [f"make sure that etcd on {host.name} never starts again" for host in state.hosts if host not in readable]
+    steps += [*map(stop, readable), *(set_data_aside(host) for host in readable if host is not member)]
+    steps += [
+        run_on(member, command_line("cp", "-aT", member.paths.guard, f"{member.paths.data}.{source.token}")),
+        edit_stopped(member, {"force-new-cluster": "true"}),
+        start(member),
+        f"when `nornir-etcd members status` shows {member.name} as healthy, undo that edit: {DANGER}",
+        stop(member),
+        start(member),
+        "restart etcd's clients, and run `nornir-etcd members apply`, which prints the steps for the other hosts",
+    ]
+    return f"only if the writes that {member.name} has not committed may be lost: {numbered(steps)}"
+
+
+def _copying(restoration: Restoration, settings: Settings) -> list[str]:
+    manifest = restoration.manifest
+    if manifest is None:
+        return [f"copy {restoration.name}, unpacked, to {SNAPSHOT} on each host"]
+    archive = manifest.path_in(settings.etcd_backup_store.rstrip("/"))
+    steps = []
+    if "://" in archive:
+        steps.append(f"download {quoted(archive)} into the workspace")
+        archive = posixpath.basename(archive)
+    unpack = command_line("tar", "--zstd", "-xf", archive, DATABASE)
+    if manifest.recipients:
+        decrypt = command_line("age", "-d", "-i", settings.etcd_backup_identity or "PRIVATE_KEY_FILE", archive)
+        unpack = f"{decrypt} | tar --zstd -xf - {DATABASE}"
+    return [*steps, f"in the workspace, run `{unpack}`", f"copy {DATABASE} to {SNAPSHOT} on each host"]
+
+
+def _staging(member: MemberState, restoration: Restoration) -> str:
+    return f"{member.paths.data}/.restoring-{restoration.token}"
+
+
+def _restore(member: MemberState, restoration: Restoration, state: ClusterState) -> str:
+    running = version_or_none(member.status.version) if member.status else None
+    release = running or parse_version(member.settings.etcd_version)
+    members = ",".join(f"{host.etcd_name}={url}" for host in state.members for url in peer_urls(host))
+    words = ["etcdutl" if has_feature(release, ETCDUTL) else "etcdctl", "snapshot", "restore", SNAPSHOT]
+    words += [f"--data-dir={_staging(member, restoration)}", f"--name={member.etcd_name}"]
+    words += [f"--initial-cluster={members}", f"--initial-cluster-token={restoration.token}"]
+    words.append(f"--initial-advertise-peer-urls={','.join(peer_urls(member))}")
+    if not restoration.checksum:
+        words.append("--skip-hash-check")
+    if has_feature(release, BUMP_REVISION):
+        words += [f"--bump-revision={restoration.bump}", "--mark-compacted"]
+    return run_on(member, command_line(*words))
+
+
+def _move_in(member: MemberState, restoration: Restoration) -> str:
+    """The inventory does not know the user of a plain process, so the data keeps the owner of its directory."""
+    paths = member.paths
+    staging = _staging(member, restoration)
+    owner = paths.user if member.form.can_start else f"--reference={paths.data}"
+    commands = [
+        command_line("mv", "-T", f"{staging}/member", paths.guard),
+        command_line("chown", "-R", owner, f"{paths.data}/"),
+    ]
+    if log := member.written_flag("wal-dir"):
+        commands.append(command_line("mv", "-T", f"{paths.guard}/wal", log))
+    return run_on(member, *commands, command_line("rmdir", staging), command_line("rm", SNAPSHOT))

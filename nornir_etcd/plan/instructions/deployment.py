@@ -1,0 +1,123 @@
+"""The steps that change flags, releases and certificates, one member at a time. Pure: no I/O."""
+
+from collections.abc import Iterable, Iterator
+
+from nornir_etcd.etcd.flags import translate_flags
+from nornir_etcd.etcd.versions import parse_version, version_or_none
+from nornir_etcd.model.commands import numbered, quoted, run_on, start, stop
+from nornir_etcd.model.in_place import differing_flags
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.state import ClusterState, list_disagreement
+from nornir_etcd.model.uneditable import Uneditable, flag_changes
+from nornir_etcd.plan.apiserver import endpoints
+from nornir_etcd.plan.deployment.releases import version_refusals
+from nornir_etcd.plan.deployment.stopped import mask_fault
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.instructions.members import change_members
+from nornir_etcd.plan.members.data_directory import data_refusals
+from nornir_etcd.plan.upgrade.planner import judge_upgrade, unasked_downgrade
+from nornir_etcd.unknown import Unknown
+
+DOWNGRADES = "https://etcd.io/docs/v3.6/downgrades/"
+
+
+def change_flags(desired: Desired, state: ClusterState) -> str:
+    """Return the steps that start stopped members, and give all members the flags of the inventory."""
+    members = _in_turn(desired, state)
+    if unread := [member for member in members if member.host.error is not None]:
+        return f"first correct this: {unread[0].host.unreadable}"
+    unfit = [member for member in members if not member.has_data or any(data_refusals(member, state))]
+    if list_disagreement(state) or (unfit and state.live):
+        return change_members(desired, state)
+    if state.life == "new":
+        return "install etcd with the tool that has built the cluster"
+    members = [member for member in members if member not in unfit]
+    if unfit and not any(member.is_surely_down for member in members):
+        return change_members(desired, state)
+    if refusals := [*version_refusals(state), *_flag_faults(members)]:
+        return f"first correct this: {refusals[0]}"
+    steps: list[str] = []
+    for member in members:
+        changes = flag_changes(member, differing_flags(member))
+        if member.lacks_definition:
+            steps.append(f"on {member.name}, put {member.paths.definition} back")
+        if changes or member.is_surely_down or member.awaits_start:
+            steps += _restart(member, changes)
+    return numbered(steps) or "no flag differs from the inventory, and no member waits for a start"
+
+
+def change_release(desired: Desired, state: ClusterState) -> str:
+    """Return the steps of an upgrade, if the rules of `upgrade` allow it."""
+    verdict = judge_upgrade(desired, state)
+    refusals = [*unasked_downgrade(desired, state), *verdict.refusals, *_flag_faults(state.on(desired.scope))]
+    if fault := list_disagreement(state) or next(iter(refusals), None):
+        return f"first correct this: {fault}"
+    if verdict.kind == "downgrade-minor":
+        return f"the whole cluster must be prepared for an older minor release: follow {DOWNGRADES}"
+    steps: list[str] = []
+    for member in _in_turn(desired, state):
+        expected = parse_version(member.settings.etcd_version)
+        running = version_or_none(member.status.version) if member.status else None
+        if running is None or running == expected:
+            continue
+        flags = differing_flags(member)
+        if running.line != expected.line and member.hidden_by and not isinstance(member.flags, Unknown):
+            flags |= translate_flags(member.flags, expected)[0]
+        changes = (member.form.release_remedy(member.definition or ""), flag_changes(member, flags))
+        steps += _restart(member, ", ".join(filter(None, changes)))
+    return numbered(["run `nornir-etcd backup create`", *steps]) if steps else "all members already run this release"
+
+
+def replace_certificates(desired: Desired, state: ClusterState) -> str:
+    """Return which files to replace. Only their issuer can renew them."""
+    steps = []
+    for member in state.on(desired.scope):
+        paths = dict.fromkeys(map(member.flag, ("key-file", "cert-file", "peer-key-file", "peer-cert-file")))
+        if files := ", ".join(map(quoted, filter(None, paths))):
+            steps.append(f"on {member.name}, replace {files} by new ones for {member.address} from the same issuer")
+    if not steps:
+        return "no member is known to have a certificate file, so there is none to replace"
+    return numbered([*steps, "run `nornir-etcd certs status`: etcd reads the files without a restart"])
+
+
+def change_apiservers(desired: Desired, state: ClusterState) -> str:
+    """Return the steps that give each API server all members."""
+    if state.live is None or list_disagreement(state):
+        return "first make the cluster healthy: see `nornir-etcd verify`"
+    steps = []
+    for stale in endpoints.stale_clients(state, all_members=True):
+        if stale.host in desired.scope:
+            flag = quoted(f"--{endpoints.FLAG}={','.join(stale.expected)}")
+            manifest = state.member(stale.host).paths.apiserver_manifest
+            steps.append(f"on {stale.host}, set `{flag}` in {manifest}, and wait until the API server is ready again")
+    return numbered(steps) or "no API server on the hosts lacks a member"
+
+
+def _flag_faults(members: Iterable[MemberState]) -> Iterator[Refusal]:
+    for member in members:
+        if masked := mask_fault(member):
+            yield masked.refusal("member.masked", member.name)
+        try:
+            differing_flags(member)
+        except Uneditable as error:
+            yield error.fault.refusal("file.uneditable", member.name)
+
+
+def _in_turn(desired: Desired, state: ClusterState) -> list[MemberState]:
+    """Return the selected members: first those that are down, which costs no margin, and last the leader."""
+    return sorted(state.on(desired.scope), key=lambda member: (not member.is_surely_down, member.name == state.leader))
+
+
+def _restart(member: MemberState, changes: str) -> Iterator[str]:
+    if not member.is_surely_down:
+        yield f"wait until `nornir-etcd safe-to-stop {member.name}` allows the stop"
+    if changes:
+        yield f"on {member.name}, {changes}"
+    if not member.form.can_start:
+        yield "" if member.is_surely_down else stop(member)
+        yield start(member)
+    elif command := member.form.restart_command:
+        yield run_on(member, command)
+    elif not changes and member.has_definition:
+        yield f"on {member.name}, read why etcd does not start: `{member.form.start_log}`"

@@ -1,0 +1,179 @@
+"""The steps that change members, in the order of `members apply`. Pure: no I/O.
+
+They follow https://etcd.io/docs/v3.5/op-guide/runtime-configuration/.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from nornir_etcd.model.commands import command_line, numbered, quoted, run_on, set_data_aside, start, stop
+from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import DataDirectory
+from nornir_etcd.model.own_urls import URLS, own_flags, peer_urls
+from nornir_etcd.model.sibling import joining_urls
+from nornir_etcd.model.split import giving_up, outsiders
+from nornir_etcd.model.state import ClusterState, is_healthy, is_itself, list_disagreement
+from nornir_etcd.model.uneditable import flag_changes
+from nornir_etcd.plan import corruption, live
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.instructions.etcdctl import Etcdctl, on_host
+from nornir_etcd.plan.members.data_directory import MOVE_AWAY
+from nornir_etcd.plan.members.differences import Change, member_differences
+from nornir_etcd.plan.members.lost_quorum import quorum_remedy
+from nornir_etcd.plan.members.order import in_safe_order, stages
+from nornir_etcd.plan.members.planner import Removal, in_scope
+
+OWN_CLUSTER = ("force-new-cluster", "discovery", "discovery-srv")
+"""With one of these flags, etcd does not join the members in --initial-cluster."""
+
+
+def change_members(desired: Desired, state: ClusterState) -> str:
+    """Return the steps from the live members to those of the inventory."""
+    others = {member.name for member in outsiders(state)}
+    if not others and (disagreement := list_disagreement(state)):
+        return str(disagreement)
+    if state.live is None:
+        return f"no quorum answers: {quorum_remedy(state)}"
+    entries = live.entries_of(state)
+    hosts = [_without_data(host) if host.name in others else host for host in state.hosts]
+    corrupt = corruption.damages(state)
+    differences = member_differences(hosts, entries, state.cluster_id, corrupt, desired.get(Removal).given_up)
+    differences = in_scope(state, differences, desired.scope)
+    order, stuck = in_safe_order(differences.changes)
+    unsafe = [stage.refusal for stage in stages(order, live.margin(entries)) if stage.refusal]
+    if refusals := [*differences.refusals, *unsafe]:
+        return f"first correct this: {with_move(str(refusals[0]), refusals[0].host, state)}"
+    if stuck:
+        return f"first give one of {', '.join(change.name for change in stuck)} a peer URL that no member has"
+    if not order:
+        return "; ".join(differences.notes) or "the members already match the inventory"
+    return _in_order(order, desired, state)
+
+
+def with_move(advice: str, host: str, state: ClusterState) -> str:
+    """Return advice to move another cluster's data away with its commands, and other advice unchanged."""
+    members = [member for member in state.on([host]) if member.has_data]
+    return f"{advice}: {giving_up(members)}" if members and advice.endswith(MOVE_AWAY) else advice
+
+
+def replace_member(member: MemberState, desired: Desired, state: ClusterState) -> str:
+    """Return the steps that replace a member that is only known by its endpoint; empty if they may cost the quorum."""
+    staying = [other for other in state.by_id.values() if other.name in state.healthy and other.entry != member.entry]
+    if member.entry is None or 2 * len(staying) <= len(state.voters) or list_disagreement(state):
+        return ""
+    etcdctl = on_host(staying[0], desired)
+    urls = ",".join(member.entry.spelled_peer_urls)
+    listed = {info.name: info.spelled_peer_urls for info in state.listed}
+    removal = etcdctl.step("member", "remove", hexadecimal(member.entry.id))
+    steps = [stop(member), set_data_aside(member), removal, _add(etcdctl, member.entry.name, urls)]
+    return numbered([*steps, edit_stopped(member, _joining(listed)), start(member), _promote(etcdctl, urls)])
+
+
+def edit_stopped(member: MemberState, flags: Mapping[str, str | None]) -> str:
+    """Return the step that gives a stopped member these flags; empty if it has them."""
+    differing = {name: value for name, value in flags.items() if value is None or member.written_flag(name) != value}
+    changes = flag_changes(member, differing).replace(member.paths.definition, member.form.stopped_file)
+    return changes and f"on {member.name}, {changes}"
+
+
+def _without_data(member: MemberState) -> MemberState:
+    return replace(member, host=replace(member.host, data=DataDirectory("empty")))
+
+
+def _in_order(order: Sequence[Change], desired: Desired, state: ClusterState) -> str:
+    hosts = {host.name: host for host in state.hosts}
+    serving = [host for host in state.hosts if is_healthy(host.endpoint) and is_itself(host, state.live)]
+    listed = {info.id: (info.name or hexadecimal(info.id), info.spelled_peer_urls) for info in state.listed}
+    joined: dict[str, Sequence[str]] = {}
+    joining = [hosts[change.name] for change in order if change.kind == "add"]
+    cleared = set()
+    steps: list[str] = []
+    for change in order:
+        member = hosts.get(change.name)
+        serving = [host for host in serving if host is not member] or serving
+        if not serving:
+            return "first make a member of the inventory healthy: see `nornir-etcd verify`"
+        etcdctl = on_host(serving[0], desired)
+        if member and change.healthy and change.votes and change.purpose != "repair":
+            steps.append("wait until `nornir-etcd members status` shows that all other members are healthy")
+        if member and member in joining and member.name not in cleared:
+            steps += stop(member), set_data_aside(member)
+            cleared.add(member.name)
+        listed.pop(change.id, None)
+        if change.kind == "remove":
+            steps.append(etcdctl.step("member", "remove", hexadecimal(change.id)))
+        if member and change.purpose == "remove":
+            steps += stop(member), set_data_aside(member)
+        elif member and change.kind not in {"remove", "clear"}:
+            joined[member.etcd_name] = peer_urls(member)
+            steps += _starting(change, member, serving[0], etcdctl, {**dict(listed.values()), **joined})
+            serving.append(member)
+    return numbered(steps)
+
+
+def _starting(
+    change: Change, member: MemberState, sibling: MemberState, etcdctl: Etcdctl, listed: Mapping[str, Sequence[str]]
+) -> Iterator[str]:
+    """Yield the steps for a member that joins, or moves to another address."""
+    urls = ",".join(peer_urls(member))
+    joins = change.kind in {"add", "resume"}
+    flags: dict[str, str | None] = {**_urls(member, sibling)}
+    if member.lacks_definition:
+        yield _install(member, sibling)
+        flags["data-dir"] = member.paths.data
+    if joins:
+        flags |= {"name": member.etcd_name, **_joining(listed)}
+        flags |= {name: None for name in OWN_CLUSTER if name in _flag_names(member)}
+    if joins and member.host.lacks(member.paths.data) and member.form.can_start:
+        yield run_on(member, command_line("install", "-d", "-m", "700", "-o", member.paths.user, member.paths.data))
+    if change.kind == "add":
+        yield _add(etcdctl, member.etcd_name, urls)
+    elif not change.runs:
+        yield stop(member)
+    if change.kind == "update":
+        yield etcdctl.step("member", "update", hexadecimal(change.id), f"--peer-urls={urls}")
+    if not change.runs:
+        yield edit_stopped(member, flags)
+        yield start(member)
+    if joins:
+        yield _promote(etcdctl, urls, change.id)
+
+
+def _flag_names(member: MemberState) -> set[str]:
+    return {name for flags in (member.written_flags, member.flags) if isinstance(flags, dict) for name in flags}
+
+
+def _urls(member: MemberState, sibling: MemberState) -> dict[str, str]:
+    """Return the flags with a member's URLs: its own if they fit the inventory, otherwise like those of a sibling."""
+    model = {name: sibling.flag(name) for name in URLS if sibling.flag(name)}
+    return own_flags(member) or joining_urls(model, member)
+
+
+def _install(member: MemberState, sibling: MemberState) -> str:
+    release = sibling.status.version if sibling.status else member.settings.etcd_version
+    files = ", ".join(sibling.form.parts(sibling.definition or "", sibling.paths.definition))
+    step = f"on {member.name}, set up etcd {release} as on {sibling.name} ({files}) without starting it"
+    if member.form.is_watched:
+        step += f", with the manifest at {member.form.stopped_file}"
+    if sibling.flag("cert-file") or sibling.flag("peer-cert-file"):
+        step += f", with certificates for {member.address}"
+    return step
+
+
+def _joining(listed: Mapping[str, Sequence[str]]) -> dict[str, str]:
+    members = ",".join(f"{name}={url}" for name, urls in sorted(listed.items()) for url in urls)
+    return {"initial-cluster": members, "initial-cluster-state": "existing"}
+
+
+def _add(etcdctl: Etcdctl, name: str, urls: str) -> str:
+    """A learner that does not start costs no quorum."""
+    return etcdctl.step("member", "add", name, f"--peer-urls={urls}", "--learner")
+
+
+def _promote(etcdctl: Etcdctl, urls: str, member_id: int = 0) -> str:
+    """The ID of a new member depends on when it is added, so the command looks it up by its peer URL."""
+    url = urls.partition(",")[0]
+    lookup = f"$({etcdctl.command('member', 'list')} | grep -F {quoted(url + ',')} | cut -d, -f1)"
+    number = hexadecimal(member_id) if member_id else lookup
+    return f"on {etcdctl.place}, run `etcdctl member promote {number} {etcdctl.options}` until etcd accepts it"
