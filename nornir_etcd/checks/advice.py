@@ -3,8 +3,7 @@
 import re
 
 from nornir_etcd.model.commands import quoted
-from nornir_etcd.model.split import outsiders
-from nornir_etcd.model.state import ClusterState
+from nornir_etcd.model.state import ClusterState, outsiders
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.instructions.deployment import change_flags
 from nornir_etcd.plan.instructions.etcdctl import on_controller

@@ -8,21 +8,19 @@ from nornir_etcd.model.commands import numbered, set_data_aside, stop
 from nornir_etcd.model.fault import Fault
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Container, Sequence
 
     from nornir_etcd.model.member_state import MemberState
-    from nornir_etcd.model.state import ClusterState
 
 
-def outsiders(state: ClusterState) -> list[MemberState]:
+def beside_majority(members: Sequence[MemberState], cluster_id: int) -> list[MemberState]:
     """Return the hosts that run another cluster than a healthy majority does; none if that may be the right one.
 
     A majority alone proves nothing: after a recovery on one host, the two that were given up may come back. So the
     other cluster must have begun empty, on the hosts of former members or without a write since.
     """
-    others = [member for member in state.members if member.status and member.status.cluster_id != state.cluster_id]
-    has_majority = state.cluster.declared and state.live is not None and len(state.healthy) >= state.cluster.quorum
-    return others if has_majority and all(map(_was_set_up_again, others)) else []
+    others = [member for member in members if member.status and member.status.cluster_id != cluster_id]
+    return others if all(map(_was_set_up_again, others)) else []
 
 
 def _was_set_up_again(member: MemberState) -> bool:
@@ -38,23 +36,23 @@ def _may_have_writes(member: MemberState) -> bool:
     return member.status is None or member.status.revision > 1 or member.has_switch("enable-v2")
 
 
-def two_clusters(state: ClusterState) -> Fault:
-    """Return which of the clusters that run is the right one, if that is known, and how to give up the other."""
-    if others := outsiders(state):
+def two_clusters(members: Sequence[MemberState], healthy: Container[str], others: Sequence[MemberState]) -> Fault:
+    """Return how to give up the cluster on `others`; without these, how to give up either one."""
+    if others:
         names = ", ".join(member.name for member in others)
-        majority = ", ".join(member.name for member in state.on(state.healthy))
+        majority = ", ".join(member.name for member in members if member.name in healthy)
         problem = f"two clusters run: {majority} are the majority; the one on {names} began empty"
         if any(map(_may_have_writes, others)):
             problem += ", and the majority lacks what clients have written to it"
         return Fault(problem, giving_up(others))
     problem = "two clusters run, and it is unclear which one has replaced the other"
-    if unread := [member.name for member in state.members if member.host.error is not None]:
+    if unread := [member.name for member in members if member.host.error is not None]:
         return Fault(problem, f"run this again with access to {', '.join(unread)} over SSH: the data there may show it")
     hosts: dict[int, list[MemberState]] = {}
-    for member in state.members:
+    for member in members:
         if member.status:
             hosts.setdefault(member.status.cluster_id, []).append(member)
-    choices = "; ".join(f"to give up cluster {number:x}: {giving_up(members)}" for number, members in hosts.items())
+    choices = "; ".join(f"to give up cluster {number:x}: {giving_up(group)}" for number, group in hosts.items())
     both = "if both are in use, set another deploy_name for the hosts of one of them"
     return Fault(problem, f"{both}; if one is left from before a recovery, give up only that one; {choices}")
 

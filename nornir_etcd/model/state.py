@@ -16,7 +16,7 @@ from nornir_etcd.model.member_state import NOT_QUERIED, MemberState, known_statu
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation, HostObservation
 from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.refusal import Refusal
-from nornir_etcd.model.split import two_clusters
+from nornir_etcd.model.split import beside_majority, two_clusters
 from nornir_etcd.unknown import Unknown
 
 Life = Literal["new", "starting", "live", "down"]
@@ -225,6 +225,12 @@ def is_blind(endpoint: EndpointObservation) -> bool:
     return endpoint.blind is not None and (endpoint.client_port is True or endpoint.via == "ssh")
 
 
+def outsiders(state: ClusterState) -> list[MemberState]:
+    """Return the members whose hosts run another cluster, if that of a healthy majority is known to be right."""
+    has_majority = state.cluster.declared and state.live is not None and len(state.healthy) >= state.cluster.quorum
+    return beside_majority(state.members, state.cluster_id) if has_majority else []
+
+
 def list_disagreement(state: ClusterState) -> Fault | None:
     """Return which healthy members report different member lists; None if all lists agree.
 
@@ -244,7 +250,7 @@ def list_disagreement(state: ClusterState) -> Fault | None:
     fault = "healthy members have different member lists"
     remedy = "run this again; if they still differ, compare `etcdctl member list` on each member"
     if len({members.cluster_id for members, _ in reports.values()}) > 1:
-        split = two_clusters(state)
+        split = two_clusters(state.members, state.healthy, outsiders(state))
         fault = split.problem
         remedy = split.remedy
     return Fault(f"{fault} ({' and '.join(lists)})", remedy)

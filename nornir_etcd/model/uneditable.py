@@ -63,6 +63,8 @@ def _change(member: MemberState, flag: str, value: str | None) -> str:
         value = quoted(value)
     if where:
         return f"set `{name}={value}` in {where}"
+    if member.definition is None:  # etcd does not start if it gets both the flag and its variable
+        return f"give etcd `{name}={value}` (in place of any {variable}, or as a key if it has a configuration file)"
     if where := _line_with(member, r"^ETCD_\w+="):
         return f"add `{variable}={value}` to {where.rpartition(' line ')[0]}"
     where = _line_with(member, r"(?<![\w-])--?(?:name|data-dir|listen-client-urls)(?![\w-])")

@@ -11,8 +11,7 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.kubespray import left_behind
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
-from nornir_etcd.model.split import outsiders
-from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy
+from nornir_etcd.model.state import ClusterState, cluster_state, is_healthy, outsiders
 from nornir_etcd.pki.certificate import CertificateInfo, days_left, describe, split_certificates
 from nornir_etcd.report.disk_counters import disk_counters
 from nornir_etcd.report.model import CertificateReport, MemberReport

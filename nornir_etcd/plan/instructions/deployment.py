@@ -35,7 +35,9 @@ def change_flags(desired: Desired, state: ClusterState) -> str:
     members = [member for member in members if member not in unfit]
     if unfit and not any(member.is_surely_down for member in members):
         return change_members(desired, state)
-    if refusals := [*version_refusals(state), *_flag_faults(members)]:
+    shows_release = all(member.form.can_start for member in members)
+    other_release = version_refusals(state) if shows_release else ()
+    if refusals := [*other_release, *_flag_faults(members)]:
         return f"first correct this: {refusals[0]}"
     steps: list[str] = []
     for member in members:

@@ -12,8 +12,8 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.model.own_urls import URLS, own_flags, peer_urls
 from nornir_etcd.model.sibling import joining_urls
-from nornir_etcd.model.split import giving_up, outsiders
-from nornir_etcd.model.state import ClusterState, is_healthy, is_itself, list_disagreement
+from nornir_etcd.model.split import giving_up
+from nornir_etcd.model.state import ClusterState, is_healthy, is_itself, list_disagreement, outsiders
 from nornir_etcd.model.uneditable import flag_changes
 from nornir_etcd.plan import corruption, live
 from nornir_etcd.plan.desired import Desired
