@@ -39,8 +39,8 @@ def _for_hosts(finding: Finding, desired: Desired, state: ClusterState) -> str:
     if match := re.match(_DEPLOY, remedy):
         return f"{change_flags(subject, state)}{remedy[match.end() :]}"
     if "`nornir-etcd certs rotate-ca" in remedy:
-        return f"{remedy}; `certs` cannot change this cluster, so use the tool that has issued its certificates"
-    return f"{remedy}; `{command[1]}` cannot change this cluster, and prints the steps for you to take"
+        return f"{remedy}; that command cannot change this cluster, so use the tool that has issued its certificates"
+    return f"{remedy}; on this cluster, {command[1]} changes nothing, and prints the steps for you to take"
 
 
 def _for_endpoints(finding: Finding, desired: Desired, state: ClusterState) -> str:
