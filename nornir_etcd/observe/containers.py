@@ -17,6 +17,7 @@ from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.ssh.result import Completed, last_lines
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.unknown import Maybe, Unknown, maybe
 
 LINES = 2000
@@ -24,7 +25,6 @@ LINES = 2000
 goroutines (at most 230 were observed)."""
 LINE = 4096
 """Maximum characters to read of a line."""
-DEADLINE = 15.0
 OLDER = Unknown("its container is older than its manifest, or than the host's boot")
 REGISTRY_DEADLINE = 30.0
 """Time limit in seconds. The script itself waits for at most 5 s for each of its four requests."""
@@ -99,8 +99,14 @@ def read_container_log(
         return None
     if observation.is_down_since_boot:
         return None
-    script = member.form.runtime.last_lines(container.id, lines)
-    return run_script(host, config, script, deadline=DEADLINE, check=False, purpose="read etcd's log")
+    return run_log_script(host, config, member, member.form.runtime.last_lines(container.id, lines))
+
+
+def run_log_script(host: Host, config: Config, member: Member, script: str) -> Completed:
+    """Run a script that reads a member's log, whatever its exit status."""
+    with naming_timeout():
+        deadline = member.settings.etcd_host_timeout
+        return run_script(host, config, script, deadline=deadline, check=False, purpose="read etcd's log")
 
 
 def observe_registry(

@@ -6,6 +6,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
+from typing import Any
 
 from nornir.core.task import Result, Task
 
@@ -23,6 +24,7 @@ from nornir_etcd.observe.handshakes import with_handshakes
 from nornir_etcd.observe.scripts.certificates import parse_search, searching_script
 from nornir_etcd.observe.scripts.preflight import clock_offset
 from nornir_etcd.observe.scripts.survey import READ_CLOCK, Survey
+from nornir_etcd.ssh.compressed import run_compressed
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.timeout import naming_timeout
@@ -80,7 +82,7 @@ def observe_host(  # noqa: PLR0913 - one keyword for each part
 
 def _read(task: Task, survey: Survey) -> HostObservation:
     timeout = survey.paths.form.settings.etcd_host_timeout
-    done = _survey(task, searching_script(survey), "inspect the host", timeout)
+    done = run_compressed(partial(_survey, task, purpose="inspect the host", timeout=timeout), searching_script(survey))
     times = (time.time() - done.seconds, time.time())
     host = replace(parse_search(survey, task.host.name, done.stdout, times), sudo_seconds=done.sudo_seconds)
     details = host.host_details
@@ -115,10 +117,10 @@ def with_program(host: HostObservation, member: Member) -> HostObservation:
     return replace(host, host_details=details._replace(digests=digests))
 
 
-def _survey(task: Task, script: str, purpose: str, timeout: float, *, as_root: bool = True) -> Completed:
+def _survey(task: Task, script: str, purpose: str, timeout: float, **options: Any) -> Completed:
     run = partial(run_script, task.host, task.nornir.config, script, deadline=timeout, check=False)
     with naming_timeout():
-        return run(purpose=purpose, as_root=as_root)
+        return run(purpose=purpose, **options)
 
 
 def _read_closely(task: Task, offset: ClockOffset, timeout: float) -> ClockOffset:

@@ -8,9 +8,8 @@ from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.observe.cluster import run_on_hosts
-from nornir_etcd.observe.containers import DEADLINE, LINES, lines_of
+from nornir_etcd.observe.containers import LINES, lines_of, run_log_script
 from nornir_etcd.observe.host import observe_host
-from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import Maybe, Unknown, maybe
 
@@ -30,7 +29,7 @@ def observe_milestones(
 def _read_milestones(task: Task, cluster: Cluster, containers: dict[str, str]) -> tuple[LogEntry, ...]:
     log = cluster.member(task.host.name).form.runtime.last_lines(containers[task.host.name], SEARCHED)
     search = load_scripts("observe/milestones.sh", lost=LOST, reached=REACHED, probed=PROBED, raised=RAISED)
-    lines = _lines(task, f"{search}\n{log} | milestones")
+    lines = _lines(task, cluster, f"{search}\n{log} | milestones")
     return () if isinstance(lines, Unknown) else tuple(entries(lines))
 
 
@@ -50,15 +49,11 @@ def read_last_lines(task: Task, cluster: Cluster) -> Maybe[list[str]]:
         problem = "there is no log, because the host has no etcd that runs or has run"
         remedy = f"read `{member.form.start_log}` there"
         return Unknown(str(CommandFailed(problem, host=member.name, remedy=remedy)))
-    return _lines(task, runtime.last_lines(host.container.id, LINES))
+    return _lines(task, cluster, runtime.last_lines(host.container.id, LINES))
 
 
-def _lines(task: Task, script: str) -> Maybe[list[str]]:
-    done = maybe(
-        lambda: run_script(
-            task.host, task.nornir.config, script, deadline=DEADLINE, check=False, purpose="read etcd's log"
-        )
-    )
+def _lines(task: Task, cluster: Cluster, script: str) -> Maybe[list[str]]:
+    done = maybe(lambda: run_log_script(task.host, task.nornir.config, cluster.member(task.host.name), script))
     if isinstance(done, Unknown):
         return done
     lines = lines_of(done)

@@ -12,8 +12,8 @@ from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import Maybe, Unknown, maybe
 
-DEADLINE = 120.0
-"""Seconds to start two containers."""
+CONTAINER_SECONDS = 90.0
+"""The time to start two containers, besides that for reading a host."""
 
 
 def find_tool(task: Task, state: ClusterState) -> Maybe[Rows]:
@@ -26,5 +26,6 @@ def find_tool(task: Task, state: ClusterState) -> Maybe[Rows]:
     functions = load_scripts(*IDENTITY, "offline/read.sh", **values)
     script = "\n".join([functions, offline_of(member).reading(member, release), "read_member"])
     purpose = "find etcd's tool for defragmenting"
-    done = maybe(lambda: run_script(task.host, task.nornir.config, script, deadline=DEADLINE, purpose=purpose))
+    deadline = member.settings.etcd_host_timeout + CONTAINER_SECONDS
+    done = maybe(lambda: run_script(task.host, task.nornir.config, script, deadline=deadline, purpose=purpose))
     return done if isinstance(done, Unknown) else Rows.parse(done.stdout.decode(errors="replace"))

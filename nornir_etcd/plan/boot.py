@@ -8,7 +8,6 @@ from nornir_etcd.plan.pod_start import pod_faults
 from nornir_etcd.unknown import Maybe, Unknown
 
 
-
 def has_systemd(member: MemberState) -> bool:
     """Whether systemd is known to start the services of a member's host. Other init systems are not read."""
     boot = member.host.boot

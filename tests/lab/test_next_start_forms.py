@@ -99,8 +99,8 @@ def test_static_pods(tmp_path: Path, docker: int) -> None:
         run = workspace.deploy("--hosts", NODE, "--set", 'etcd_extra_args={"no-such-flag": "1"}', code=3)
         assert "no-such-flag" in run.steps("replace-manifest")[0]["error"]
         image = lab.run(NODE, "sed -n 's/^ *image: //p' /etc/kubernetes/manifests/etcd.yaml").stdout.strip()
-        older = image.replace(DEFAULT_VERSION, "3.5.16-0")
+        older = image.replace(DEFAULT_VERSION, older_minor())
         pull, tag = ("docker pull", "docker tag") if docker else ("crictl pull", "ctr -n k8s.io images tag --force")
-        answers(workspace, f"{pull} {older} && {tag} {older} {image}", 1, "it would start as etcd 3.5.16")
+        answers(workspace, f"{pull} {older} && {tag} {older} {image}", 1, "it would start as etcd 3.4.")
         assert lab.run(NODE, "pgrep -x etcd").stdout == process
         assert not leftovers(lab, NODE)

@@ -16,11 +16,12 @@ from nornir_etcd.plan.apiserver.reliance import apiserver_on, failing_without
 from nornir_etcd.plan.boot import starter_fault
 from nornir_etcd.plan.gate.links import SEE_THE_LOGS
 from nornir_etcd.plan.gate.question import Objection, Question, main_objection
+from nornir_etcd.plan.gate.voters import needs_downtime
 from nornir_etcd.plan.quorum import Margin
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
 
-BY_HAND = "check that cluster yourself"
+BY_HAND = "check that cluster with `etcdctl endpoint health --cluster`"
 READABLE = "make the host reachable over SSH"
 
 
@@ -146,7 +147,7 @@ def _only_uses(member: MemberState, addresses: frozenset[str]) -> bool:
 
 def lost_api(question: Question) -> Objection | None:
     """No API server keeps answering. Only those in static Pods on the members' hosts are known."""
-    if serving_apiservers(question) or (question.accept_downtime and len(question.state.voters) == 1):
+    if serving_apiservers(question) or (question.accept_downtime and needs_downtime(question)):
         return None
     parts = (question, *question.neighbours)
     members = [member for part in parts for member in part.state.members]
@@ -163,5 +164,9 @@ def lost_api(question: Question) -> Objection | None:
         elif isinstance(apiserver, Unknown) and not is_switched_off(member):
             doubts.append(f"{member.name}: {apiserver.reason}")
     if doubts:
-        return Objection(f"no other API server is known to be ready: {doubts[0]}", "check the API yourself", "unseen")
+        return Objection(
+            f"no other API server is known to be ready: {doubts[0]}",
+            "check the others with `kubectl get --raw /readyz`",
+            "unseen",
+        )
     return Objection("no API server on another host is ready without it")

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
+from nornir_etcd.model import commands
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState, in_other_form
 from nornir_etcd.model.start import LastStart
@@ -139,8 +141,7 @@ def _of_the_stop(member: MemberState, stop: Disturbance, start: NextStart | None
     if stop != "offline":
         return
     if not form.can_start:
-        remedy = "stop it yourself when `nornir-etcd safe-to-stop` allows it, and run `etcdutl defrag --data-dir DIR`"
-        yield Fault(f"it was started by {form.starter}", remedy)
+        yield Fault(f"it was started by {form.starter}", _manual_defragmentation(member))
     if member.is_moving or member.starts_twice:
         yield Fault(f"{member.paths.elsewhere} also starts etcd, or a change of etcd_deploy_mode is unfinished", SEE)
     if form.is_watched:
@@ -148,6 +149,14 @@ def _of_the_stop(member: MemberState, stop: Disturbance, start: NextStart | None
         yield pod.needed_registry(member)
     elif start is not None:
         yield from service.systemctl_faults(start)
+
+
+def _manual_defragmentation(member: MemberState) -> str:
+    """Return the steps for an operator. The new database belongs to who has made it, and 3.4 has no etcdutl."""
+    tool = "etcdctl" if member.status and member.status.version.startswith("3.4.") else "etcdutl"
+    defragment = shlex.join([tool, "defrag", "--data-dir", member.paths.data])
+    stop = f"when `nornir-etcd safe-to-stop {member.name}` allows it: {commands.stop(member)}"
+    return f"{stop}; run `{defragment}` as etcd's user; {commands.start(member)}"
 
 
 def _of_the_trial(start: NextStart, trial: Maybe[Trial] | None) -> Maybe[Fault | None]:

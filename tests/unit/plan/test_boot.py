@@ -12,9 +12,8 @@ from nornir_etcd.model.observation import DataDirectory
 from nornir_etcd.observe.scripts.daemons import parse_kubelet, parse_runtime
 from nornir_etcd.observe.scripts.mounts import parse_disks
 from nornir_etcd.plan.boot import boot_fault
-from nornir_etcd.plan.pod_start import sandbox_fault
 from nornir_etcd.plan.mounts import unmounted_data
-from nornir_etcd.plan.pod_start import stopped_runtime, unstarted_pod
+from nornir_etcd.plan.pod_start import sandbox_fault, stopped_runtime, unstarted_pod
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import deployed
 from tests.unit.plan.gate.situations import observed
