@@ -29,6 +29,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple, TypedDict, TypeVar
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.etcd.answers import MemberStatus
+from nornir_etcd.etcd.http_ports import NoHttp
 from nornir_etcd.exceptions import one_line
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
@@ -125,6 +126,11 @@ def started_hosts(facts: ClusterFacts, member: str) -> bool:
 def with_programs(facts: ClusterFacts, member: str) -> bool:
     """Only members whose programs are installed on the host."""
     return facts.state.member(member).form.has_programs
+
+
+def with_metrics(facts: ClusterFacts, member: str) -> bool:
+    """Only members whose HTTP port can be reached, unless you select the check. `member.probes` reports the others."""
+    return facts.has_selection or not isinstance(facts.state.member(member).endpoint.metrics, NoHttp)
 
 
 def startable(facts: ClusterFacts, member: str) -> bool:

@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
+from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 from nornir.core.plugins.connections import ConnectionPlugin
 
 from nornir_etcd.context.memo import remembered
+from nornir_etcd.etcd.http_ports import HttpPort
 from nornir_etcd.etcd.transport import WITH_FILES
 from nornir_etcd.etcd_client import https, tls
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILE_EXTRAS, Etcd
-from nornir_etcd.exceptions import EtcdRefused
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.signers.store import CertificateStore
 from nornir_etcd.ssh.tunnel import Tunnel, open_tunnel, opened_tunnel
@@ -24,8 +24,6 @@ from nornir_etcd.unknown import Unknown, maybe
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client
-
-T = TypeVar("T")
 
 CONNECT_SHARE = 2 / 3
 """Share of `etcd_timeout` for one gRPC connection attempt."""
@@ -100,26 +98,26 @@ class Route(NamedTuple):
         extras = self.host.get_connection_parameters(CONNECTION_NAME).extras or {}
         return int(extras.get("port", self.member.client_port))
 
-    def session(self, dial: tls.Dial | None = None) -> AbstractContextManager[https.Session]:
-        """Connect to the client port for HTTP requests; with `dial` instead of the route's own function."""
+    def session(
+        self, dial: tls.Dial | None = None, port: HttpPort | None = None
+    ) -> AbstractContextManager[https.Session]:
+        """Connect for HTTP requests.
+
+        Args:
+            dial: replaces the route's own function.
+            port: replaces the client port. It has the same certificate, which need not contain its address.
+        """
         extras = connection_extras(self.host, self.member)
         files = {name: str(extras[name]) for name in FILE_EXTRAS if extras.get(name)}
-        server_name = str(extras.get("server_name") or "")
+        server_name = str(extras.get("server_name") or self.address)
         dial = dial or self.dial
-        if extras.get("tls") == "none":
-            return https.plain_session(self.address, self.port, timeout=self.timeout, dial=dial)
-        verify = extras.get("tls") != "auto"
+        port = port or HttpPort(self.address, self.port, has_tls=extras.get("tls") != "none")
+        if not port.has_tls:
+            return https.plain_session(port.address, port.number, timeout=self.timeout, dial=dial)
+        verify = extras.get("tls") not in {"auto", "none"}
         return https.session(
-            self.address, self.port, files, timeout=self.timeout, server_name=server_name, verify=verify, dial=dial
+            port.address, port.number, files, timeout=self.timeout, server_name=server_name, verify=verify, dial=dial
         )
-
-    def over_http(self, ask: Callable[[https.Session], T]) -> T:
-        """Return the result of requests that only read, on the kept connection or on a new one."""
-        if self.kept is not None and self.kept.session is not None and self.kept.session.is_open:
-            with suppress(EtcdRefused):  # the member may have closed it since
-                return ask(self.kept.session.renewed())
-        with self.session() as session:
-            return ask(session)
 
     def client(self) -> MultiEndpointEtcd3Client:
         """Return the host's gRPC connection, opened if necessary."""

@@ -10,7 +10,9 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from nornir_etcd.etcd.flags import BOOLEAN, DURATION, WHOLE_NUMBER, FlagFault, ValueForm, value_form
-from nornir_etcd.etcd.versions import Version
+from nornir_etcd.etcd.http_ports import HTTP_URLS, METRICS_URLS
+from nornir_etcd.etcd.urls import WILDCARDS, host_in, port_in, urls_in
+from nornir_etcd.etcd.versions import Version, has_feature
 from nornir_etcd.notation.quantities import HOUR, MILLISECOND, MINUTE, SECOND, seconds_in
 
 MODE: Final = "auto-compaction-mode"
@@ -34,6 +36,7 @@ _CIPHER: Final = (
 """The constants of Go's crypto/tls."""
 _LEVELS: Final = "debug|info|warn|error|dpanic|panic|fatal"
 _STREAMS: Final = ("default", "stderr", "stdout")
+_OTHER_LISTENERS: Final = ("listen-client-urls", "listen-peer-urls", METRICS_URLS)
 _PHASES: Final = "not-yet|write-only|write-only-drop-data|gone"
 
 _FORMS: Final = {
@@ -43,7 +46,7 @@ _FORMS: Final = {
     "cipher-suites": ValueForm("Go's names of cipher suites, with commas and no spaces", f"{_CIPHER}(,{_CIPHER})*"),
     "cors": ValueForm("*, or URLs with a port and no path", rf"(\*|{_URLS})(,(\*|{_URLS}))*"),
     "discovery-fallback": ValueForm("exit or proxy", "exit|proxy"),
-    "listen-client-http-urls": ValueForm("URLs with a port and no path", f"({_URLS})?"),
+    HTTP_URLS: ValueForm("URLs with a port and no path", f"({_URLS})?"),
     "log-format": ValueForm("json or console", "(json|console)?"),
     "log-level": ValueForm("debug, info, warn, error, panic or fatal", f"(?i)({_LEVELS}|warning)?"),
     "log-outputs": ValueForm("default alone, or stderr, stdout and files", "default|(?!(.*,)?default(,|$)).+"),
@@ -56,11 +59,17 @@ _FORMS: Final = {
 }
 """What any release accepts."""
 _LATER_VALUES: Final = (
-    ("log-level", f"(?!({_LEVELS})$).*", Version(3, 5, 0)),
-    ("log-level", "(?i)warning", Version(3, 7, 0)),
-    ("v2-deprecation", "write-only-skip-check", Version(3, 5, 31)),  # 3.5.30 rejects it, 3.5.33 does not
+    ("auth-token", "jwt(,.*)?,sign-method=EdDSA(,.*)?", (Version(3, 6, 0),)),
+    ("cipher-suites", ".*(TLS_AES_|POLY1305_SHA256).*", (Version(3, 4, 22),)),
+    ("client-cert-allowed-hostname", ".*,.*", (Version(3, 5, 15),)),
+    ("log-level", f"(?!({_LEVELS})$).*", (Version(3, 5, 0),)),
+    ("log-level", "(?i)warning", (Version(3, 7, 0),)),
+    ("peer-cert-allowed-cn", ".*,[^ ].*", (Version(3, 5, 15),)),
+    ("peer-cert-allowed-hostname", ".*,.*", (Version(3, 5, 15),)),
+    ("v2-deprecation", "write-only-skip-check", (Version(3, 5, 32), Version(3, 6, 13))),  # etcd#21897, etcd#21850
 )
-"""Flag, values, and a release before which none accepts them."""
+"""Flag, values, and the first release of each minor version that accepts them, by the sources of etcd's tags. Earlier
+releases do start with a list of allowed names, but take it for one name, and so reject every certificate."""
 
 
 def expected_instead(flag: str, value: str) -> str:
@@ -96,6 +105,31 @@ def never_compacts(flags: Mapping[str, str]) -> bool:
     return flags.get(MODE) == "revision" and bool(seconds_in(flags.get(RETENTION)))
 
 
+def later_values(flags: Mapping[str, str], version: Version) -> Iterator[FlagFault]:
+    """Yield the flags whose values a release does not know yet. A release of an earlier minor version may know them."""
+    for name, pattern, since in _LATER_VALUES:
+        if name in flags and not has_feature(version, since) and re.fullmatch(pattern, flags[name]):
+            first = min(release for release in since if release > version)
+            found = f"{flags[name]!r}, which needs {first} or later"
+            yield FlagFault(name, f"a value that etcd {version} takes", found, "choose another value or release")
+
+
+def _http_url_faults(flags: Mapping[str, str]) -> Iterator[FlagFault]:
+    """Yield the URLs for HTTP that etcd cannot bind (checkBindURLs and configureClientListeners in server/embed)."""
+    taken = [(name, url) for name in _OTHER_LISTENERS for url in urls_in(flags.get(name, ""))]
+    for url in filter(port_in, urls_in(flags.get(HTTP_URLS, ""))):
+        host = host_in(url)
+        if not re.fullmatch(r"localhost|[0-9.]+|.*:.*", host):
+            yield FlagFault(HTTP_URLS, "an IP address or localhost", url, "write 0.0.0.0 for all addresses")
+        elif owner := next((name for name, other in taken if _is_same_socket(url, other)), ""):
+            yield FlagFault(HTTP_URLS, "a port of its own", f"that of --{owner}", "choose a free port, such as 2382")
+
+
+def _is_same_socket(first: str, second: str) -> bool:
+    hosts = {host_in(url).replace("localhost", "127.0.0.1") for url in (first, second)}
+    return port_in(first) == port_in(second) and (len(hosts) == 1 or not hosts.isdisjoint(WILDCARDS))
+
+
 def value_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFault]:
     """Yield the flags with whose values a release does not start, because of its age or of the others, and why.
 
@@ -103,9 +137,8 @@ def value_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFau
         flags: all flags of a member, by name without dashes.
         version: the release that would start with them.
     """
-    for name, pattern, since in _LATER_VALUES:
-        if name in flags and version < since and re.fullmatch(pattern, flags[name]):
-            yield FlagFault(name, f"{_FORMS[name].expected} for etcd {version}", repr(flags[name]))
+    yield from later_values(flags, version)
+    yield from _http_url_faults(flags)
     if flags.get(MODE) == "" and (version.line >= (3, 6) or seconds_in(flags.get(RETENTION))):
         yield FlagFault(MODE, _FORMS[MODE].expected, "no value")
     rotates = flags.get("enable-log-rotation", "")

@@ -90,6 +90,12 @@ def _gauges(body: bytes) -> dict[str, int]:
     return {name: int(value) for name, value in values.items() if 0 <= value <= _LIMIT}
 
 
+def cluster_version_in(body: bytes) -> str:
+    """Return the cluster's version in a member's metrics, as /version has it; empty unless they show exactly one."""
+    versions = re.findall(rb'\netcd_cluster_version\{cluster_version="(\d{1,5}\.\d{1,5})"\} 1', b"\n" + body)
+    return f"{versions[0].decode()}.0" if len(versions) == 1 else ""
+
+
 def server_id(body: bytes) -> int | None:
     """Return the ID of the member whose metrics these are; None if they do not show it."""
     sample = re.search(rb'\netcd_server_id\{server_id="([0-9a-f]{1,16})"\} 1', b"\n" + body)

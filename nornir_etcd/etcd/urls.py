@@ -18,6 +18,8 @@ TEMPORARY_PEER_URL = "unix://localhost:2"
 
 HOST = r"(?<=://)(?:\[[^\]\s]+\]|[\w.-]+)"
 """The host in a URL."""
+WILDCARDS = ("", "0.0.0.0", "::")  # noqa: S104 - not bound to, but compared
+"""The results of `host_in` for a URL that listens on all addresses."""
 
 
 @lru_cache(maxsize=1024)
@@ -42,6 +44,12 @@ def host_in(url: str) -> str:
     """Return the `normal_host` of a URL; empty if it has none."""
     host = re.search(HOST, url)
     return normal_host(host[0]) if host else ""
+
+
+def port_in(url: str) -> int:
+    """Return the TCP port in a URL; 0 if it has none."""
+    match = re.fullmatch(r"(?i)https?://.*:([0-9]{1,5})/?", url.strip())
+    return int(match[1]) if match and int(match[1]) < 2**16 else 0
 
 
 @lru_cache(maxsize=1024)

@@ -35,6 +35,7 @@ class Reader(NamedTuple):
         timeout: seconds for each request.
         dial: how to connect.
         listen: returns a gRPC target for an address and a port; None to connect directly.
+        host: the value of the header Host without TLS; empty for the address.
     """
 
     scheme: Scheme
@@ -43,6 +44,7 @@ class Reader(NamedTuple):
     timeout: float
     dial: tls.Dial = tls.dial
     listen: Callable[[str, int], str] | None = None
+    host: str = ""
 
     def as_peer(self) -> Answer | None:
         """Ask for the member list, which only a peer port has at this path (etcdhttp/peer.go). It knows no users."""
@@ -74,7 +76,7 @@ class Reader(NamedTuple):
 
     def _session(self) -> AbstractContextManager[https.Session]:
         if self.scheme == "http":
-            return https.plain_session(self.address, self.number, timeout=self.timeout, dial=self.dial)
+            return https.plain_session(self.address, self.number, timeout=self.timeout, dial=self.dial, host=self.host)
         name = ATTEMPT_NAME if ip(self.address) else self.address  # a proxy may need the real name to find the member
         return https.session(
             self.address, self.number, {}, timeout=self.timeout, server_name=name, verify=False, dial=self.dial

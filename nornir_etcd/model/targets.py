@@ -1,10 +1,9 @@
 """Decides where a member is read without a certificate. Pure: no I/O."""
 
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from nornir_etcd.etcd.transport import Port, https_in, is_plain, listen_urls
-from nornir_etcd.etcd.urls import host_in, normal_host
+from nornir_etcd.etcd.urls import host_in, normal_host, port_in
 from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST, Answer, Target, is_wildcard
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import Listener
@@ -48,7 +47,7 @@ def _urls(flags: Mapping[str, str], port: Port) -> list[str]:
 
 def _is_bound(url: str, address: str, number: int) -> bool:
     """Whether a listen URL may be that of a socket. etcd accepts only IP addresses and localhost in it."""
-    if _number(url) != number:
+    if port_in(url) != number:
         return False
     host = _unmapped(host_in(url))
     if host == "localhost":
@@ -95,18 +94,12 @@ def known_targets(member: MemberState) -> Iterator[Target]:
         urls["client"] += filter(is_plain, entry.client_urls)
         urls["peer"] += filter(is_plain, entry.peer_urls)
     for port in PORTS:
-        own = [url for url in urls[port] if host_in(url) == normal_host(member.address) and _number(url)]
-        for number, has_no_tls in dict.fromkeys((_number(url), is_plain(url)) for url in own):
+        own = [url for url in urls[port] if host_in(url) == normal_host(member.address) and port_in(url)]
+        for number, has_no_tls in dict.fromkeys((port_in(url), is_plain(url)) for url in own):
             if has_no_tls:
                 yield Target(member.address, number, port, SCHEMES[:1], "none")
             else:
                 yield Target(member.address, number, port, SCHEMES[1:], member.tls(port))
-
-
-def _number(url: str) -> int:
-    """Return the TCP port in a URL; 0 if it has none."""
-    match = re.fullmatch(r"(?i)https?://.*:([0-9]{1,5})/?", url.strip())
-    return int(match[1]) if match and int(match[1]) < 2**16 else 0
 
 
 def _unmapped(address: str) -> str:

@@ -9,11 +9,13 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.etcd.pages import Page
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
+from nornir_etcd.etcd_client.keys import with_leases
 from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.exceptions import EtcdRefused
 from nornir_etcd.objects.source import Version
@@ -89,7 +91,8 @@ class History:
             page = page._replace(depth=max(page.depth, len(prefix)), limit=TOGETHER)
             ends = {"key": page.key, "range_end": min(page.range_end, _end_of(prefix))}
             answer = self._call("KV/Range", **ends, limit=TOGETHER, revision=revision, keys_only=True)
-            yield from (pair.key for pair in answer.kvs if not pair.lease)
+            pairs = with_leases(partial(self._call, "KV/Range"), answer, revision)
+            yield from (pair.key for pair in pairs if not pair.lease)
             page = page.following([pair.key for pair in answer.kvs], 1, answer.count)
 
     def former_keys(self, prefix: bytes) -> set[bytes]:

@@ -9,10 +9,12 @@ from typing import Any
 
 from nornir.core import Nornir
 
+from nornir_etcd.connect.http import forget_flags, note_flags
 from nornir_etcd.connect.route import KeptSession, reroute
 from nornir_etcd.context.memo import remembering
 from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import Scrape
+from nornir_etcd.etcd.http_ports import NoHttp
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import advertised_address
@@ -87,6 +89,8 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
 ) -> ClusterObservation:
     nr.data.reset_failed_hosts()
     scrapes = dict(earlier or {})
+    for host in nr.inventory.hosts.values():
+        forget_flags(host)
     with remembering(), ExitStack() as opened:
         kept = {name: opened.enter_context(closing(KeptSession())) for name in nr.inventory.hosts if deep}
         with ThreadPool(max_workers=1) as pool:
@@ -105,8 +109,11 @@ def _observe_once(  # noqa: PLR0913 - one keyword for each part
         endpoints = without_replaced(hosts, endpoints)
         names, further = _to_probe_further(cluster, ClusterObservation(0.0, hosts, endpoints))
         hosts |= read_hosts(names, further=further)
+        for name, observed in hosts.items():
+            note_flags(nr.inventory.hosts[name], MemberState.of(cluster.member(name), observed))
         if examined is not None and endpoints == direct:  # the hosts have shown nothing else
-            endpoints = examined
+            unanswered = {name: endpoint for name, endpoint in examined.items() if isinstance(endpoint.probes, NoHttp)}
+            endpoints = examined | _query_deeper(nr, cluster, unanswered, scrapes if measure else None, kept)
         elif deep:
             endpoints = _query_deeper(nr, cluster, endpoints, scrapes if measure else None, kept)
     return ClusterObservation(taken_at=time.time(), hosts=hosts, endpoints=endpoints)
@@ -256,13 +263,14 @@ def _first_scrapes(
 def _query_deeper(
     nr: Nornir, cluster: Cluster, endpoints: Endpoints, earlier: dict[str, Scrape] | None, kept: Kept
 ) -> Endpoints:
-    """Run the deep queries on every member in parallel. Hashes are for the newest revision that all of them have."""
+    """Run the deep queries on these members in parallel. Hashes are for the newest revision that all of them have."""
     statuses = [endpoint.status for endpoint in endpoints.values()]
     revisions = {status.revision for status in statuses if not isinstance(status, Unknown)} - {0}
     return run_on_hosts(
         nr,
         observe_deeper,
         lambda name, reason: unexamined(endpoints[name], reason),
+        endpoints,
         cluster=cluster,
         endpoints=endpoints,
         revision=min(revisions, default=None),

@@ -7,17 +7,21 @@ from http import HTTPStatus
 
 from nornir.core.task import Task
 
+from nornir_etcd.connect.http import known_flags, over_http
 from nornir_etcd.connect.route import KeptSession, Route
 from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import HashKv, Probes, Scrape
+from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
+from nornir_etcd.etcd.metrics import cluster_version_in
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
 from nornir_etcd.etcd_client.access import root_refusal
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
-from nornir_etcd.etcd_client.https import HttpAnswer, Session
+from nornir_etcd.etcd_client.https import HttpAnswer, Session, is_not_http, is_not_whitelisted
 from nornir_etcd.exceptions import (
     EtcdError,
     EtcdRefused,
     EtcdTimeout,
+    NornirEtcdError,
 )
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import EndpointObservation
@@ -82,20 +86,47 @@ def examine(
     if endpoint.blind is not None or endpoint.client_port is not True or endpoint.replaced_cluster:
         causes = (endpoint.blind, endpoint.replaced_cluster and endpoint.status, endpoint.client_port, REFUSED)
         return unexamined(endpoint, next(cause for cause in causes if isinstance(cause, Unknown)))
-    paths = probe_paths("" if isinstance(endpoint.status, Unknown) else endpoint.status.version)
-    with ThreadPool(max_workers=2) as pool:
-        hashing = pool.submit(_with_hash, endpoint, route, revision)
-        auth = pool.submit(_auth, endpoint, route)
-        answers = maybe(lambda: route.over_http(lambda session: _get(session, [VERSION_PATH, *paths])))
-        last = maybe(lambda: scrape(route, None if isinstance(answers, Unknown) else answers.get(METRICS_PATH)))
-    endpoint = hashing.result()._replace(auth=auth.result())
-    if isinstance(answers, Unknown):
-        endpoint = endpoint._replace(probes=answers, cluster_version=answers)
+    if isinstance(endpoint.probes, NoHttp):  # gRPC has answered all its part before the flags were known
+        endpoint, last = _with_probes(endpoint, route)
     else:
-        probes = Probes({path: answers[path].status if path in answers else NO_ANSWER for path in paths})
-        endpoint = endpoint._replace(probes=probes, cluster_version=_cluster_version(answers.get(VERSION_PATH)))
+        with ThreadPool(max_workers=2) as pool:
+            hashing = pool.submit(_with_hash, endpoint, route, revision)
+            auth = pool.submit(_auth, endpoint, route)
+            endpoint, last = _with_probes(endpoint, route)
+        hashed = hashing.result()
+        endpoint = endpoint._replace(hash=hashed.hash, refusal=hashed.refusal, auth=auth.result())
     # This comes last, because it may have to wait.
     return endpoint._replace(metrics=maybe(lambda: measured(route, last, first, measure=measure)))
+
+
+def _with_probes(endpoint: EndpointObservation, route: Route) -> tuple[EndpointObservation, Maybe[Scrape]]:
+    """Return the observation with the probes and the cluster's version, and a scrape of the metrics."""
+    paths = probe_paths("" if isinstance(endpoint.status, Unknown) else endpoint.status.version)
+    try:
+        answers = over_http(route, lambda session: _get(session, [VERSION_PATH, *paths]))
+    except NornirEtcdError as error:
+        reason = _without_http(endpoint, route, error)
+        last = reason if isinstance(reason, NoHttp) else maybe(lambda: scrape(route))
+        return endpoint._replace(probes=reason, cluster_version=reason), last
+    probes = Probes({path: answers[path].status if path in answers else NO_ANSWER for path in paths})
+    version = _cluster_version(answers.get(VERSION_PATH))
+    if isinstance(version, Unknown) and METRICS_PATH in answers:  # a port for metrics has no /version
+        version = cluster_version_in(answers[METRICS_PATH].body) or version
+    last = maybe(lambda: scrape(route, answers.get(METRICS_PATH)))
+    return endpoint._replace(probes=probes, cluster_version=version), last
+
+
+def _without_http(endpoint: EndpointObservation, route: Route, error: NornirEtcdError) -> Unknown:
+    """Return why HTTP has failed: `NoHttp` if the member works, and only serves it in another way."""
+    if isinstance(endpoint.status, Unknown) or isinstance(error, EtcdTimeout):
+        return Unknown(str(error))
+    if is_not_whitelisted(error):
+        return NoHttp("its --host-whitelist does not have its address")
+    if is_not_http(error):
+        return NoHttp(f"its client port serves only gRPC, as with --{HTTP_URLS}")
+    if known_flags(route.host).get(HTTP_URLS):
+        return NoHttp(f"--{HTTP_URLS}: {error.thing}: {error.found}")
+    return Unknown(str(error))
 
 
 def _auth(endpoint: EndpointObservation, route: Route) -> Maybe[bool]:

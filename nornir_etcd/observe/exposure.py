@@ -7,6 +7,7 @@ from nornir.core import Nornir
 from nornir.core.task import Task
 
 from nornir_etcd.context.threads import ThreadPool
+from nornir_etcd.etcd.http_ports import WHITELIST, whitelisted_host
 from nornir_etcd.etcd.transport import Port
 from nornir_etcd.etcd_client.anonymous import Reader
 from nornir_etcd.exceptions import NornirEtcdError
@@ -88,7 +89,8 @@ def _read_anywhere(task: Task, member: MemberState, target: Target, scheme: Sche
 
     From here, any address but the member's may be that of another machine.
     """
-    reader = partial(Reader, scheme, number=target.number, timeout=float(member.settings.etcd_timeout))
+    host = whitelisted_host({WHITELIST: member.flag(WHITELIST)})
+    reader = partial(Reader, scheme, number=target.number, timeout=float(member.settings.etcd_timeout), host=host)
     if has_host:
         address = "127.0.0.1" if target.is_everywhere else target.address
         try:

@@ -10,6 +10,7 @@ from http import HTTPStatus
 
 from nornir.core.task import Task
 
+from nornir_etcd.connect.http import over_http
 from nornir_etcd.connect.route import KeptSession, Route
 from nornir_etcd.etcd.answers import Metrics, Scrape
 from nornir_etcd.etcd.metrics import BACKEND_COMMIT, WAL_FSYNC, continues, may_be_slow, parse_metrics, read_metrics
@@ -33,7 +34,7 @@ def observe_metrics(task: Task, cluster: Cluster, kept: Mapping[str, KeptSession
 def scrape(route: Route, answer: HttpAnswer | None = None) -> Maybe[Scrape]:
     """Return the values in the answer that a member has just given. Without one, ask it."""
     if answer is None:
-        answer = route.over_http(lambda session: session.get(METRICS_PATH))
+        answer = over_http(route, lambda session: session.get(METRICS_PATH))
     if answer.status != HTTPStatus.OK:
         return Unknown(f"{METRICS_PATH}: expected HTTP status 200, found {answer.status}")
     return parse_metrics(answer.body, time.time())

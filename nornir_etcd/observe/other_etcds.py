@@ -11,6 +11,7 @@ from http import HTTPStatus
 from nornir.core.task import Task
 
 from nornir_etcd.etcd.answers import MemberInfo
+from nornir_etcd.etcd.http_ports import HTTP_URLS, separate_ports
 from nornir_etcd.etcd.metrics import connected_peers, server_id
 from nornir_etcd.etcd.urls import PEER_PORT, TEMPORARY_PEER_URL, has_url, host_in
 from nornir_etcd.etcd_client.https import HttpAnswer
@@ -27,6 +28,9 @@ from nornir_etcd.unknown import Maybe, Unknown
 PURPOSE = "inspect the other etcds on the host"
 HEALTH_PATH = "/health?exclude=NOSPACE"
 """A member with a full database still votes."""
+PEER_READ_PATH = "/downgrade/enabled"
+"""From 3.5 on, a peer port answers this after a linearizable read, or with status 500 (downgradeEnabledHandler in
+server/etcdserver/server.go). It changes nothing."""
 MOST = 15
 """More members than any cluster has."""
 
@@ -66,9 +70,9 @@ def _members(task: Task, process: EtcdProcess, addresses: set[str]) -> Maybe[tup
     listed = _listed(answer)
     if isinstance(listed, Unknown):
         return listed
-    started = [info for info in listed if info.client_urls and info.client_urls[0].startswith(("http://", "https://"))]
+    started = {info: url for info in listed if (url := _http_url(info, process))}
     credentials = process.credentials("", "peer-")
-    urls = [f"{info.client_urls[0]}{path}" for info in started for path in (HEALTH_PATH, "/metrics")]
+    urls = [f"{url}{path}" for url in started.values() for path in (HEALTH_PATH, "/metrics")]
     answers = get_on_host(task, [Request(url, credentials) for url in urls], PURPOSE, process)
     probes = dict(zip(started, answers[::2], strict=True))
     metrics = {info: _metrics_of(info, answer) for info, answer in zip(started, answers[1::2], strict=True)}
@@ -76,16 +80,50 @@ def _members(task: Task, process: EtcdProcess, addresses: set[str]) -> Maybe[tup
     if not here:
         return Unknown(f"no member of its cluster has its peer URL {process.peer_urls[0]}")
     connected_here = connected_peers(metrics.get(here[0], b""))
+    unanswered = [info for info in listed if info.client_urls and info not in here and not metrics.get(info)]
+    if not isinstance(connected_here, Unknown):
+        unanswered = [info for info in unanswered if info.id in connected_here]
+    reads = _read_through_peers(task, process, unanswered)
     members = []
     for info in listed:
         probe = probes.get(info)
-        healthy = None
+        healthy = reads.get(info)
         if isinstance(probe, HttpAnswer) and metrics[info]:
             healthy = probe.status == HTTPStatus.OK
         elif not isinstance(connected_here, Unknown) and info.id not in connected_here:
             healthy = False
         members.append(OtherMember(info, info in here, healthy, connected_peers(metrics.get(info, b""))))
     return tuple(members)
+
+
+def _http_url(info: MemberInfo, process: EtcdProcess) -> str:
+    """Return where a member may serve HTTP; empty if it has never started, or only its own host can ask it.
+
+    No member list has a separate HTTP port, so the others are tried like the process. `_metrics_of` shows who answers.
+    """
+    advertised = next((url for url in info.client_urls if url.startswith(("http://", "https://"))), "")
+    if not advertised or not process.flags.get(HTTP_URLS):
+        return advertised
+    address = host_in(advertised)
+    ports = separate_ports(process.flags, address)
+    if not any(has_url(process.peer_urls, url) for url in info.peer_urls):
+        ports = [port._replace(address=address) for port in ports if not is_loopback(port.address)]
+    return ports[0].url if ports else ""
+
+
+def _read_through_peers(task: Task, process: EtcdProcess, members: Sequence[MemberInfo]) -> dict[MemberInfo, bool]:
+    """Return whether members are healthy, for those whose peer port shows it. No flag moves or restricts that path."""
+    urls = {info: f"{info.peer_urls[0]}{PEER_READ_PATH}" for info in members if info.peer_urls}
+    if not urls:
+        return {}
+    answers = get_on_host(task, [Request(url, process.credentials("peer-")) for url in urls.values()], PURPOSE, process)
+    health = {}
+    for info, answer in zip(urls, answers, strict=True):
+        if answer in {HttpAnswer(HTTPStatus.OK, b"false"), HttpAnswer(HTTPStatus.OK, b"true")}:
+            health[info] = True
+        elif isinstance(answer, HttpAnswer) and answer.status == HTTPStatus.INTERNAL_SERVER_ERROR:
+            health[info] = False
+    return health
 
 
 def _is_here(info: MemberInfo, process: EtcdProcess, addresses: set[str]) -> bool:

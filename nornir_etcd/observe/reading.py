@@ -7,12 +7,14 @@ etcdctl. If a member cannot be read, the host's result has failed, with the reas
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nornir.core.task import Result, Task
 
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME
+from nornir_etcd.etcd_client.keys import with_leases
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.ssh.tunnel import opened_tunnel
@@ -108,7 +110,9 @@ def etcd_get(task: Task, key: str, *, prefix: bool = False, limit: int = 0, keys
     keys = {"key": first or b"\0", "range_end": _after(first)} if prefix else {"key": first}
 
     def read(client: MultiEndpointEtcd3Client) -> list[KeyValue]:
-        answer = rpc.call_etcd(client, "KV/Range", client.timeout, limit=limit, keys_only=keys_only, **keys)
+        read_range = partial(rpc.call_etcd, client, "KV/Range", client.timeout)
+        answer = read_range(limit=limit, keys_only=keys_only, **keys)
+        pairs = with_leases(read_range, answer) if keys_only else answer.kvs
         return [
             KeyValue(
                 pair.key.decode(errors="backslashreplace"),
@@ -118,7 +122,7 @@ def etcd_get(task: Task, key: str, *, prefix: bool = False, limit: int = 0, keys
                 pair.mod_revision,
                 hexadecimal(pair.lease) if pair.lease else "",
             )
-            for pair in answer.kvs
+            for pair in pairs
         ]
 
     return _result(task, read)

@@ -53,6 +53,7 @@ RARE = (
     *(f"max-txn-ops={value}" for value in ("1__0", "1_0", "0x_10", 2**64)),
     *(f"max-concurrent-streams={2**32 - 1}", f"max-concurrent-streams={2**32}", f"backend-batch-limit={2**63}"),
     *("grpc-keepalive-interval=3000000h", "compact-hash-check-time=0", "experimental-compact-hash-check-time=0s"),
+    *("listen-client-http-urls=http://etcd.example:2382", "listen-client-http-urls=http://:2382"),
     "metrics=any bcrypt-cost=99 backend-bbolt-freelist-type=any",
 )
 

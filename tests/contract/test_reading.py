@@ -111,6 +111,12 @@ def test_keys_are_read_and_no_value_is_printed(nr: Nornir, capsys: pytest.Captur
     assert [one.key for one in read(nr, etcd_get, key="a", prefix=True, limit=1)] == ["a/1"]
     assert {"a0", "b"} <= {one.key for one in read(nr, etcd_get, key="", prefix=True, keys_only=True)}
     assert read(nr, etcd_get, key="nothing") == []
+    client.put("c/1", "z")
+    client.put("c/2", "y")
+    client.put("c/3", "x", lease=client.lease(60))
+    for limit in (0, 1, 2):  # the values have the opposite order, by which the leases are asked for
+        whole = [pair._replace(value=b"") for pair in read(nr, etcd_get, key="c/", prefix=True, limit=limit)]
+        assert read(nr, etcd_get, key="c/", prefix=True, limit=limit, keys_only=True) == whole
     print_result(nr.run(task=etcd_get, key="a/", prefix=True))
     printed = capsys.readouterr().out
     assert "<KeyValue 'a/2': 7 bytes" in printed

@@ -27,9 +27,8 @@ def client_addresses(member: MemberState) -> list[str]:
 
     If its flags do not show them, only its own address counts: another cluster may use the host's other ones.
     """
-    hosts = [
-        urlsplit(url).hostname or "" for url in (member.flag("listen-client-urls") or member.client_url).split(",")
-    ]
+    urls = (member.flag("listen-client-urls") or member.client_url).split(",")
+    hosts = [urlsplit(url).hostname or "" for url in urls if not url.startswith("unix")]
     addresses = [ip("127.0.0.1" if host == "localhost" else host) for host in hosts]
     return [] if any(not address or address.is_unspecified for address in addresses) else list(map(str, addresses))
 

@@ -8,12 +8,14 @@ from nornir_etcd.apply.apiserver.end import restarting
 from nornir_etcd.apply.deployment.await_member import HEALTH_PAUSE, await_member, await_restart
 from nornir_etcd.apply.deployment.write import write_manifest
 from nornir_etcd.apply.task_host import member_state, remaining_problem
+from nornir_etcd.connect.http import note_flags
 from nornir_etcd.connect.route import etcd_client
+from nornir_etcd.etcd.http_ports import HTTP_URLS, WHITELIST, NoHttp
 from nornir_etcd.etcd.versions import parse_version, ready_path, version_or_none
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.member_state import known_status
-from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.member_state import MemberState, known_status
+from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
 from nornir_etcd.model.state import is_healthy
 from nornir_etcd.observe.member import observe_endpoint
 from nornir_etcd.unknown import Unknown, maybe
@@ -109,6 +111,7 @@ def _difference(task: Task, cluster: Cluster) -> str:
         return "etcd is not running"
     if not isinstance(images, Unknown) and expected in images and images[expected] != container.image_id:
         return f"it runs {container.image or container.image_id}"
+    note_flags(task.host, member)
     endpoint = observe_endpoint(task, cluster, deep=True).result
     status = known_status(endpoint)
     version = parse_version(member.settings.etcd_version)
@@ -116,7 +119,13 @@ def _difference(task: Task, cluster: Cluster) -> str:
         return "it is not healthy"
     if version_or_none(status.version) != version:
         return f"it reports etcd {status.version}"
-    path = ready_path(version)
+    return _unready(member, endpoint, ready_path(version))
+
+
+def _unready(member: MemberState, endpoint: EndpointObservation, path: str) -> str:
+    """Return why a healthy member fails its readiness probe; empty if it does not."""
+    if isinstance(endpoint.probes, NoHttp) and (member.flag(HTTP_URLS) or member.flag(WHITELIST)):
+        return ""  # it has just answered a linearizable read, which is what the probe does
     if isinstance(endpoint.probes, Unknown):
         return f"no answer at {path}: {endpoint.probes.reason}"
     answer = endpoint.probes.answers.get(path)

@@ -3,7 +3,8 @@
 from collections.abc import Iterator
 
 from nornir_etcd.checks.data.maintenance import GUIDE, alarm_remedy, compaction_remedy, defragment_remedy
-from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState
+from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState, with_metrics
 from nornir_etcd.etcd.answers import SLOWEST, Quantile
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.ids import hexadecimal
@@ -32,7 +33,13 @@ SLOW_DISK = (
 )
 
 
-@check.member("member.db.size", ENDPOINT, "critical", settings=QUOTA_SETTINGS, rule=QUOTA_RULE)
+def _with_quota(facts: ClusterFacts, member: str) -> bool:
+    """Only members whose quota is known or whose HTTP port can be reached, unless you select the check."""
+    quota = space.quota_of(facts.state.member(member), facts.state)
+    return with_metrics(facts, member) or not isinstance(quota, Unknown)
+
+
+@check.member("member.db.size", ENDPOINT, "critical", settings=QUOTA_SETTINGS, rule=QUOTA_RULE, only=_with_quota)
 def _size(check: Check, member: MemberState) -> Finding:
     """Is the database well below its quota?
 
@@ -101,7 +108,7 @@ def _errors(check: Check, member: MemberState) -> Finding:
     return check.plural("report").ok("reports no errors")
 
 
-@check.member("member.disk.fsync", ENDPOINT, "warning", settings=FSYNC_SETTINGS, rule=DISK)
+@check.member("member.disk.fsync", ENDPOINT, "warning", settings=FSYNC_SETTINGS, rule=DISK, only=with_metrics)
 def _fsync(check: Check, member: MemberState) -> Finding:
     """Does the disk sync the WAL fast enough?
 
@@ -116,7 +123,7 @@ def _fsync(check: Check, member: MemberState) -> Finding:
     return _judge_latency(check, "a WAL fsync", latency, member.settings.etcd_wal_fsync_warning_ms)
 
 
-@check.member("member.disk.commit", ENDPOINT, "warning", settings=COMMIT_SETTINGS, rule=DISK)
+@check.member("member.disk.commit", ENDPOINT, "warning", settings=COMMIT_SETTINGS, rule=DISK, only=with_metrics)
 def _commit(check: Check, member: MemberState) -> Finding:
     """Does the disk commit the database fast enough?
 

@@ -7,6 +7,7 @@ from http import HTTPStatus
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState, Finding, MemberState, startable
+from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
 from nornir_etcd.etcd.log import damage, exit_reason
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd.versions import live_path, ready_path, version_or_none
@@ -207,12 +208,15 @@ def _since(container: Container, clock: float) -> str:
 def _probes(check: Check, member: MemberState) -> Finding:
     """Does the member answer all health probes of its release?
 
-    Severity: critical if the release's liveness or readiness probe fails; warning if only another path fails.
+    Severity: critical if the release's liveness or readiness probe fails; warning if only another path fails. If the
+    member serves HTTP on a separate port that cannot be reached, the finding is unknown, or advice without SSH.
 
     Cause: The member has no leader, is overloaded, or the cluster has an alarm.
 
     Remedy: See `member.unhealthy` and `cluster.alarm` first. The member's log shows why a probe has failed.
     """
+    if isinstance(member.endpoint.probes, NoHttp):
+        return _without_http(check, member, member.endpoint.probes)
     answers = check.require(member.endpoint.probes).answers
     if not answers:
         return check.unknown("no probe was sent")
@@ -232,6 +236,17 @@ def _probes(check: Check, member: MemberState) -> Finding:
     # If the release has better probes, no kubelet restarts the member because of /health, which also fails for alarms.
     report = check.critical if kubelet_paths & set(failed) else check.warning
     return report(message, "see the findings member.unhealthy and cluster.alarm, and the reason in the member's log")
+
+
+def _without_http(check: Check, member: MemberState, cause: NoHttp) -> Finding:
+    """Return the one finding for all checks that need a member's HTTP port."""
+    message = f"probes and metrics are not checked: {cause.reason}"
+    if member.host.error is not None:
+        return check.advice(message, "to check them, verify the cluster with SSH, which shows the member's flags")
+    if not member.flag(HTTP_URLS):
+        return check.unknown(message)
+    remedy = f"give --{HTTP_URLS} a TCP port that sshd forwards to, or one at its address that the controller reaches"
+    return check.unknown(message, remedy)
 
 
 def _has_images(facts: ClusterFacts, _cluster: str) -> bool:

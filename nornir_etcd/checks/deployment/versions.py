@@ -61,8 +61,10 @@ def _floor(check: Check, member: MemberState) -> Finding:
     check = check.showing(floor=floor)
     if version < floor:
         fault = f"runs {version}, in which a client can cause a denial of service during the TLS handshake"
+        bad = versions.known_bad(floor)
+        target = bad.use if bad else floor  # `upgrade` would refuse a bad release
         return check.advice(
-            f"{fault}; {floor} fixes this", f"upgrade to {floor} or later, which closes a security hole"
+            f"{fault}; {floor} fixes this", f"upgrade to {target} or later, which closes a security hole"
         )
     return check.ok(f"runs {version}, which has the security fix of {floor}")
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 
-from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState, declared
+from nornir_etcd.checks.kinds import ENDPOINT, Check, Checks, Finding, MemberState, declared, with_metrics
 from nornir_etcd.etcd.answers import Median
 from nornir_etcd.model.cluster import quorum
 from nornir_etcd.model.ids import hexadecimal
@@ -110,7 +110,14 @@ def _lag(check: Check, member: MemberState) -> Finding:
     return check.ok("keeps up with the log")
 
 
-@check.member("member.elections", ENDPOINT, "warning", settings=("etcd_leader_changes_warning",), rule=ELECTIONS)
+@check.member(
+    "member.elections",
+    ENDPOINT,
+    "warning",
+    settings=("etcd_leader_changes_warning",),
+    rule=ELECTIONS,
+    only=with_metrics,
+)
 def _elections(check: Check, member: MemberState) -> Finding:
     """Has the leader rarely changed since the member started?
 
@@ -134,7 +141,7 @@ def _elections(check: Check, member: MemberState) -> Finding:
     return check.at_most(f"{limit} a day", message, remedy, exceeded=changes / days > limit)
 
 
-@check.member("member.round_trip", ENDPOINT, "critical", settings=TIMEOUTS, rule=TUNING)
+@check.member("member.round_trip", ENDPOINT, "critical", settings=TIMEOUTS, rule=TUNING, only=with_metrics)
 def _round_trip(check: Check, member: MemberState) -> Iterator[Finding]:
     """Are the round trips to all other members short enough for the heartbeat and the election timeout?
 

@@ -8,8 +8,10 @@ from collections import defaultdict
 
 from nornir_etcd.etcd.flag_values import value_faults
 from nornir_etcd.etcd.flags import FlagFault, flag_faults
+from nornir_etcd.etcd.http_ports import HTTP_URLS
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.definition import command_flags
+from nornir_etcd.model.own_urls import addresses_in
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan
@@ -32,6 +34,10 @@ def flag_refusals(desired: Desired, plan: Plan) -> list[Refusal]:
         flags = command_flags(desired.definitions[member.name])  # an upgrade may have translated the extra ones
         faults = [*flag_faults({name: value for name, value in flags.items() if name in extra}, version)]
         faults += [fault for fault in value_faults(flags, version) if fault.flag in extra]
+        others = {other.address for other in desired.cluster.members} - {member.address}
+        for address in sorted(others.intersection(addresses_in(extra, [HTTP_URLS]))):
+            remedy = "write 127.0.0.1 or 0.0.0.0, or set etcd_extra_args for each host"
+            faults.append(FlagFault(HTTP_URLS, "the host's own address", f"{address}, that of another member", remedy))
         for fault in faults:
             hosts[fault].append(member.name)
     return [flag_refusal(fault, names) for fault, names in hosts.items()]

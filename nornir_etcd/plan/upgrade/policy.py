@@ -26,6 +26,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from nornir_etcd.etcd import versions
+from nornir_etcd.etcd.flag_values import later_values
 from nornir_etcd.etcd.flags import FlagFault, flag_faults, is_on, unrecognized_flags
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.exceptions import argument
@@ -351,7 +352,9 @@ def _flags(change: VersionChange) -> Iterator[Refusal | Advice]:
     faults: dict[FlagFault, list[str]] = defaultdict(list)
     unknown: dict[str, list[str]] = defaultdict(list)
     for name, flags in change.facts.expected_flags.items() if change.kind != "none" else ():
-        for fault in flag_faults(flags, change.expected):
+        # etcd ignores an empty variable, and the value of another variable is not known here.
+        literal = {flag: value for flag, value in flags.items() if value and "$" not in value}
+        for fault in (*flag_faults(flags, change.expected), *later_values(literal, change.expected)):
             faults[fault].append(name)
         for flag in unrecognized_flags(flags, change.expected):
             unknown[flag].append(name)

@@ -158,3 +158,10 @@ def with_program(on_disk: str) -> World:
     runs = "" if on_disk == "3.5.30" else "etcd:3.5.30"  # the host shows it only if the program was replaced
     host(world, "master-1", containers=(replace(container, image=runs),), texts={path: unit})
     return world
+
+
+def test_no_remedy_names_a_release_that_upgrade_refuses() -> None:
+    world = deployed()
+    status(world, "master-1", version="3.7.0")
+    for code in ("version.floor", "version.bad"):
+        assert findings(world)[code, "master-1"].remedy.startswith("upgrade to 3.7.4 or later")

@@ -56,6 +56,7 @@ def scrapes() -> list[Reader]:
 
     def read(content: bytes) -> Maybe[Metrics]:
         metrics.server_id(content)
+        metrics.cluster_version_in(content)
         scrape = metrics.parse_metrics(content, 3.0)
         if isinstance(scrape, Unknown):
             return scrape

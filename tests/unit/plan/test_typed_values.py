@@ -52,7 +52,7 @@ def test_a_version_stays_if_a_host_has_that_very_image() -> None:
     ("flags", "fault"),
     [
         ({"log-format": "json"}, "--log-format: expected a flag that etcd 3.5.16 knows"),
-        ({"log-level": "warning"}, "--log-level: expected debug, info, warn, error, panic or fatal for etcd 3.5.16"),
+        ({"log-level": "warning"}, "--log-level: expected a value that etcd 3.5.16 takes, found 'warning'"),
         ({"enable-log-rotation": True}, "--enable-log-rotation: expected one file in --log-outputs"),
     ],
 )
