@@ -179,10 +179,17 @@ def _client_certificate(host: HostFacts) -> tuple[str, str] | None:
         except PkiError:
             continue
         if signed and info.allows("clientAuth") and not info.is_ca and info.not_before <= now < info.not_after:
-            # First those that only clients use, then those beside the CA: admin-*, healthcheck-client.
+            # First those with a name that etcd requires, then those that only clients use, then those beside the CA:
+            # admin-*, healthcheck-client.
             is_elsewhere = posixpath.dirname(path) != posixpath.dirname(trusted)
-            accepted.append(("serverAuth" in info.usages, is_elsewhere, path, key))
-    return min(accepted)[2:] if accepted else None
+            lacks_name = not any(map(info.names, _allowed_names(host)))
+            accepted.append((lacks_name, "serverAuth" in info.usages, is_elsewhere, path, key))
+    return min(accepted)[3:] if accepted else None
+
+
+def _allowed_names(host: HostFacts) -> list[str]:
+    """Return the names of which a client's certificate needs one; none if etcd accepts any."""
+    return [name for name in host.flags.get("client-cert-allowed-hostname", "").split(",") if name]
 
 
 def with_ca_key(credentials: Credentials, sessions: Sessions, members: Mapping[str, ClusterMember]) -> Credentials:
@@ -197,13 +204,15 @@ def with_ca_key(credentials: Credentials, sessions: Sessions, members: Mapping[s
         RemoteError: a key cannot be read.
     """
     now = datetime.now(tz=timezone.utc)
+    required = [name for member in members.values() for name in _allowed_names(member.host)[:1]]
     for name, member in members.items():
         path = key_beside(member.host.flags.get("trusted-ca-file", ""))
         if path not in member.host.keys:
             continue
         key = read_private_key(sessions, member.session, path)
         try:
-            client = issue(load_authority(credentials.ca, key, now=now), client_request("nornir-etcd"), now=now)
+            request = client_request("nornir-etcd").with_names(required)
+            client = issue(load_authority(credentials.ca, key, now=now), request, now=now)
         except PkiError:  # the key of another CA, or one with a passphrase
             continue
         return Credentials(credentials.ca, client, f"{name}:{path}", key)

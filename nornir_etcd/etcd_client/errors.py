@@ -121,7 +121,10 @@ class _Cause(NamedTuple):
 
 
 _CA = "check that cacert is the CA of the served certificate"
-_CLIENT_CERTIFICATE = "use a client certificate that is valid now and issued by a CA that etcd trusts"
+_CLIENT_CERTIFICATE = (
+    "use a client certificate that is valid now and issued by a CA that etcd trusts, "
+    "with the name in --client-cert-allowed-hostname if that is set"
+)
 _RENEW = "run `nornir-etcd certs renew`, or correct the clock"
 _CLIENT_REFUSED = "the client certificate was refused, or none was sent"
 _NAME = "issue the member's certificate again with this address among its SANs"

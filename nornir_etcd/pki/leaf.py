@@ -40,6 +40,15 @@ class LeafRequest(NamedTuple):
     days: int = LEAF_DAYS
     key_type: keys.KeyType = "ecdsa-p256"
 
+    def with_names(self, names: Iterable[str]) -> "LeafRequest":
+        """Return a copy with these subject alternative names.
+
+        Raises:
+            PkiError: one of them is neither an IP address nor a DNS name.
+        """
+        dns_names, ip_addresses = split_alternative_names(names)
+        return self._replace(dns_names=dns_names, ip_addresses=ip_addresses)
+
 
 @dataclass(frozen=True)
 class Leaf:

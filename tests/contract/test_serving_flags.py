@@ -109,7 +109,7 @@ def running(folder: Path, release: str, protocol: str, words: str) -> Iterator[E
 
 def observed(etcd: EtcdCluster, **variables: object) -> EndpointObservation:
     mode = "none" if etcd.nodes[0].scheme == "http" else "mutual"
-    nr, cluster = nornir(etcd, etcd_client_tls=mode, etcd_peer_tls=mode, **variables)
+    nr, cluster = nornir(etcd, etcd_preset="found", etcd_client_tls=mode, etcd_peer_tls=mode, **variables)
     with nr:
         return observe(nr, cluster, ssh=False, deep=True).endpoints["m1"]
 
@@ -164,9 +164,11 @@ def test_a_whitelist_does_not_hide_that_a_port_is_open(tmp_path: Path) -> None:
 
 
 def test_a_certificate_without_the_allowed_name_gets_the_flag_as_a_cause(tmp_path: Path) -> None:
-    with running(tmp_path, newest(), "https", "client-cert-allowed-hostname=controller.example") as cluster:
+    """With TLS 1.3, the alert can get lost."""
+    words = "client-cert-allowed-hostname=controller.example tls-max-version=TLS1.2"
+    with running(tmp_path, newest(), "https", words) as cluster:
         cluster.client_files = cluster.ca.leaf("other")
-        assert "--client-cert-allowed-hostname" in verify(cluster).out
+        assert "--client-cert-allowed-hostname" in str(observed(cluster).blind)
 
 
 def test_leases_are_read_again_if_an_answer_has_none(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Every command works if the client port serves only gRPC (--listen-client-http-urls)."""
+"""Every command works if the client port serves only gRPC (--listen-client-http-urls), or only certain clients."""
 
 from __future__ import annotations
 
@@ -7,13 +7,14 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.etcd.http_ports import HTTP_URLS
+from nornir_etcd.lab.clusters import build
 from tests.contract.releases import newer_patch, programs
 from tests.lab import in_place
 from tests.lab.every_command import APPLY, change_everything, results_without_change
-from tests.lab.test_adopt import wrong
+from tests.lab.test_adopt import adopt, wrong
 from tests.lab.test_several_urls import LOSE_DATA, succeed
 from tests.lab.test_ways_to_start import WAYS, adopted
-from tests.lab.workspace import Workspace
+from tests.lab.workspace import MANIFEST, Workspace
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -82,3 +83,17 @@ def test_an_upgrade_needs_no_http(systemd_lab: Lab, tmp_path: Path) -> None:
     assert wrong(workspace.run("verify")) == {"member.probes"}
     in_place.vary_group(workspace, etcd_programs=str(programs(newer_patch(), tmp_path)))
     succeed(workspace, "upgrade", "--to", newer_patch())
+
+
+def test_the_controller_gets_and_keeps_the_name_that_etcd_requires(fresh_lab: Lab, tmp_path: Path) -> None:
+    build(fresh_lab, "kubeadm")
+    workspace = Workspace(fresh_lab, tmp_path / "etcd")
+    before = workspace.containers()
+    for node in fresh_lab.nodes:
+        manifest = node.run(f"cat {MANIFEST}").stdout
+        node.write(MANIFEST, manifest.replace("- --name=", "- --client-cert-allowed-hostname=localhost\n    - --name="))
+        workspace.await_restart(node.name, before[node.name])
+    done = adopt(fresh_lab, tmp_path)
+    assert done.code == 0, done.out + done.err
+    assert succeed(workspace, "certs", "renew", "--force").steps("issue-client")
+    workspace.verify("--check", "member.unhealthy")

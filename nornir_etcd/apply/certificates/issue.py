@@ -5,7 +5,9 @@ from datetime import datetime, timezone
 from nornir.core.task import Result, Task
 
 from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.paths import layout
 from nornir_etcd.pki.authority import Authority, make_authority
+from nornir_etcd.pki.certificate import describe
 from nornir_etcd.pki.leaf import Leaf, LeafRequest
 from nornir_etcd.plan.apiserver import certificates
 from nornir_etcd.plan.certificates.issue import apiserver_due, controller_request, leaf_request, member_due
@@ -33,7 +35,12 @@ def issue_client(cluster: Cluster) -> None:
     Raises:
         PkiError: the certificate cannot be issued, or the folder cannot be written.
     """
-    store_of(cluster).write_client(_sign(cluster, controller_request(cluster)))
+    store = store_of(cluster)
+    request = controller_request(cluster)
+    if layout(cluster.members[0].settings).foreign and (present := store.read().client.certificate):
+        info = describe(present)  # --client-cert-allowed-hostname may require its names
+        request = request.with_names((*info.dns_names, *info.ip_addresses))
+    store.write_client(_sign(cluster, request))
 
 
 def make_etcd_ca(cluster: Cluster) -> None:

@@ -19,7 +19,8 @@ UNCONNECTED = "failed to connect to all addresses; last error: "
             EtcdTlsError,
             (
                 "the client certificate was refused, or none was sent; "
-                "use a client certificate that is valid now and issued by a CA that etcd trusts"
+                "use a client certificate that is valid now and issued by a CA that etcd trusts, "
+                "with the name in --client-cert-allowed-hostname if that is set"
             ),
         ),
         (
@@ -29,7 +30,8 @@ UNCONNECTED = "failed to connect to all addresses; last error: "
             EtcdTlsError,
             (
                 "the client certificate was refused, or none was sent; "
-                "use a client certificate that is valid now and issued by a CA that etcd trusts"
+                "use a client certificate that is valid now and issued by a CA that etcd trusts, "
+                "with the name in --client-cert-allowed-hostname if that is set"
             ),
         ),
         (
