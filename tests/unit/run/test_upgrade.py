@@ -381,27 +381,6 @@ def test_the_step_that_kubeadm_takes_to_3_7_is_refused_with_the_right_releases(m
 
 @pytest.mark.costly
 @pytest.mark.usefixtures("folder")
-@pytest.mark.parametrize("version", ["3.6.17-0", "3.7.0-0", "3.7.1-0"])
-def test_the_releases_of_kubeadm_1_37_can_be_left_or_skipped(monkeypatch: pytest.MonkeyPatch, version: str) -> None:
-    world = deployed(etcd_version=version)
-    found = look(monkeypatch, world, {"etcd_version": "3.7.4-0"})
-    planned, _ = changes.Change(UPGRADE, UPGRADE.plans).planned_for(found)
-    assert not planned.refusals
-    assert len([step for step in planned.steps if step.action is Action.UPGRADE_MEMBER]) == 3
-
-
-@pytest.mark.costly
-@pytest.mark.usefixtures("folder")
-def test_a_value_that_the_next_minor_version_only_learns_later_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    flags = {"v2-deprecation": "write-only-skip-check"}
-    world = deployed(etcd_version="3.5.36-0", etcd_extra_args=flags)
-    found = look(monkeypatch, world, {"etcd_version": "3.6.4-0", "etcd_extra_args": flags})
-    planned, _ = changes.Change(UPGRADE, UPGRADE.plans).planned_for(found)
-    assert "which needs 3.6.13 or later" in " ".join(as_lines(planned.refusals))
-
-
-@pytest.mark.costly
-@pytest.mark.usefixtures("folder")
 @pytest.mark.parametrize("version", ["3.5.36-0", "3.5.16-0"])
 def test_one_minor_is_not_a_long_path(monkeypatch: pytest.MonkeyPatch, version: str) -> None:
     found = look(monkeypatch, deployed(etcd_version=version), etcd_version="3.5.36-0")

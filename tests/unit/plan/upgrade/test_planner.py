@@ -748,3 +748,16 @@ def test_a_cluster_that_only_the_controller_cannot_ask_is_not_called_unhealthy(c
     assert as_lines(world.plan(command=command).refusals) == (
         f"example: the controller cannot ask the members: {why.reason}",
     )
+
+
+@pytest.mark.costly
+@pytest.mark.parametrize("old", ["3.6.17-0", "3.7.0-0", "3.7.1-0"])
+def test_the_releases_of_kubeadm_1_37_can_be_left_or_skipped(old: str) -> None:
+    assert {"1/upgrade-member", "2/upgrade-member", "3/upgrade-member"} <= set(steps(upgrading(3, old, "3.7.4-0")))
+
+
+@pytest.mark.costly
+def test_a_value_that_the_next_minor_version_only_learns_later_is_refused() -> None:
+    world = upgrading(3, NEW, "3.6.4-0")
+    world.want(etcd_version="3.6.4-0", etcd_extra_args="{v2-deprecation: write-only-skip-check}")
+    assert "which needs 3.6.13 or later" in refused(world)
