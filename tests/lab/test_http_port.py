@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.etcd.http_ports import HTTP_URLS
-from nornir_etcd.lab.clusters import build
+from nornir_etcd.lab.clusters import DEFAULT_VERSION, build, kubespray
+from nornir_etcd.lab.clusters.site import Site
 from tests.contract.releases import newer_patch, programs
 from tests.lab import in_place
 from tests.lab.every_command import APPLY, change_everything, results_without_change
@@ -52,11 +53,14 @@ def test_every_command_works_with_the_hosts_address_in_a_configuration_file(syst
 
 
 def test_a_host_may_stop_if_both_its_etcds_have_the_variable_with_loopback(systemd_lab: Lab, tmp_path: Path) -> None:
-    workspace = in_place.adopted(systemd_lab, "kubespray", tmp_path)
+    site = Site(systemd_lab, DEFAULT_VERSION, tmp_path / "site", tuple(node.name for node in systemd_lab.nodes))
+    kubespray.run_playbook(site, kubespray.Inventory(events=True))
     for node in systemd_lab.nodes:
         for unit, port in (("etcd", 2390), ("etcd-events", 2391)):
             node.run(f"echo ETCD_LISTEN_CLIENT_HTTP_URLS=https://127.0.0.1:{port} >> /etc/{unit}.env")
             node.run(f"systemctl restart {unit}")
+    assert adopt(systemd_lab, tmp_path).code == 0
+    workspace = Workspace(systemd_lab, tmp_path / "etcd")
     assert len(workspace.run("verify").findings("member.probes", "ok")) == 3
     answer = workspace.finish(workspace.start("safe-to-stop", "node-1"))
     assert answer.code == 0, answer.out
@@ -67,11 +71,10 @@ def test_a_host_may_stop_if_both_its_etcds_have_the_variable_with_loopback(syste
 
 def test_it_is_deployed_as_an_own_flag(fresh_lab: Lab, tmp_path: Path) -> None:
     workspace = Workspace(fresh_lab, tmp_path)
-    workspace.inventory()
     for url in ("https://0.0.0.0:2379", f"https://{fresh_lab.nodes[0].address}:2382"):
-        in_place.vary_group(workspace, etcd_extra_args={HTTP_URLS: url})
+        workspace.inventory(data={"etcd_extra_args": {HTTP_URLS: url}})
         assert {refusal["code"] for refusal in workspace.deploy(code=3).cluster["refused"]} == {"flag.rejected"}
-    in_place.vary_group(workspace, etcd_extra_args={HTTP_URLS: "https://0.0.0.0:2382"})
+    workspace.inventory(data={"etcd_extra_args": {HTTP_URLS: "https://0.0.0.0:2382"}})
     workspace.deploy()
     assert_is_verified(workspace)
     assert len(workspace.verify("--no-ssh").findings("member.probes", "ok")) == 3
