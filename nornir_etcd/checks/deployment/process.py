@@ -209,7 +209,7 @@ def _probes(check: Check, member: MemberState) -> Finding:
     """Does the member answer all health probes of its release?
 
     Severity: critical if the release's liveness or readiness probe fails; warning if only another path fails. If the
-    member serves HTTP on a separate port that cannot be reached, the finding is unknown, or advice without SSH.
+    member serves HTTP on a separate port that cannot be reached, the finding is a warning, or advice without SSH.
 
     Cause: The member has no leader, is overloaded, or the cluster has an alarm.
 
@@ -246,7 +246,7 @@ def _without_http(check: Check, member: MemberState, cause: NoHttp) -> Finding:
     if not member.flag(HTTP_URLS):
         return check.unknown(message)
     remedy = f"give --{HTTP_URLS} a TCP port that sshd forwards to, or one at its address that the controller reaches"
-    return check.unknown(message, remedy)
+    return check.warning(message, remedy)
 
 
 def _has_images(facts: ClusterFacts, _cluster: str) -> bool:
