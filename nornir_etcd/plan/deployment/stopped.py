@@ -7,6 +7,7 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.start.service import mask_fault
 from nornir_etcd.plan.step import Plan
 
 DEPLOY = "run `nornir-etcd deploy`"
@@ -40,20 +41,6 @@ def masking(member: MemberState) -> Fault | None:
     """Return that a member's unit is masked, and how the member starts again; None if it is not masked."""
     fault = mask_fault(member)
     return replace(fault, remedy=f"{fault.remedy}; then {DEPLOY}") if fault else None
-
-
-def mask_fault(member: MemberState) -> Fault | None:
-    """Return that a member's unit is masked; None if it is not. That is done on purpose, so only people undo it."""
-    masks = [path for path in member.form.masks if path in member.host.files]
-    mask = next((path for path in masks if member.host.files[path].target == "/dev/null"), None)
-    if mask is None:
-        return None
-    unit = member.form.unit
-    runtime = " --runtime" * mask.startswith("/run/")
-    remedy = f"on {member.name}, run `systemctl unmask{runtime} {unit}`"
-    if mask == member.paths.unit:  # the link has taken the unit's place
-        remedy += f", and put the unit back at {mask} if you have it"
-    return Fault(f"{unit} is masked, so nothing starts etcd", remedy)
 
 
 def start_refusals(state: ClusterState, planned: Plan) -> Iterator[Refusal]:

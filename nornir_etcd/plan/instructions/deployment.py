@@ -12,10 +12,10 @@ from nornir_etcd.model.state import ClusterState, list_disagreement
 from nornir_etcd.model.uneditable import Uneditable, flag_changes
 from nornir_etcd.plan.apiserver import endpoints
 from nornir_etcd.plan.deployment.releases import version_refusals
-from nornir_etcd.plan.deployment.stopped import mask_fault
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.instructions.members import change_members
 from nornir_etcd.plan.members.data_directory import data_refusals
+from nornir_etcd.plan.start.service import mask_fault
 from nornir_etcd.plan.upgrade.planner import judge_upgrade, unasked_downgrade
 from nornir_etcd.unknown import Unknown
 

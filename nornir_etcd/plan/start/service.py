@@ -13,6 +13,7 @@ from nornir_etcd.unknown import Maybe, Unknown
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from nornir_etcd.model.member_state import MemberState
     from nornir_etcd.plan.start.next_start import NextStart
 
 # The groups of settings are from systemd.unit(5), systemd.service(5), systemd.exec(5) and systemd.resource-control(5).
@@ -88,6 +89,20 @@ def faults(start: NextStart) -> Iterator[Maybe[Fault]]:
             yield Fault(f"{program} is missing, which {setting.name}= runs", "put it back")
     if start.changed_sources:
         yield from _uncovered(start)
+
+
+def mask_fault(member: MemberState) -> Fault | None:
+    """Return that a member's unit is masked; None if it is not. That is done on purpose, so only people undo it."""
+    masks = [path for path in member.form.masks if path in member.host.files]
+    mask = next((path for path in masks if member.host.files[path].target == "/dev/null"), None)
+    if mask is None:
+        return None
+    unit = member.form.unit
+    runtime = " --runtime" * mask.startswith("/run/")
+    remedy = f"on {member.name}, run `systemctl unmask{runtime} {unit}`"
+    if mask == member.paths.unit:  # the link has taken the unit's place
+        remedy += f", and put the unit back at {mask} if you have it"
+    return Fault(f"{unit} is masked, so nothing starts etcd", remedy)
 
 
 def _uncovered(start: NextStart) -> Iterator[Unknown]:

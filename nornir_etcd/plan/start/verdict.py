@@ -5,13 +5,12 @@ from __future__ import annotations
 import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
+from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model import commands
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState, in_other_form
 from nornir_etcd.model.start import LastStart
 from nornir_etcd.plan.boot import boot_fault
-from nornir_etcd.plan.deployment.releases import has_older_program
-from nornir_etcd.plan.deployment.stopped import mask_fault
 from nornir_etcd.plan.pod_start import sandbox_fault
 from nornir_etcd.plan.start import certificates, pod, rules, service
 from nornir_etcd.plan.start.differences import differences
@@ -117,7 +116,7 @@ def _findings(
 def _of_the_present_files(member: MemberState) -> Iterator[Maybe[Fault | None]]:
     """Yield that a member only runs because it was started before its definition or its program went away."""
     paths = member.paths
-    yield mask_fault(member)
+    yield service.mask_fault(member)
     if member.lacks_definition and member.present is None:
         missing = f"there is no {paths.definition}"
         # If the runtime does not list it, something else has started this etcd.
@@ -125,7 +124,7 @@ def _of_the_present_files(member: MemberState) -> Iterator[Maybe[Fault | None]]:
     if member.other_release:
         on_disk = release_of(member.definition or "")
         yield rules.unfit_release(member, on_disk)
-        if has_older_program(member):
+        if version_or_none(on_disk) is None:
             yield Fault(f"its program was replaced by an unknown release, {on_disk}", SEE)
 
 
