@@ -29,7 +29,9 @@ def _expected(check: Check, member: MemberState) -> Finding:
     if not running:
         return check.plural("report").unknown("reports no version")
     check = check.showing(found=running).plural("run")
-    if version_or_none(running) == parse_version(expected):
+    # An adopted cluster without etcd_version is expected to run what its hosts have.
+    is_open = member.paths.foreign and "etcd_version" not in member.set_variables and member.host.error is not None
+    if is_open or version_or_none(running) == parse_version(expected):
         return check.ok(f"runs {running}")
     fault = f"runs another version: expected {expected}, found {running}"
     return check.warning(fault, remedy_for(member, check.state))
