@@ -43,7 +43,7 @@ CODES: Final = {
         "tls.not_mutual": "The command needs mutual TLS on both ports.",
     },
     "Your own runbooks": {
-        "turn.done_but_down": "A host counts as done, but a member or the API server on it does not serve.",
+        "turn.done_but_down": "A host counts as done, but its member or API server is down, or would not start again.",
         "turn.other_down": "Another host does not serve, and the runbook may have caused that.",
     },
     "Locks": {

@@ -12,7 +12,8 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, is_blind
-from nornir_etcd.plan.gate.question import SEE
+from nornir_etcd.plan.gate.question import SEE, Question, main_objection
+from nornir_etcd.plan.gate.start import no_return
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Unknown
 
@@ -87,3 +88,15 @@ def outage_refusal(down: Sequence[Outage], done: Collection[str], *, accept_unkn
     problem = f"{down[0].problem}, and it is not known whether this runbook has caused that"
     remedy = f"repair it first, {SEE}, or pass {argument('accept_unknown', '=True')}"
     return Refusal("turn.other_down", down[0].host, problem, remedy=remedy)
+
+
+def broken_start_refusal(question: Question) -> Refusal | None:
+    """Return that a machine which counts as done has a member that still serves, but would not start again.
+
+    That is what a run leaves if the gate has refused the reboot after a bad update.
+    """
+    objection = main_objection(map(no_return, (question, *question.neighbours)))
+    if objection is None or objection.certainty != "certain":
+        return None
+    context = "it counts as done, but the runbook may have broken it"
+    return objection.within(context).refusal("turn.done_but_down", question.host)

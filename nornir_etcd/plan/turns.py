@@ -26,14 +26,16 @@ def keeps_its_lock(state: ClusterState) -> bool:
     return state.life == "live" and without_one.spare >= 0 and not is_replaced
 
 
-def machine_refusal(question: Question, *, accept_downtime: bool, accept_unknown: bool) -> Refusal | None:
-    """Return why the turn of a host must not begin; None if it may. Any task may stop the whole machine."""
+def machine_refusal(
+    question: Question, *, accept_downtime: bool, accept_unknown: bool, has_begun: bool = False
+) -> Refusal | None:
+    """Return why the turn of a host must not begin or go on; None if it may. Any task may stop the whole machine."""
     if not accept_downtime and (downtime := _downtime(question)):
         confirm = f"pass {argument('accept_downtime', '=True')} to confirm"
         return Refusal("quorum.lost", question.host, f"not changed: {downtime}, so etcd would stop", remedy=confirm)
     neighbours = tuple(replace(other, accept_downtime=accept_downtime) for other in question.neighbours)
     for objection in objections(replace(question, accept_downtime=accept_downtime, neighbours=neighbours)):
-        refusal = objection.within("not changed").refusal(objection.code, question.host)
+        refusal = objection.within("not stopped" if has_begun else "not changed").refusal(objection.code, question.host)
         if objection.certainty != "unseen":
             return refusal
         if not accept_unknown:

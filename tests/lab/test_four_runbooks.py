@@ -62,6 +62,7 @@ def script(workspace: Workspace, runbook: str) -> Run:
     (workspace.directory / "report.json").unlink(missing_ok=True)
     run = workspace.finish(workspace.launch(sys.executable, f"runbooks/{runbook}.py", "--output", "report.json"))
     assert run.code == 0, f"{runbook}\n{run.out}\n{run.err}"
+    assert "no trial start" not in run.out
     return run
 
 

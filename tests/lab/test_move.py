@@ -53,6 +53,8 @@ def moved(workspace: Workspace) -> Run:
     assert verdict.ok, (verdict.judgement, verdict.violations)
     assert [step["status"] for step in run.steps("move-member")] == ["done"] * 3
     assert run.amiss == []
+    assert "no trial start" not in run.out
+    assert not run.findings("member.next_start", "advice")
     assert workspace.deploy().cluster["outcome"] == "unchanged"
     return run
 

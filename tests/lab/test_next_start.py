@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from typing import TYPE_CHECKING
 
 import pytest
@@ -171,3 +172,10 @@ def test_a_flag_from_a_rescue_forbids_every_start_until_systemd_has_forgotten_it
     lab.run(NODE, f"{flag('--force-new-cluster')}; systemctl stop etcd")
     assert ask(workspace, NODE).code == 1
     assert "--force-new-cluster" in workspace.deploy(code=3).out
+
+
+def test_a_host_that_is_done_and_would_not_come_back_keeps_the_others_from_their_turn(workspace: Workspace) -> None:
+    workspace.lab.run(NODE, flag("--no-such-flag"))
+    commands = ("--refresh", "true", "--pending", f"grep -q no-such-flag {UNIT} || exit 100", "--install", "false")
+    run = workspace.finish(workspace.launch(sys.executable, "runbooks/patch.py", *commands))
+    assert (run.code, f"{NODE}: it counts as done" in run.out) == (3, True), run.out

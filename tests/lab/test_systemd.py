@@ -101,6 +101,7 @@ def test_services_are_deployed_without_kubernetes_and_upgraded_under_load(
         verdict = writing.stop()
     assert verdict.ok, (verdict.judgement, verdict.violations)
     assert versions(run) == {str(parse_version(later))} != {str(parse_version(former))}
+    assert "no trial start" not in run.out
     assert run.amiss == []
 
 

@@ -10,6 +10,7 @@ from nornir_etcd.apply.steps import step_report
 from nornir_etcd.exceptions import LocksRefused
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan import guards
+from nornir_etcd.plan.outages import broken_start_refusal
 from nornir_etcd.plan.planner import Planner, plan
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.plan.turns import hand_over, keeps_its_lock, next_host
@@ -102,6 +103,9 @@ def _predicted_refusals(
                 _ask_about_unselected(session, other, is_done)
             unasked -= failing
             yield gate_refusal(session, machine)
+    for host in () if down else sorted((session.done & situation.state.healthy) - set(pending)):
+        with observed_machine(session, host) as machine:
+            yield broken_start_refusal(machine.question())
 
 
 def _ask_about_unselected(session: Session, host: str, is_done: Callable[[str], bool]) -> None:

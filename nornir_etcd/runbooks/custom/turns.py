@@ -39,12 +39,13 @@ def observed_machine(session: Session, host: str) -> Iterator[ObservedMachine]:
         yield machine
 
 
-def gate_refusal(session: Session, machine: ObservedMachine) -> Refusal | None:
+def gate_refusal(session: Session, machine: ObservedMachine, *, has_begun: bool = False) -> Refusal | None:
     """Return why a machine must not have its turn; None if it may."""
     refusal = machine_refusal(
         machine.question(),
         accept_downtime=session.run.options.accept_downtime,
         accept_unknown=bool(session.shared.get("accept_unknown")),
+        has_begun=has_begun,
     )
     return refusal or _outage_refusal(session, outages_beside(machine))
 
@@ -112,11 +113,11 @@ class MemberTurn:
             self._foresee_outages()
             return
         machine = self._observed()
-        refusal = gate_refusal(session, machine)
+        refusal = gate_refusal(session, machine, has_begun=self.is_disturbed)
         if refusal and not session.run.interrupted():  # a member that has just returned may still be connecting
             time.sleep(SETTLES)
             machine = machine.observed_again()
-            refusal = gate_refusal(session, machine)
+            refusal = gate_refusal(session, machine, has_begun=self.is_disturbed)
         if refusal:
             raise self.session.refuse(refusal)
         self._require_locks()
