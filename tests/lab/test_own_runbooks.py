@@ -147,9 +147,8 @@ def test_a_member_that_does_not_come_back_ends_the_run_and_keeps_the_others_from
     workspace = services(systemd_lab, tmp_path)
     hand_leadership(workspace, "node-3")
     folder = "/etc/systemd/system/etcd.service.d"
-    breaking = (
-        f"touch /etc/patched; mkdir -p {folder}; printf '[Unit]\\nConditionPathExists=/none\\n' > {folder}/x.conf"
-    )
+    condition = "[Unit]\nConditionPathExists=/run/until-boot"  # it holds for the trial start
+    breaking = f"touch /etc/patched /run/until-boot; mkdir -p {folder}; echo '{condition}' > {folder}/x.conf"
     try:
         failed = patch(workspace, "--set", "etcd_start_timeout=5", install=breaking, code=3)
         assert rebooted(failed) == ["node-1"]

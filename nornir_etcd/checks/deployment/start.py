@@ -13,7 +13,7 @@ check = Checks()
 def _runs_or_is_forced(facts: ClusterFacts, name: str) -> bool:
     """Only members whose process is known, or that would start with --force-new-cluster."""
     member = facts.state.member(name)
-    runs = isinstance(member.host.last_start, LastStart) and not member.is_surely_down
+    runs = isinstance(member.host.last_start, LastStart) and not member.is_surely_down and not member.is_moving
     return runs or forced_cluster(member, facts.state) is not None
 
 

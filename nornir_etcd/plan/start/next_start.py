@@ -36,7 +36,7 @@ class NextStart:
     """The next start of a running member.
 
     Attributes:
-        member: the member, in the form in which it would start.
+        member: the member.
         last: what its process was started from.
         planned: the definition that a step writes before the start; empty if the files stay as they are.
     """
@@ -68,8 +68,14 @@ class NextStart:
         sources = [path for path in dict.fromkeys(sources) if "/system.control/" not in path]
         changed = [path for path in sources if last.has_changed(path)]
         if isinstance(self.written, ValueError):  # otherwise, the flags show whether a missing file was there before
-            changed += [path for path in sources if last.lacks(path) and last.has_changed(posixpath.dirname(path))]
+            changed += self.removed_sources
         return [path for path in changed if path not in map(posixpath.dirname, changed)]
+
+    @property
+    def removed_sources(self) -> list[str]:
+        """The missing files of a service that may have been there at its last start: their folder has changed."""
+        sources = self.last.rows.all("source") if self.member.form.unit else ()
+        return [path for path in sources if self.last.lacks(path) and self.last.has_changed(posixpath.dirname(path))]
 
     @cached_property
     def written(self) -> Invocation | ValueError:

@@ -84,6 +84,9 @@ def faults(start: NextStart) -> Iterator[Fault]:
     """Yield why a member would not start, or not as the member that it is."""
     yield from _unusable_files(start)
     yield from _unreadable_definition(start)
+    lost = [flag for flag in ("listen-peer-urls", "wal-dir") if flag in start.running_flags and flag not in start.flags]
+    if lost and start.flags and start.removed_sources:
+        yield Fault(f"{start.removed_sources[0]} is missing, and no other file sets --{lost[0]}", "put it back")
     yield from _without_its_data(start)
     if start.changes("listen-peer-urls") and not _listens_for_peers(start):
         yield Fault(f"it would not listen for its peers at {start.member.peer_url}", "correct --listen-peer-urls")

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model import commands
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.member_state import MemberState, in_other_form
+from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.start import LastStart
 from nornir_etcd.plan.boot import boot_fault
 from nornir_etcd.plan.pod_start import sandbox_fault
@@ -72,12 +72,15 @@ def _has_something_to_lose(member: MemberState, state: ClusterState, planned: st
     return member.name in state.healthy or not (planned or member.is_surely_down)
 
 
+def _has_another_form(member: MemberState) -> bool:
+    """Whether it is yet to be moved. Its host was then read for the form that the inventory expects."""
+    return member.is_moving and member.lacks_definition
+
+
 def _next_start(member: MemberState, planned: str) -> NextStart | None:
     last = member.host.last_start
-    if not isinstance(last, LastStart):
+    if not isinstance(last, LastStart) or (_has_another_form(member) and not planned):
         return None
-    if member.is_moving and member.lacks_definition and not planned:
-        member = in_other_form(member)
     run = member.host.container
     if run is not None and run.running and run.created_ns:
         # If the clock was set forward, the process looks younger than it is. systemd reports only whole seconds.
@@ -117,6 +120,8 @@ def _of_the_present_files(member: MemberState) -> Iterator[Maybe[Fault | None]]:
     """Yield that a member only runs because it was started before its definition or its program went away."""
     paths = member.paths
     yield service.mask_fault(member)
+    if _has_another_form(member):
+        yield Unknown(f"it is started by {paths.elsewhere}, which does not match etcd_deploy_mode")
     if member.lacks_definition and member.present is None:
         missing = f"there is no {paths.definition}"
         # If the runtime does not list it, something else has started this etcd.

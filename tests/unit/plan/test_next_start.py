@@ -10,6 +10,7 @@ import pytest
 from nornir_etcd.checks import VERIFY_KINDS
 from nornir_etcd.etcd.answers import Alarm
 from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.member_state import in_other_form
 from nornir_etcd.model.observation import Kubelet, Manifests
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.question import Question
@@ -232,3 +233,18 @@ def test_systemctl_must_be_able_to_stop_and_start_it_alone(row: str, cause: str)
     started = Started()
     started.show(row)
     assert cause in offline_fault(started)
+
+
+def test_a_deleted_file_with_variables_is_named_as_the_cause() -> None:
+    started = Started()
+    started.show("variable ETCD_WAL_DIR=/srv/wal")
+    started.show("source /etc/default/etcd")
+    started.remove("/etc/default/etcd")
+    started.write("/etc/default")
+    assert "/etc/default/etcd is missing" in offline_fault(started)
+
+
+def test_a_member_that_is_yet_to_be_moved_raises_no_alarm() -> None:
+    started = Started("manifest")
+    member = in_other_form(started.state.member(HOST))
+    assert isinstance(start_fault(member, started.state, "restart"), Unknown)
