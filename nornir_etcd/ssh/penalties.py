@@ -30,6 +30,6 @@ def note_penalty(server: Hashable, banner: str, seconds: float) -> None:
 
 
 def await_expiry(server: Hashable, allowed_seconds: float) -> None:
-    """Wait until no more than these seconds are left in the account at a server."""
+    """Wait until at most these seconds are left in the account at a server."""
     while (excess := _expiries.get(server, 0.0) - time.monotonic() - allowed_seconds) > 0:
         time.sleep(excess)

@@ -99,7 +99,7 @@ def with_drop_ins(text: str, present: str) -> str:
     drop_ins = {path: content for path, content in parts(present).items() if re.search(_DROP_IN, path)}
     units = {path: content, **drop_ins}
     named = {}
-    with suppress(Hidden):  # whoever reads the flags reports a specifier that is not supported
+    with suppress(Hidden):  # the reader of the flags reports a specifier that is not supported
         contents = units | parts(present) | units
         named = {name: contents[name] for name in environment_files(joined(contents))} if drop_ins else {}
     return joined(units | named | dict(files))
