@@ -60,7 +60,7 @@ FOLLOWS: dict[str, tuple[str, ...]] = {
     "member.lag": ("member.unhealthy",),
     "member.slow": ("member.unhealthy",),
     "member.version": ("manifest.drift",),
-    "member.next_start": ("version.program", "manifests.leftover", "member.data", "manifest.drift"),
+    "member.next_start": ("version.program", "manifests.leftover", "member.data", "manifest.drift", *BAD_CERTIFICATES),
     "member.client_urls": ("manifest.drift",),
     "ca.unequal": ("cert.chain",),
     "cert.sans": ("cert.usages", "member.missing"),  # one certificate, issued for something else, or another address

@@ -84,6 +84,7 @@ BY_HAND = {
     "tls.peer_scheme": "people decide whether the cluster or the inventory is right",
     "version.bad": "people choose the release, whose image their registry must have",
     "version.program": "another tool has replaced the program, and may do it again",
+    "flags.force_new_cluster": "a rescue by hand may still be under way",
     "member.next_start": "a file on the host was changed, and only its author knows what was meant",
     "waiver.expired": "people decide whether a finding is still accepted",
 }

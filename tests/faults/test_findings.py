@@ -330,7 +330,7 @@ def test_a_certificate_that_soon_expires(cluster: Workspace) -> None:
 def test_a_certificate_of_a_foreign_ca(cluster: Workspace) -> None:
     place(cluster, "node-1", make_authority("another CA", now=datetime.now(tz=timezone.utc)))
     run = verify(cluster)
-    assert codes(run) == {("cert.chain", "node-1")}, run.out
+    assert codes(run) == {("member.next_start", "node-1"), ("cert.chain", "node-1")}, run.out
     assert causes(run) == {("cert.chain", "node-1")}
     assert beside(run, "node-1") == set(), run.out
     follow(cluster, run)
@@ -345,7 +345,7 @@ def test_members_that_trust_different_cas(cluster: Workspace) -> None:
     assert new(run) == {("warning", "ca.unequal", CLUSTER)}, run.out
     path.write_bytes(other.pem)
     run = verify(cluster)
-    assert codes(run) == {("ca.unequal", CLUSTER), ("cert.chain", "node-1")}, run.out
+    assert codes(run) == {("member.next_start", "node-1"), ("ca.unequal", CLUSTER), ("cert.chain", "node-1")}, run.out
     follow(cluster, run)
 
 

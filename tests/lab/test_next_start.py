@@ -163,7 +163,7 @@ def test_the_step_that_repairs_a_fault_passes_and_another_one_does_not(workspace
 def test_a_flag_from_a_rescue_forbids_every_start_until_systemd_has_forgotten_it(workspace: Workspace) -> None:
     lab = workspace.lab
     lab.run(NODE, f"{flag('--force-new-cluster')}; systemctl daemon-reload")
-    (finding,) = workspace.verify(code=1).findings("member.next_start", "critical")
+    (finding,) = workspace.verify(code=1).findings("flags.force_new_cluster", "critical")
     assert UNIT in finding["remedy"]
     assert ask(workspace, NODE).code == 1
     assert workspace.deploy(*QUOTA, code=3).cluster["plan"] == []

@@ -10,21 +10,37 @@ from nornir_etcd.unknown import Unknown
 check = Checks()
 
 
-def _runs_or_is_forced(facts: ClusterFacts, name: str) -> bool:
-    """Only members whose process is known, or that would start with --force-new-cluster."""
+def _is_forced(facts: ClusterFacts, name: str) -> bool:
+    """Only members that have this flag, in a cluster of several."""
+    return forced_cluster(facts.state.member(name), facts.state) is not None
+
+
+def _runs(facts: ClusterFacts, name: str) -> bool:
+    """Only members that run in their expected form, and whose process is known."""
     member = facts.state.member(name)
-    runs = isinstance(member.host.last_start, LastStart) and not member.is_surely_down and not member.is_moving
-    return runs or forced_cluster(member, facts.state) is not None
+    is_known = isinstance(member.host.last_start, LastStart)
+    return is_known and not (member.is_surely_down or member.is_moving or _is_forced(facts, name))
 
 
-@check.member("member.next_start", HOST, "critical", only=_runs_or_is_forced)
+@check.member("flags.force_new_cluster", HOST, "critical", rule="etcd#8169, etcd#14009", only=_is_forced)
+def _forced(check: Check, member: MemberState) -> Finding:
+    """Would the member start without `--force-new-cluster`?
+
+    Cause: The flag was left in its definition after a rescue. At every start, it removes all other members.
+
+    Remedy: Do not restart the member before you have removed the flag from the file in the finding.
+    """
+    fault = forced_cluster(member, check.state)
+    return check.critical(f"must not restart: {fault.reason}", fault.remedy) if fault else check.ok("it is not set")
+
+
+@check.member("member.next_start", HOST, "critical", only=_runs)
 def _next_start(check: Check, member: MemberState) -> Finding:
     """Would the member start again if it stopped now?
 
     Severity: critical if it would not; advice if something has changed that only a trial start can judge.
 
-    Cause: Its program, its definition or a file that it reads has changed since it started. Or `--force-new-cluster`
-    was left in its definition after a rescue.
+    Cause: Its program, its definition or a file that it reads has changed since it started.
 
     Remedy: If the finding is critical, do not restart the member before you have corrected the cause. Otherwise run
     `nornir-etcd safe-to-stop HOST`, which tries the start beside the running member.

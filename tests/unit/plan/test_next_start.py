@@ -117,7 +117,7 @@ FAULTS = {
     "requires docker.service": lambda started: started.show("lacks docker.service"),
     "no longer has the image": lambda started: started.show("pulls etcd:3"),
 }
-FORBIDDING = {"member.next_start", "version.program", "cluster.alarm"}
+FORBIDDING = {"flags.force_new_cluster", "member.next_start", "version.program", "cluster.alarm"}
 
 
 @pytest.mark.parametrize("cause", FAULTS)
