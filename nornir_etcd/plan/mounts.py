@@ -35,7 +35,11 @@ def mount_faults(member: MemberState, boot: Boot) -> Iterator[Maybe[Fault | None
         if noun == "its WAL" and above and above[-1].type in IN_MEMORY:
             yield Fault(f"its WAL in {path} is on {above[-1].type}, and is lost at boot", "put the WAL on a disk")
         for mount in above:
-            if mount.path != "/" and not _is_mounted_by_service(mount, member):
+            if (
+                mount.path != "/"
+                and not _is_bound_to_itself(mount, disks)
+                and not _is_mounted_by_service(mount, member)
+            ):
                 yield _return_fault(mount, boot, f"{noun} is on the mount {mount.path}")
         for entry in _unmounted_above(path, disks) if member.has_data else ():
             if _is_mounted_at_boot(entry, boot) and entry.source not in disks.missing and entry.source != entry.path:
@@ -91,6 +95,17 @@ def _mounts_above(path: str, disks: Disks) -> list[Mounted]:
     """Return the mounts on the way to a path, the outermost first. Of two at one place, the later one counts."""
     by_path = {mount.path: mount for mount in disks.mounted if _is_below(path, mount.path) and mount.type != "autofs"}
     return [by_path[place] for place in sorted(by_path)]
+
+
+def _is_bound_to_itself(mount: Mounted, disks: Disks) -> bool:
+    """Whether a mount shows the very folder that it covers, so that nothing is lost without it.
+
+    The kubelet and Docker make such a mount of their own folders, to change the propagation of mounts below them.
+    """
+    for parent in _mounts_above(posixpath.dirname(mount.path), disks)[-1:]:
+        covered = posixpath.join(parent.root, posixpath.relpath(mount.path, parent.path))
+        return (parent.device, covered) == (mount.device, mount.root)
+    return False
 
 
 def _entries(disks: Disks) -> list[MountEntry]:

@@ -56,6 +56,8 @@ MOUNTS = {
     "by hand": (disk(), "no line in /etc/fstab"),
     "commented": (disk() + LINE.replace(":", ":  #"), "no line in /etc/fstab"),
     "line removed since the boot": (disk(50, InactiveExitTimestampMonotonic=40), "no line in /etc/fstab"),
+    "bound to itself": (disk().replace("8:16 / ", "8:1 /var/lib/etcd "), "it starts"),
+    "bound to another folder": (disk().replace("8:16 / ", "8:1 /srv/etcd "), "no line in /etc/fstab"),
     "initrd": (disk(1), "it starts"),
     "rc.local": (disk(150), "not known"),
     "zfs": (disk(kind="zfs"), "it starts"),
