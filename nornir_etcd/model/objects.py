@@ -83,7 +83,9 @@ class Stored:
         source: the history or the backup that has it.
         body: its content; empty if it was not read, or is unreadable.
         problem: why it is unreadable.
-        exists: whether the cluster has an object of this name.
+        exists: whether the cluster has an object of this name: one that was made again, or is still being deleted.
+        is_named: whether the operator has named it, or its resource.
+        skipped: why it is not part of what the operator has asked for; empty if it is.
         is_older: whether it was deleted before its namespace.
     """
 
@@ -92,6 +94,8 @@ class Stored:
     body: Body = field(default_factory=dict, repr=False)
     problem: str = ""
     exists: bool = False
+    is_named: bool = False
+    skipped: str = ""
     is_older: bool = False
 
     @property

@@ -2,27 +2,19 @@
 
 from collections.abc import Collection, Iterable, Sequence
 
-from nornir_etcd.exceptions import StepFailed, argument
-from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, ObjectId, Stored, metadata
+from nornir_etcd.model.objects import DEFINITIONS, Body, Catalogue, ObjectId, Stored, metadata
 from nornir_etcd.objects.api import METADATA, Api
-from nornir_etcd.objects.history import History
 from nornir_etcd.objects.reader import each
-from nornir_etcd.plan.objects.choice import BEFORE_OWNERS, CLAIMS, PENDING_OWNERS, VOLUMES, Present, owners_of
-
-
-def check_same_cluster(api: Api, cluster: History, prefix: bytes) -> None:
-    """Check that an API server stores its objects in this etcd.
-
-    Raises:
-        StepFailed: it does not.
-    """
-    name = ObjectId(NAMESPACES, "", "kube-system")
-    served = metadata(api.find(name.url("v1")) or {})
-    stored = cluster.version(name.key(prefix), cluster.revision)
-    has_uid = stored and (stored.value.startswith(b"k8s:enc:") or str(served.get("uid")).encode() in stored.value)
-    if not (stored and has_uid and str(stored.modified) == served.get("resourceVersion")):
-        remedy = f"name a host of this cluster's control plane with {argument('via')}"
-        raise StepFailed("its API server does not use this etcd", host=api.host, remedy=remedy)
+from nornir_etcd.plan.objects.choice import (
+    BEFORE_OWNERS,
+    CLAIMS,
+    PENDING_OWNERS,
+    VOLUMES,
+    Item,
+    Present,
+    choose,
+    owners_of,
+)
 
 
 def living(api: Api, catalogue: Catalogue, names: Iterable[ObjectId]) -> dict[ObjectId, Body]:
@@ -61,7 +53,12 @@ def read_present(api: Api, catalogue: Catalogue, objects: Sequence[Stored]) -> P
     return Present(known, uids, {name.name: body for name, body in existing.items() if name in volumes})
 
 
-def terminating_namespaces(api: Api, catalogue: Catalogue, namespaces: Iterable[str]) -> list[str]:
-    """Return those of some namespaces that are being deleted."""
-    existing = living(api, catalogue, (ObjectId(NAMESPACES, "", namespace) for namespace in namespaces))
-    return sorted(name.name for name, body in existing.items() if metadata(body).get("deletionTimestamp"))
+def read_items(
+    api: Api, catalogue: Catalogue, objects: Sequence[Stored], *, creates: bool
+) -> tuple[list[Item], Present]:
+    """Return what becomes of each object, and what the cluster has of those that they refer to."""
+    by_id = {stored.id: stored for stored in objects}
+    if creates:
+        by_id |= without_owners_yet(api, catalogue, {name.namespace for name in by_id} - {""}, set(by_id))
+    present = read_present(api, catalogue, list(by_id.values()))
+    return choose(by_id.values(), present, creates=creates), present

@@ -111,9 +111,8 @@ class Search(NamedTuple):
         return [name for key, name in by_key.items() if key not in existing]
 
     def _read(self, source: Source, names: list[ObjectId], revision: int) -> list[Stored]:
-        missing = self._missing(names)
-        existing = (Stored(name, source.name, exists=True) for name in sorted(set(names) - set(missing)))
-        return [*self.reader.at(source, missing, revision), *existing]
+        missing = set(self._missing(names))
+        return [replace(stored, exists=stored.id not in missing) for stored in self.reader.at(source, names, revision)]
 
     def _itself(self, stored: Stored, wish: Wish) -> Stored:
         """Return the object of a wish with whether it exists. It then loses its content, unless that is wanted."""
@@ -130,7 +129,7 @@ class Search(NamedTuple):
             )
             for name in self._missing(sorted(former)):
                 if source.last_alive(name.key(self.reader.prefix), moment.revision):
-                    yield Stored(name, source.name, is_older=True)
+                    yield Stored(name, source.name, is_older=True, skipped="it was deleted before its namespace")
 
     def _dependents(self, source: Source, moment: Moment) -> list[Stored]:
         """Return the missing objects that an object has owned, also through others."""

@@ -13,7 +13,7 @@ from nornir_etcd.apply.data.objects import Undeletion
 from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.exceptions import BackupError, NornirEtcdError, StepFailed, argument
 from nornir_etcd.model.cluster import Cluster
-from nornir_etcd.model.objects import NAMESPACES, ObjectId
+from nornir_etcd.model.objects import NAMESPACES, ObjectId, metadata
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import no_quorum
 from nornir_etcd.objects import history, present
@@ -27,9 +27,10 @@ from nornir_etcd.objects.reader import Reader
 from nornir_etcd.objects.saved import chosen_backups, opened_source
 from nornir_etcd.objects.search import Search
 from nornir_etcd.objects.source import Source
+from nornir_etcd.objects.terminating import terminating_namespaces
 from nornir_etcd.observe.apiserver import with_readiness
 from nornir_etcd.phases.usage import PAGE_TIMEOUT_FACTOR, progress_callback, reading_member
-from nornir_etcd.plan.objects.choice import Item, choose
+from nornir_etcd.plan.objects.choice import Item
 from nornir_etcd.plan.objects.planner import Choice
 from nornir_etcd.plan.objects.request import Request
 from nornir_etcd.report.data.objects import ObjectReport
@@ -86,7 +87,14 @@ def run_undelete(
 
 
 def _row(item: Item) -> ObjectReport:
-    return ObjectReport(**item.id._asdict(), state=item.state, source=item.source, reason=item.reason)
+    return ObjectReport(
+        **item.id._asdict(),
+        state=item.state,
+        source=item.source,
+        reason=item.reason,
+        remedy=item.remedy,
+        differences=list(item.differences),
+    )
 
 
 def _read(session: Session, situation: Situation) -> Situation:
@@ -111,7 +119,7 @@ def _with_objects(session: Session, situation: Situation) -> Situation:
     tunnel = session.opened.enter_context(closing(Tunnel(plane.host, situation.nr.config)))
     api = session.opened.enter_context(closing(Api(plane.server(), tunnel)))
     cluster = _history(situation)
-    present.check_same_cluster(api, cluster, plane.prefix)
+    _check_same_cluster(api, cluster, plane.prefix)
     catalogue = api.catalogue()
     with ExitStack() as temporary:
         decoder = cache(partial(_decoder, temporary, situation, plane))
@@ -120,17 +128,29 @@ def _with_objects(session: Session, situation: Situation) -> Situation:
         findings = find_objects(search, request, partial(_openers, situation))
     names = findings.objects.keys()
     namespaces = {name.name if name.resource == NAMESPACES else name.namespace for name in names} - {""}
-    creates = request.folder is None
-    if creates:
-        findings.objects.update(present.without_owners_yet(api, catalogue, namespaces, set(names)))
-    objects = list(findings.objects.values())
-    existing = present.read_present(api, catalogue, objects)
-    items = choose(objects, existing, creates=creates)
+    items, existing = present.read_items(
+        api, catalogue, list(findings.objects.values()), creates=request.folder is None
+    )
     session.undeletion = Undeletion(api, {item.id: item for item in items}, dict(existing.uids), check)
-    choice = Choice(items, plane.host.name, present.terminating_namespaces(api, catalogue, namespaces))
+    choice = Choice(items, plane.host.name, terminating_namespaces(api, catalogue, namespaces))
     if situation.run.dry_run and any(item.source == history.NAME and item.state == "planned" for item in items):
         findings.notes.append(KEEP_HISTORY)
     return replace(situation.with_inputs(choice, session.undeletion), notes=(*situation.notes, *findings.notes))
+
+
+def _check_same_cluster(api: Api, cluster: History, prefix: bytes) -> None:
+    """Check that an API server stores its objects in this etcd.
+
+    Raises:
+        StepFailed: it does not.
+    """
+    name = ObjectId(NAMESPACES, "", "kube-system")
+    served = metadata(api.find(name.url("v1")) or {})
+    stored = cluster.version(name.key(prefix), cluster.revision)
+    has_uid = stored and (stored.value.startswith(b"k8s:enc:") or str(served.get("uid")).encode() in stored.value)
+    if not (stored and has_uid and str(stored.modified) == served.get("resourceVersion")):
+        remedy = f"name a host of this cluster's control plane with {argument('via')}"
+        raise StepFailed("its API server does not use this etcd", host=api.host, remedy=remedy)
 
 
 def _with_list(session: Session, situation: Situation) -> Situation:

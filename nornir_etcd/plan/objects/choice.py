@@ -65,6 +65,8 @@ class Item:
         owners: the references to those that exist or come back. They get their present UIDs later.
         volume: the released volume whose claimRef is changed first, as it was read.
         stage: objects of a lower one are created before it.
+        remedy: as in the report.
+        differences: as in the report.
     """
 
     id: ObjectId
@@ -75,6 +77,8 @@ class Item:
     owners: Mapping[ObjectId, Body] = field(default_factory=dict, repr=False)
     volume: Body = field(default_factory=dict, repr=False)
     stage: tuple[int, int] = (0, 0)
+    remedy: str = ""
+    differences: tuple[str, ...] = ()
 
     def noting(self, reason: str) -> "Item":
         """Return it with a further reason."""
@@ -120,11 +124,13 @@ def _alone(stored: Stored, others: Mapping[ObjectId, Stored], *, creates: bool) 
     name = stored.id
     stage = next((number for number, stage in enumerate(_STAGES) if name.resource in stage), _STAGES.index(()))
     item = Item(name, stored.source, "planned", stage=(stage, 0))
-    if stored.is_older:
-        return replace(item, state="left-out", reason="it was deleted before its namespace: name it to get it back")
+    if stored.skipped:
+        return replace(item, state="left-out", reason=stored.skipped)
     if stored.problem:
         return replace(item, state="unreadable", reason=stored.problem)
     if stored.exists and not stored.body:
+        return replace(item, state="exists")
+    if stored.exists and creates and PENDING_OWNERS not in (metadata(stored.body).get("annotations") or {}):
         return replace(item, state="exists")
     if stored.exists and creates:
         return replace(item, reason="an earlier run has created it, and it now gets its owners")

@@ -20,8 +20,6 @@ def why_left_out(stored: Stored, others: Mapping[ObjectId, Stored]) -> str:
     resource = stored.id.resource
     body = stored.body
     status = body.get("status") or {}
-    if stored.is_terminating:
-        return "it was being deleted already"
     if _is_remade(stored, others):
         return REMADE
     if resource == "jobs" and any(map(_is_end, status.get("conditions") or ())):

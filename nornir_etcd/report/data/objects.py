@@ -1,11 +1,20 @@
 """An object of Kubernetes that `undelete` has looked at. It has its name, and never its content."""
 
+from datetime import datetime
 from typing import Annotated
 
 from pydantic import Field
 
 from nornir_etcd.plan.objects.fate import ObjectState
 from nornir_etcd.report.part import Part
+
+
+class FormerState(Part):
+    """An earlier object of the same name, which had other content and was deleted too."""
+
+    source: Annotated[str, Field(description="The history, the backup or the file that has it")]
+    content_at: Annotated[datetime | None, Field(description="Pass this time as `at` to get this state")] = None
+    deleted_at: Annotated[datetime | None, Field(description="When its deletion began, if a source shows that")] = None
 
 
 class ObjectReport(Part):
@@ -17,3 +26,15 @@ class ObjectReport(Part):
     state: Annotated[ObjectState, Field(description="deleted: only listed; planned: not created or written yet")]
     source: Annotated[str, Field(description="The history, the backup or the file that has it")]
     reason: Annotated[str, Field(description="Why it does not come back, or in what it differs if it does")] = ""
+    remedy: Annotated[str, Field(description="What to do about that; empty if it needs no attention")] = ""
+    differences: Annotated[
+        list[str], Field(description="The fields in which the present object differs from the former one")
+    ] = []
+    deleted_at: Annotated[
+        datetime | None, Field(description="When its deletion began; null if no source shows that moment")
+    ] = None
+    deleted_before: Annotated[
+        datetime | None, Field(description="Without deleted_at: it was deleted between content_at and this time")
+    ] = None
+    content_at: Annotated[datetime | None, Field(description="Its content is as it was at this time")] = None
+    other_states: Annotated[list[FormerState], Field(description="Those that were not chosen, the newest first")] = []

@@ -150,7 +150,6 @@ def test_an_object_follows_an_owner_that_is_left_out_or_unreadable_and_loses_one
         (stored("endpoints", metadata={"managedFields": [{"manager": "kube-controller-manager"}]}), "left-out"),
         (stored("endpoints"), "planned"),
         (stored("endpointslices"), "planned"),
-        (stored("secrets", metadata={"deletionTimestamp": "2026-01-01T00:00:00Z"}), "left-out"),
     ],
 )
 def test_only_what_is_made_again_or_has_ended_is_left_out(deleted: Stored, state: str) -> None:

@@ -1,0 +1,12 @@
+"""Writes the `undelete` commands that a report recommends. Pure: no I/O."""
+
+import shlex
+from collections.abc import Sequence
+
+from nornir_etcd.model.objects import ObjectId
+
+
+def undelete_command(names: Sequence[ObjectId], *options: str) -> str:
+    """Return the command for objects of one namespace, between backticks. Names are data, so they are quoted."""
+    namespace = ["-n", names[0].namespace] if names[0].namespace else []
+    return f"`{shlex.join(['nornir-etcd', 'undelete', *map(str, names), *namespace, *options])}`"
