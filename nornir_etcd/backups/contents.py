@@ -14,10 +14,11 @@ from nornir_etcd.etcd.revisions import revisions
 _KEYS = """
     SELECT key, size, revisions, total - size, header FROM (
         SELECT key, max(revision), max(size, 0) AS size, count(*) AS revisions, sum(abs(size)) AS total, header
-        FROM revisions GROUP BY key ORDER BY key
+        FROM revisions WHERE size != 0 GROUP BY key ORDER BY key
     )
 """
-"""Beside max(), a plain column is that of the same row: https://www.sqlite.org/lang_select.html#bareagg."""
+"""Beside max(), a plain column is that of the same row: https://www.sqlite.org/lang_select.html#bareagg.
+A revision without bytes is the bump of a restore, which belongs to no key."""
 
 
 class Contents:

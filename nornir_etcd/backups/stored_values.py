@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from nornir_etcd.backups.database_file import DatabaseFile, fill_index
 from nornir_etcd.backups.snapshot import Snapshot
 from nornir_etcd.etcd.database import IS_BRANCH, bucket_root, compact_revision
-from nornir_etcd.etcd.revisions import leaves, varint
+from nornir_etcd.etcd.revisions import is_bump, leaves, varint
 
 _COLUMNS = ("key", "revision", "step", "created", "has_lease", "page", "start", "size")
 _NAMES = """
@@ -54,7 +54,8 @@ class StoredValues:
 
     Attributes:
         revision: the newest one of the database, after entering.
-        compact_revision: the oldest one that it keeps whole; 0 if it was never compacted.
+        compact_revision: the oldest one that it keeps whole; 0 if it was never compacted. If that compaction has not
+            finished, some keys still have versions and deletions from before it.
 
     Raises:
         BackupError: on entering and in each method, if the file is damaged or TMPDIR is full.
@@ -65,6 +66,7 @@ class StoredValues:
         self._file = DatabaseFile(snapshot, tell)
         self._quiet_file = DatabaseFile(snapshot, lambda _: None)
         self.revision = self.compact_revision = 0
+        self._bumped_revision = 0
 
     def __enter__(self) -> StoredValues:  # noqa: PYI034 - Python 3.10 has no Self
         with ExitStack() as opened, self._file.errors():
@@ -74,7 +76,7 @@ class StoredValues:
                 self._index.execute("CREATE INDEX by_key ON revisions (key, revision, step)")
             (newest,) = self._index.execute("SELECT max(revision) FROM revisions").fetchone()
             self.compact_revision = compact_revision(self._file.read)
-            self.revision = max(newest or 1, self.compact_revision)
+            self.revision = max(newest or 1, self._bumped_revision, self.compact_revision)
             opened.pop_all()
         return self
 
@@ -118,7 +120,7 @@ class StoredValues:
         return value
 
     def _rows(self) -> Iterator[tuple[bytearray, int, int, int, int, int, int, int]]:
-        """Yield `_COLUMNS` for each revision. The start of a value counts from that of its page."""
+        """Yield `_COLUMNS` for each revision of a key. The start of a value counts from that of its page."""
         try:
             self._meta, self._root = bucket_root(self._file.read, b"key")
             head = self._meta.layout.head
@@ -131,6 +133,9 @@ class StoredValues:
                     if key_size not in {_REVISION.size, _REVISION.size + 1}:
                         raise ValueError(f"a damaged database of etcd: a revision has {key_size} bytes")
                     revision, step = _REVISION.unpack_from(pages, position + offset)
+                    if not size and is_bump(pages, position + offset, key_size, self._meta.page_size):
+                        self._bumped_revision = max(self._bumped_revision, revision)
+                        continue
                     key, created, has_lease, start, length = _pair(pages, position + offset + key_size, size)
                     created = created if key_size == _REVISION.size else 0
                     yield key, revision, step, created, int(has_lease), page, start - begin, length

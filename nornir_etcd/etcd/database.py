@@ -21,6 +21,7 @@ _PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)  # bbolt takes the one of
 _DEPTH: Final = 16
 MOST_PAGE_BYTES: Final = 256 * 2**20
 """Of a page with its further ones, which is read into memory. It has a few values, by default of at most 1.5 MiB."""
+_COMPACTIONS: Final = (b"scheduledCompactRev", b"finishedCompactRev")
 _DAMAGED: Final = "a damaged database of etcd"
 
 
@@ -124,8 +125,13 @@ def lease_count(read: Read) -> int:
 
 
 def compact_revision(read: Read) -> int:
-    """Return the revision up to which a database is compacted; 0 if it never was. See `last_applied_entry`."""
-    return int.from_bytes(dict(_read_bucket(read, b"meta")).get(b"finishedCompactRev", b"")[:8], "big")
+    """Return the revision up to which a database is compacted; 0 if it never was. See `last_applied_entry`.
+
+    A compaction counts as soon as it is scheduled: etcd refuses older revisions from then on, may have removed some of
+    them, and resumes the work when it starts (server/storage/mvcc/kvstore.go). --mark-compacted only schedules one.
+    """
+    meta = dict(_read_bucket(read, b"meta"))
+    return max(int.from_bytes(meta.get(name, b"")[:8], "big") for name in _COMPACTIONS)
 
 
 def bucket_root(read: Read, name: bytes) -> tuple[Meta, bytes]:

@@ -2,6 +2,7 @@
 
 The bucket `key` has an mvccpb.KeyValue for each revision that is kept. Its key there is the revision: 8 bytes, `_`, 8
 bytes for the position in the transaction, and `t` if the key was deleted (server/storage/mvcc/revision.go).
+A restore adds an entry without a value: see `is_bump`.
 """
 
 import struct
@@ -14,12 +15,13 @@ from nornir_etcd.etcd.prefixes import SAMPLE_BYTES
 
 Revision = tuple[bytearray, int, int, str]
 """A key, a revision of it, the bytes of that, and `header_of` its value. The bytes are negative if it deletes the key.
-sqlite3 takes a bytearray several times as fast as bytes."""
+sqlite3 takes a bytearray several times as fast as bytes. A bump has an empty key and no bytes."""
 
 _WINDOW: Final = 1024 * 1024
 _IS_LEAF: Final = 2
 _REVISION = struct.Struct(">Q9xBB")  # and the first bytes of the value, unless there is a `t`
 _LENGTH: Final = 17
+_FIRST_IN_TRANSACTION: Final = b"_" + bytes(8)
 _KEY_FIELD: Final = 0x0A  # field 1, with a length
 _MORE: Final = 0x80  # of a varint
 _VALUE_FIELD: Final = 0x2A  # field 5, with a length
@@ -50,9 +52,13 @@ def revisions(read: Read, length: int, sample: Callable[[bytes, bytes], None]) -
         for pages, first, count in leaves(read, meta, root, length):
             for position in range(first, first + count * entry_size, entry_size):
                 _, offset, key_size, size = entry(pages, position)
-                revision, field, key_length = revision_at(pages, position + offset)
-                value = position + offset + key_size
-                if key_size == _LENGTH and field == _KEY_FIELD and key_length < _MORE and key_length < size:
+                start = position + offset
+                if not size and is_bump(pages, start, key_size, meta.page_size):
+                    yield bytearray(), int.from_bytes(pages[start : start + 8], "big"), 0, ""
+                    continue
+                revision, field, key_length = revision_at(pages, start)
+                value = start + key_size
+                if key_size == _LENGTH and field == _KEY_FIELD and 0 < key_length < _MORE and key_length < size:
                     key = pages[value + 2 : value + 2 + key_length]
                 elif key_size in {_LENGTH, _LENGTH + 1}:
                     key = _key(pages[value : value + size])
@@ -72,10 +78,32 @@ def revisions(read: Read, length: int, sample: Callable[[bytes, bytes], None]) -
         raise ValueError(f"{_DAMAGED}: a page points outside of the file") from error
 
 
+def is_bump(pages: bytearray, start: int, key_size: int, page_size: int) -> bool:
+    """Whether an entry without a value is one of `snapshot restore --bump-revision`, rather than damage.
+
+    The tool stores the new revision with an empty value (etcdutl/snapshot/v3_snapshot.go). etcd takes that for a write
+    to the empty key, which no client can read or delete. So it outlives every compaction until the next restore.
+
+    bbolt packs entries without gaps, and fills the rest of a page with zeros. If a value follows the revision all the
+    same, its size was lost.
+
+    Args:
+        pages: as `leaves` yields them.
+        start: where the entry's revision begins in them.
+        key_size: the bytes of that revision.
+        page_size: that of the database.
+    """
+    end = start + key_size
+    is_value_next = end % page_size != 0 and end < len(pages) and pages[end] == _KEY_FIELD
+    return key_size == _LENGTH and pages[start + 8 : end] == _FIRST_IN_TRANSACTION and not is_value_next
+
+
 def _key(value: bytearray) -> bytearray:
     """Return the key of an mvccpb.KeyValue, which is its first field."""
+    if not value:
+        raise ValueError(f"{_DAMAGED}: a revision is empty")
     length, start = varint(value, 1)
-    if value[0] != _KEY_FIELD or start + length > len(value):
+    if value[0] != _KEY_FIELD or not length or start + length > len(value):
         raise ValueError(f"{_DAMAGED}: a revision has no key")
     return value[start : start + length]
 
