@@ -21,8 +21,15 @@ _NAMES = """
         WHERE key = this.key AND revision <= :revision AND (revision, step) > (this.revision, this.step)
     ) {end} ORDER BY key
 """
-_DELETED = "SELECT DISTINCT key FROM revisions WHERE key >= :start AND created = 0 {end} ORDER BY key"
-_VERSIONS = "SELECT revision, created, page, start, size FROM revisions WHERE key = ? ORDER BY revision DESC, step DESC"
+_CHANGES = """
+    SELECT key, revision, created FROM revisions
+    WHERE key >= :start {end} AND (length(:part) = 0 OR instr(key, :part)) AND NOT has_lease
+    ORDER BY key, revision, step
+"""
+_VERSIONS = """
+    SELECT revision, created, page, start, size FROM revisions
+    WHERE key = ? AND revision <= ? ORDER BY revision DESC, step DESC
+"""
 _REVISION = struct.Struct(">QxQ")
 """A revision and the position in its transaction. A `t` follows if it deletes the key."""
 _KEY = 0x0A
@@ -88,27 +95,34 @@ class StoredValues:
 
         They exist at a revision that is kept, by default at the newest.
         """
-        rows = self._with_prefix(_NAMES, prefix, revision or self.revision)
+        rows = self._with_prefix(_NAMES, prefix, revision=revision or self.revision)
         return ((key, created, bool(has_lease)) for key, created, has_lease in rows)
 
-    def deleted_names(self, prefix: bytes) -> Iterator[bytes]:
-        """Yield the keys with a prefix whose deletion is kept, sorted. They may exist again."""
-        return (key for (key,) in self._with_prefix(_DELETED, prefix, self.revision))
+    def changes(self, prefix: bytes, part: bytes = b"") -> Iterator[tuple[bytes, int, int]]:
+        """Yield key, revision and create_revision of each change that is kept, sorted, except writes with a lease.
 
-    def _with_prefix(self, query: str, prefix: bytes, revision: int) -> Iterator[Any]:
+        A deletion has the create_revision 0.
+
+        Args:
+            prefix: only keys that begin with this.
+            part: only keys that contain this.
+        """
+        return self._with_prefix(_CHANGES, prefix, part=part)
+
+    def _with_prefix(self, query: str, prefix: bytes, **values: int | bytes) -> Iterator[Any]:
         stem = prefix.rstrip(b"\xff")
         end = stem and stem[:-1] + bytes([stem[-1] + 1])
         query = query.format(end="AND key < :end" if end else "")
         with self._file.errors():
-            yield from self._index.execute(query, {"start": prefix, "end": end, "revision": revision})
+            yield from self._index.execute(query, {"start": prefix, "end": end, **values})
 
-    def versions(self, key: bytes) -> Iterator[tuple[int, int, bytes | None]]:
+    def versions(self, key: bytes, until: int = 0) -> Iterator[tuple[int, int, bytes | None]]:
         """Yield mod_revision, create_revision and value of all revisions of a key that are kept, the newest first.
 
-        A deletion has the create_revision 0 and the value None.
+        A deletion has the create_revision 0 and the value None. With `until`, later revisions are skipped.
         """
         with self._file.errors():
-            for revision, created, page, start, size in self._index.execute(_VERSIONS, [key]):
+            for revision, created, page, start, size in self._index.execute(_VERSIONS, [key, until or self.revision]):
                 yield revision, created, self._value(page, start, size) if created else None
 
     def _value(self, page: int, start: int, size: int) -> bytes:

@@ -39,6 +39,13 @@ class ObjectId(NamedTuple):
         """Whether a CustomResourceDefinition defines it."""
         return self.resource.partition(".")[2] not in {"", *_IN_OWN_FOLDER}
 
+    @property
+    def containers(self) -> tuple["ObjectId", ...]:
+        """Its definition and its namespace, if it has them. It cannot exist without them."""
+        definition = [ObjectId(DEFINITIONS, "", self.resource)] if self.is_custom else []
+        namespace = [ObjectId(NAMESPACES, "", self.namespace)] if self.namespace else []
+        return (*definition, *namespace)
+
     def key(self, prefix: bytes) -> bytes:
         """Return its key in etcd. `prefix` is --etcd-prefix, between slashes."""
         return folder_of(prefix, self.resource, self.namespace) + self.name.encode()
@@ -86,7 +93,6 @@ class Stored:
         exists: whether the cluster has an object of this name: one that was made again, or is still being deleted.
         is_named: whether the operator has named it, or its resource.
         skipped: why it is not part of what the operator has asked for; empty if it is.
-        is_older: whether it was deleted before its namespace.
     """
 
     id: ObjectId
@@ -96,7 +102,6 @@ class Stored:
     exists: bool = False
     is_named: bool = False
     skipped: str = ""
-    is_older: bool = False
 
     @property
     def is_terminating(self) -> bool:

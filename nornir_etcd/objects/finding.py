@@ -1,78 +1,49 @@
-"""Chooses the source for each target: etcd's history, or else the newest backup that has it."""
+"""Searches etcd's history and the backups for the targets of `undelete`, as far back as each needs."""
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import NamedTuple
 
 from nornir_etcd.exceptions import BackupError, StepFailed, argument
-from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Catalogue, ObjectId, Stored
-from nornir_etcd.objects.search import Search, Wish
+from nornir_etcd.model.objects import ObjectId, Stored
+from nornir_etcd.objects.clock import Clock
+from nornir_etcd.objects.listing import MOST_LISTED, Listing, Missing, missing_objects
+from nornir_etcd.objects.reader import Reader
+from nornir_etcd.objects.search import Search
 from nornir_etcd.objects.source import Source
-from nornir_etcd.plan.objects.request import Request, Target
+from nornir_etcd.objects.timeline import Coverage, Opener
+from nornir_etcd.plan.objects.accident import Deleted, Times, accident_in, needs_older_source, periods_of
+from nornir_etcd.plan.objects.choice import CLAIMS, VOLUMES
+from nornir_etcd.plan.objects.differences import differences
+from nornir_etcd.plan.objects.request import Request, Selection, selection_for
 
 MOST_BACKUPS = 10
 """Backups that are searched unless one is named. Each is fetched and unpacked, also for a mistyped name."""
-Opener = Callable[[], AbstractContextManager[Source]]
 
 
-@dataclass
-class Findings:
-    """What the sources have had so far.
+class Findings(NamedTuple):
+    """The result of a search.
 
     Attributes:
-        wishes: those that none has fulfilled.
-        needed: the namespaces and definitions that none has had.
-        objects: by name. The first source that has one counts.
-        searched: the names of the sources.
+        objects: what the targets stand for, and what that needs.
+        nearby: all that the cluster lacks and that was deleted at about the same time.
         notes: for the operator.
     """
 
-    wishes: list[Wish]
-    needed: set[ObjectId] = field(default_factory=set)
-    objects: dict[ObjectId, Stored] = field(default_factory=dict)
-    searched: list[str] = field(default_factory=list)
-    notes: list[str] = field(default_factory=list)
-
-    @property
-    def is_complete(self) -> bool:
-        """Whether no further source is needed."""
-        return not self.wishes and not self.needed
-
-    def add(self, objects: Iterable[Stored]) -> None:
-        """Take the objects that are not known yet, or were only noticed."""
-        for stored in objects:
-            if stored.id not in self.objects or self.objects[stored.id].is_older:
-                self.objects[stored.id] = stored
+    objects: dict[ObjectId, Deleted]
+    nearby: list[Missing]
+    notes: list[str]
 
 
-def wish_for(target: Target, namespace: str, catalogue: Catalogue) -> Wish:
-    """Return what a target stands for. The resource of a deleted definition needs its full name.
-
-    Raises:
-        StepFailed: its resource is unknown, or it lacks a namespace.
-    """
-    resource = catalogue.called(target.resource)
-    if resource is None and target.resource.count(".") < 2:  # noqa: PLR2004 - a group has a dot
-        remedy = "if its definition was deleted too, write it in full, such as widgets.example.com"
-        raise StepFailed(f"the API server has no resource {target.resource}", remedy=remedy)
-    name = resource.name if resource else target.resource.lower()
-    if resource and resource.is_namespaced and not namespace:
-        raise StepFailed(f"{target} is in a namespace", remedy=f"name that with {argument('namespace')}")
-    if target.name:
-        return Wish(ObjectId(name, namespace if resource is None or resource.is_namespaced else "", target.name))
-    if resource and not resource.is_namespaced:
-        raise StepFailed(f"{name} are in no namespace", remedy=f"name one, as in {target}/NAME")
-    return Wish(ObjectId(NAMESPACES, "", namespace), name)
-
-
-def find_objects(search: Search, request: Request, openers: Callable[[], Sequence[Opener]]) -> Findings:
-    """Return the objects for a request, with the namespaces and definitions that they need.
-
-    What does not exist is searched until a source has it. What exists may be incomplete, after a deletion within it
-    or an interrupted run: it is compared with the history and the newest backup only.
+def find_objects(
+    cluster: Source, reader: Reader, request: Request, openers: Callable[[], Sequence[Opener]]
+) -> Findings:
+    """Return the objects for a request, with the namespaces, definitions and retained volumes that they need.
 
     Args:
-        search: looks into one source.
+        cluster: the history, which also shows what exists now.
+        reader: turns values into objects.
         request: the options.
         openers: returns a function for each backup or file that opens it, the newest first.
 
@@ -80,68 +51,156 @@ def find_objects(search: Search, request: Request, openers: Callable[[], Sequenc
         StepFailed: no source has a target.
         NornirEtcdError: a source that is needed cannot be read.
     """
-    wishes = [wish_for(target, request.namespace, search.reader.catalogue) for target in request.targets]
-    alive = {wish.name: created for wish in wishes if (created := _created(search, wish.name))}
-    findings = Findings(wishes)
+    finder = _Finder(cluster, reader, request)
     if request.source is None:
-        _look_into(search.cluster, search, request, alive, findings)
+        finder.search(cluster)
     try:
-        for opened in () if findings.is_complete else openers():
+        for opened in () if finder.is_complete else openers():
             with opened() as source:
-                _look_into(source, search, request, alive, findings)
-            if findings.is_complete:
+                finder.search(source)
+            if finder.is_complete:
                 break
     except BackupError as error:
-        if request.source is not None or any(wish.name not in alive for wish in findings.wishes):
+        if request.source is not None or finder.failure():
             raise
-        findings.notes.append(f"the backups were not searched: {error}")
-    if lacking := [wish.name for wish in findings.wishes if wish.name not in alive or request.source is not None]:
-        raise _not_found(lacking[0], findings.searched)
-    findings.add(Stored(name, "", exists=True) for name in alive if name.resource != NAMESPACES)
-    return findings
+        finder.notes.append(f"a backup was not searched, and may have more: {error}")
+    if failure := finder.failure():
+        raise failure
+    return finder.findings()
 
 
-def _look_into(
-    source: Source, search: Search, request: Request, alive: Mapping[ObjectId, int], findings: Findings
-) -> None:
-    """Add what a source has. `alive` has the targets that exist, each with the revision that has created it."""
-    findings.searched.append(source.name)
-    is_history = source is search.cluster
-    for wish in list(findings.wishes):
-        created = alive.get(wish.name, 0)
-        if is_history and created and wish.is_namespace:
-            findings.add(search.deleted_within(source, wish))
-        objects = search.with_content(source, wish, created - 1 if is_history and created else source.revision)
-        findings.add(objects or ())
-        if objects is not None or (created and not is_history and request.source is None):
-            findings.wishes.remove(wish)
-    needed = set(_missing_containers(search, findings)) if request.folder is None else set()
-    findings.add(moment.stored for moment in search.reader.before_deletion(source, needed, source.revision))
-    findings.needed = needed - findings.objects.keys()
+class _Finder:
+    """Collects what the sources have, from the newest to the oldest."""
+
+    def __init__(self, cluster: Source, reader: Reader, request: Request) -> None:
+        self.notes: list[str] = []
+        self._cluster = cluster
+        self._reader = reader
+        self._request = request
+        self._coverage = Coverage(cluster)
+        selections = (selection_for(target, request.namespace, reader.catalogue) for target in request.targets)
+        self._deletions: dict[Selection, list[Deleted]] = {selection: [] for selection in selections}
+        self._pending = list(self._deletions)
+        self._accidents: dict[Selection, dict[ObjectId, Deleted]] = {}
+        self._needed: dict[ObjectId, Deleted] = {}
+        self._missing = Listing(reader.check)
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether no further source is needed."""
+        return not self._pending and not self._lacking_containers()
+
+    def search(self, source: Source) -> None:
+        """Add what the next older source has."""
+        timeline = self._coverage.extend(source, Clock(source, partial(self._reader.outline, source)))
+        search = Search(timeline, self._reader, self._request.at)
+        for selection in list(self._pending):
+            deletions = self._deletions[selection]
+            itself = (deleted for deleted in deletions if deleted.stored.id == selection.name)
+            deletions += search.deletions(selection, {state.created for state in itself if not state.is_provisional})
+            accident = self._accidents[selection] = accident_in(deletions, self._request.at)
+            if edited := self._before_edit(search, selection):
+                self._accidents[selection] = {selection.name: edited}
+            if edited or not needs_older_source(selection.name, accident, self._coverage.reach):
+                self._pending.remove(selection)
+        needed = search.last_states(self._lacking_containers())
+        needed += filter(_is_retained, search.last_states(self._lacking(_volumes_of(self._returning()))))
+        self._needed |= {deleted.stored.id: deleted for deleted in needed}
+        self._missing.add(missing_objects(timeline))
+
+    def failure(self) -> StepFailed | None:
+        """Return why the sources so far are not enough for some target."""
+        older = f"name an older backup with {argument('source')}"
+        for selection, accident in self._accidents.items():
+            itself = accident.get(selection.name)
+            if selection.is_container and itself and itself.is_terminating and not itself.stored.skipped:
+                problem = f"{selection.name} is in no source from before its deletion (searched {self._coverage})"
+                return StepFailed(problem, remedy=f"{older}, or name the objects that `nornir-etcd undelete` lists")
+            if not self._is_found(selection):
+                problem = f"found no deletion of {selection} in {self._coverage}"
+                if self._request.at:
+                    problem += f", among what was created before the time of {argument('at')}"
+                return StepFailed(problem, remedy=f"`nornir-etcd undelete` lists what was deleted; {older}")
+        return None
+
+    def findings(self) -> Findings:
+        """Return all that was found."""
+        objects = self._objects()
+        for selection in self._accidents:
+            if not selection.is_container:
+                objects.setdefault(selection.name, Deleted(Stored(selection.name, "", exists=True)))
+        notes = [f"searched {self._coverage}", *self.notes]
+        if self._missing.is_cut:
+            notes.append(f"the cluster lacks more than {MOST_LISTED:,} objects, so not every other deletion is named")
+        periods = periods_of(objects.values())
+        nearby = [missing for missing in self._missing.objects.values() if missing.times.overlaps(periods)]
+        return Findings(objects, nearby, notes)
+
+    def _is_found(self, selection: Selection) -> bool:
+        """Whether the sources show what has happened to a target. To find no deletion does not prove that."""
+        accident = self._accident(selection)
+        if selection.name in accident or (selection.is_container and _shows_deletion(accident.values())):
+            return True
+        if self._cluster.version(selection.name) is None or self._request.folder is not None:
+            return False
+        is_history_whole = self._cluster.oldest == 1 and self._request.source is None
+        return is_history_whole or not selection.is_container
+
+    def _before_edit(self, search: Search, selection: Selection) -> Deleted | None:
+        """Return the earlier content of an object that was not deleted, for a file from a chosen time or backup."""
+        request = self._request
+        present = self._cluster.version(selection.name)
+        is_chosen = request.at or (request.source and selection.name not in self._accidents[selection])
+        if not (present and request.folder and is_chosen) or selection.is_container:
+            return None
+        (now,) = self._reader.objects(self._cluster, [(selection.name, self._cluster.revision)])
+        for state in search.last_states([selection.name]):
+            is_same_object = state.created == present.created and not state.is_late and state.stored.body and now.body
+            if is_same_object and differences(selection.name, state.stored.body, now.body):
+                self.notes.append(f"{selection} was not deleted: its file has its content from {state.stored.source}")
+                return Deleted(replace(state.stored, is_named=True), times=Times(state.times.content_at))
+        return None
+
+    def _accident(self, selection: Selection) -> dict[ObjectId, Deleted]:
+        """Return the objects of a target. A target that is one resource does not stand for its namespace."""
+        accident = dict(self._accidents[selection])
+        if selection.resource:
+            accident.pop(selection.name, None)
+        return accident
+
+    def _objects(self) -> dict[ObjectId, Deleted]:
+        """Return the objects of all targets. If two have found a name, the one that wants it, or names it, counts."""
+        deletions = [deleted for selection in self._accidents for deleted in self._accident(selection).values()]
+        deletions = [*self._needed.values(), *deletions]
+        deletions.sort(key=lambda deleted: (not deleted.stored.skipped, deleted.stored.is_named))
+        return {deleted.stored.id: deleted for deleted in deletions}
+
+    def _returning(self) -> list[Stored]:
+        objects = (deleted.stored for deleted in self._objects().values())
+        return [stored for stored in objects if stored.body and not stored.skipped and not stored.exists]
+
+    def _lacking_containers(self) -> list[ObjectId]:
+        """Return the namespaces and definitions without which the API would refuse objects."""
+        if self._request.folder is not None:
+            return []
+        return self._lacking({container for stored in self._returning() for container in stored.id.containers})
+
+    def _lacking(self, names: set[ObjectId]) -> list[ObjectId]:
+        """Return those of some objects that neither exist nor come back."""
+        wanted = {name for name, deleted in self._objects().items() if not deleted.stored.skipped}
+        return sorted(name for name in names - wanted if self._cluster.version(name) is None)
 
 
-def _created(search: Search, name: ObjectId) -> int:
-    """Return the revision that has created an object; 0 if it does not exist, or is being deleted."""
-    cluster = search.cluster
-    version = cluster.version(name.key(search.reader.prefix), cluster.revision)
-    is_terminating = version and any(
-        stored.is_terminating for stored in search.reader.at(cluster, [name], cluster.revision)
-    )
-    return version.created if version and not is_terminating else 0
+def _shows_deletion(deletions: Iterable[Deleted]) -> bool:
+    """Whether more was deleted than the Pods and Jobs that come and go all day."""
+    return any(deleted.stored.is_named or not deleted.is_routine for deleted in deletions)
 
 
-def _missing_containers(search: Search, findings: Findings) -> Iterator[ObjectId]:
-    """Yield the namespaces and definitions that objects need, and that neither exist nor were found."""
-    wanted = [stored.id for stored in findings.objects.values() if stored.body]
-    names = {ObjectId(NAMESPACES, "", name.namespace) for name in wanted if name.namespace}
-    names |= {ObjectId(DEFINITIONS, "", name.resource) for name in wanted if name.is_custom}
-    by_key = {name.key(search.reader.prefix): name for name in names - findings.objects.keys()}
-    existing = search.cluster.existing(list(by_key))
-    return (name for key, name in by_key.items() if key not in existing)
+def _volumes_of(objects: Iterable[Stored]) -> set[ObjectId]:
+    claims = (stored.body.get("spec", {}) for stored in objects if stored.id.resource == CLAIMS)
+    return {ObjectId(VOLUMES, "", spec["volumeName"]) for spec in claims if spec.get("volumeName")}
 
 
-def _not_found(name: ObjectId, searched: Sequence[str]) -> StepFailed:
-    where = f"{searched[0]} or {len(searched) - 1} backups" if len(searched) > 2 else " or ".join(searched)  # noqa: PLR2004 - a short list
-    within = f" of namespace {name.namespace}" if name.namespace else ""
-    remedy = f"`nornir-etcd undelete` lists what was deleted; name an older backup with {argument('source')}"
-    return StepFailed(f"{name}{within} is not in {where}, from before its deletion", remedy=remedy)
+def _is_retained(volume: Deleted) -> bool:
+    """Whether the deletion of a PersistentVolume has left its storage."""
+    return bool(volume.stored.body.get("spec", {}).get("persistentVolumeReclaimPolicy") == "Retain")

@@ -1,47 +1,96 @@
-"""Lists what sources have, and the cluster no longer has. No value is read."""
+"""Lists what sources have, and the cluster no longer has. This needs no API server."""
 
-from collections.abc import Iterable, Iterator
-from itertools import chain, islice
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import chain
+from typing import NamedTuple
 
-from nornir_etcd.model.objects import NAMESPACES, ObjectId, folder_of, id_of
-from nornir_etcd.objects.history import History
-from nornir_etcd.objects.reader import each
+from nornir_etcd.exceptions import BackupError, argument
+from nornir_etcd.model.objects import NAMESPACES, ObjectId
+from nornir_etcd.objects.clock import Clock
+from nornir_etcd.objects.outline import Outline, is_routine, outline_of_value
 from nornir_etcd.objects.source import Source
-from nornir_etcd.plan.objects.left_out import MOSTLY_REMADE, NEVER
+from nornir_etcd.objects.timeline import Coverage, Opener, Timeline
+from nornir_etcd.plan.objects.accident import LOOK_BACK, Times
+from nornir_etcd.plan.objects.request import Request
 
 MOST_LISTED = 20_000
-_PART = 256
-_PARTS = 32
-"""Keys that are compared at a time: that many parts, in several threads."""
-_UNLISTED = NEVER | MOSTLY_REMADE
 
 
-def deleted_objects(source: Source, cluster: History, prefix: bytes, namespace: str) -> Iterator[ObjectId]:
-    """Yield the objects that a source has and the cluster lacks, namespaces first. One may be yielded twice.
+class Missing(NamedTuple):
+    """An object that the cluster lacks, with the name of a source that has it."""
 
-    Args:
-        source: a backup, or the cluster's own history.
-        cluster: shows what exists now.
-        prefix: --etcd-prefix, between slashes.
-        namespace: only this one and its content; empty: all.
+    name: ObjectId
+    source: str
+    times: Times
+    outline: Outline
+
+
+@dataclass
+class Listing:
+    """The last deletion of each name, up to a limit.
+
+    Attributes:
+        check: raises an error if the run is interrupted.
+        objects: by name.
+        is_cut: whether there are more.
     """
-    keys = (key for key in _candidates(source, cluster, prefix) if _is_listed(id_of(prefix, key), namespace))
-    while parts := [part for _ in range(_PARTS) if (part := list(islice(keys, _PART)))]:
-        for part, existing in zip(parts, each(cluster.existing, parts), strict=True):
-            yield from (id_of(prefix, key) for key in part if key not in existing)
+
+    check: Callable[[], None]
+    objects: dict[ObjectId, Missing] = field(default_factory=dict)
+    is_cut: bool = False
+
+    def add(self, objects: Iterable[Missing]) -> None:
+        """Take the objects of one source, unless a newer source has had them."""
+        newer = set(self.objects)
+        for missing in objects:
+            self.check()
+            if missing.name not in self.objects and len(self.objects) == MOST_LISTED:
+                self.is_cut = True
+                return
+            if missing.name not in newer:
+                self.objects[missing.name] = missing
 
 
-def _candidates(source: Source, cluster: History, prefix: bytes) -> Iterable[bytes]:
-    namespaces = folder_of(prefix, NAMESPACES)
-    if source is not cluster:
-        return chain(
-            source.keys(namespaces, source.revision), source.former_keys(prefix), source.keys(prefix, source.revision)
-        )
-    # Counting all keys at many revisions would keep the member's index busy. So only namespaces are followed closely.
-    return chain(sorted(cluster.former_keys(namespaces)), cluster.keys(prefix, cluster.oldest))
+def list_deleted(
+    cluster: Source, request: Request, openers: Callable[[], Sequence[Opener]], check: Callable[[], None]
+) -> tuple[list[Missing], list[str]]:
+    """Return what was deleted in the last day, or else what was deleted last, and notes for the operator.
+
+    Raises:
+        BackupError: the backup that the operator has named cannot be read.
+    """
+    listing = Listing(check)
+    coverage = Coverage(cluster)
+    notes = []
+    if request.source is None:
+        listing.add(missing_objects(coverage.extend(cluster, Clock(cluster)), request.namespace))
+    try:
+        for opened in openers():
+            with opened() as source:
+                listing.add(missing_objects(coverage.extend(source, Clock(source)), request.namespace))
+            has_day = coverage.reach and coverage.reach < cluster.opened_at - LOOK_BACK
+            if listing.is_cut or (listing.objects and has_day):
+                break
+    except BackupError as error:
+        if request.source is not None:
+            raise
+        notes.append(f"a backup was not searched: {error}")
+    if listing.is_cut:
+        notes.append(f"only {MOST_LISTED:,} are listed: select a namespace with {argument('namespace')}")
+    return [listing.objects[name] for name in sorted(listing.objects)], [f"compared with {coverage}", *notes]
 
 
-def _is_listed(name: ObjectId, namespace: str) -> bool:
-    is_object = not name.resource.endswith("/") and name.resource not in _UNLISTED
-    its_namespace = name.name if name.resource == NAMESPACES else name.namespace
-    return is_object and namespace in {"", its_namespace}
+def missing_objects(timeline: Timeline, namespace: str = "") -> Iterator[Missing]:
+    """Yield the objects that a source has and the cluster lacks, except those that controllers delete by themselves.
+
+    Namespaces come first. Of several objects with one name, the newest comes last.
+    """
+    source = timeline.source
+    namespaces = (lifetime for lifetime in source.lifetimes(NAMESPACES) if namespace in {"", lifetime.name.name})
+    others = (lifetime for lifetime in source.lifetimes("", namespace) if lifetime.name.resource != NAMESPACES)
+    for lifetime in filter(timeline.has_ended, chain(namespaces, others)):
+        if timeline.cluster.version(lifetime.name) is None:
+            intact, outline = source.before_deletion(lifetime, outline_of_value)
+            if not is_routine(lifetime.name, outline):
+                yield Missing(lifetime.name, source.name, timeline.times(intact, intact), outline)

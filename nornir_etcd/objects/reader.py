@@ -1,14 +1,19 @@
-"""Reads objects from a source, as they were at a revision or before their deletion."""
+"""Turns the values in a source into objects."""
 
-from collections.abc import Callable, Iterable, Mapping
-from typing import NamedTuple, TypeVar
+import hashlib
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import TypeVar
 
 from nornir_etcd.context.threads import ThreadPool
+from nornir_etcd.etcd.encryption import ENCRYPTED
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.objects import DEFINITIONS, Body, Catalogue, ObjectId, Stored, defined_by
 from nornir_etcd.objects.api import THREADS
 from nornir_etcd.objects.decoder import Decoder, Unreadable, plain_object
-from nornir_etcd.objects.source import Source, Version
+from nornir_etcd.objects.outline import Outline, outline_of_body, outline_of_value
+from nornir_etcd.objects.source import Source
 from nornir_etcd.report.figures import size
 
 MOST_BYTES = 512 * 1024**2
@@ -17,26 +22,16 @@ _Input = TypeVar("_Input")
 _Output = TypeVar("_Output")
 
 
-class Moment(NamedTuple):
-    """An object, and the last revision at which its deletion had not begun."""
-
-    stored: Stored
-    revision: int
-
-
-def each(function: Callable[[_Input], _Output], inputs: Iterable[_Input], *, in_threads: bool = True) -> list[_Output]:
+def each(function: Callable[[_Input], _Output], inputs: Iterable[_Input]) -> list[_Output]:
     """Return the results of a function, in order. After an error, no further call begins."""
-    if not in_threads:
-        return list(map(function, inputs))
     with ThreadPool(THREADS, "objects") as pool:
         return list(pool.map(function, inputs))
 
 
 class Reader:
-    """Turns the values of sources into objects.
+    """Turns the values of sources into objects. A value that several sources have is decoded once.
 
     Args:
-        prefix: --etcd-prefix, between slashes.
         catalogue: the resources of the cluster.
         history: the cluster itself, for the definitions that a source lacks.
         decoder: returns the temporary API server, which it starts at its first call.
@@ -45,65 +40,86 @@ class Reader:
 
     def __init__(
         self,
-        prefix: bytes,
         catalogue: Catalogue,
         history: Source,
         decoder: Callable[[], Decoder],
         check: Callable[[], None],
     ) -> None:
-        self.prefix = prefix
         self.catalogue = catalogue
         self._history = history
         self._decoder = decoder
-        self._check = check
+        self.check = check
         self._stored_versions: dict[str, str] = {}
+        self._decoded: dict[tuple[ObjectId, bytes], Stored] = {}
         self._size = 0
 
-    def at(self, source: Source, names: Iterable[ObjectId], revision: int) -> list[Stored]:
-        """Return those of some objects that existed at a revision."""
-        return [stored for stored, _ in self._read(source, dict.fromkeys(names, revision))]
+    def objects(self, source: Source, versions: Sequence[tuple[ObjectId, int]]) -> list[Stored]:
+        """Return objects, each at a revision at which the source has it."""
+        return self._decode_all(source, ((name, _value(source, name, revision)) for name, revision in versions))
 
-    def before_deletion(self, source: Source, names: Iterable[ObjectId], until: int) -> list[Moment]:
-        """Return those of some objects that the source has from before their last deletion up to a revision."""
-        names = list(names)
-        ends = each(lambda name: source.last_alive(name.key(self.prefix), until), names, in_threads=source.is_remote)
-        revisions = {name: end for name, end in zip(names, ends, strict=True) if end}
-        moments = []
-        while revisions:
-            objects = self._read(source, revisions)
-            moments += [Moment(stored, revisions[stored.id]) for stored, _ in objects if not stored.is_terminating]
-            revisions = {stored.id: version.modified - 1 for stored, version in objects if stored.is_terminating}
-        return moments
+    def outlines(self, source: Source, versions: Sequence[tuple[ObjectId, int]]) -> list[Outline]:
+        """Return the outlines of objects, each at a revision. Only encrypted ones need the temporary API server."""
+        outlines = {}
+        encrypted = []
+        for name, revision in versions:
+            self.check()
+            value = _value(source, name, revision)
+            outlines[name, revision] = outline_of_value(name, value)
+            if value.startswith(ENCRYPTED):
+                encrypted.append((name, revision))
+        for version, stored in zip(encrypted, self.objects(source, encrypted), strict=True):
+            outlines[version] = outline_of_body(stored.id, stored.body)
+        return [outlines[version] for version in versions]
 
-    def _read(self, source: Source, revisions: Mapping[ObjectId, int]) -> list[tuple[Stored, Version]]:
-        def fetch(name: ObjectId) -> Version | None:
-            self._check()
-            version = source.version(name.key(self.prefix), revisions[name])
-            self._size += len(version.value) if version else 0
-            if self._size > MOST_BYTES:
-                raise StepFailed(f"the objects have more than {size(MOST_BYTES)}", remedy="name fewer at a time")
-            return version
+    def outline(self, source: Source, name: ObjectId, value: bytes) -> Outline:
+        """Return the outline of one value."""
+        if not value.startswith(ENCRYPTED):
+            return outline_of_value(name, value)
+        (stored,) = self._decode_all(source, [(name, value)])
+        return outline_of_body(name, stored.body)
 
-        fetched = zip(revisions, each(fetch, revisions, in_threads=source.is_remote), strict=True)
-        versions = {name: version for name, version in fetched if version}
-        encoded = [name for name, version in versions.items() if plain_object(name, version.value) is None]
-        if encoded:
+    def _decode_all(self, source: Source, values: Iterable[tuple[ObjectId, bytes]]) -> list[Stored]:
+        keys = []
+        pending: dict[ObjectId, dict[bytes, bytes]] = {}
+        for name, value in values:
+            digest = hashlib.sha256(value).digest()
+            keys.append((name, digest))
+            if (name, digest) not in self._decoded:
+                self._prepare(source, name, value)
+                pending.setdefault(name, {})[digest] = value
+
+        def decode(name: ObjectId) -> None:
+            # The temporary etcd has one key for a name, so its values take turns.
+            for digest, value in pending[name].items():
+                self._decoded[name, digest] = self._decode(source, name, value)
+
+        if pending:
+            each(decode, pending)
+        return [replace(self._decoded[key], source=source.name) for key in keys]
+
+    def _prepare(self, source: Source, name: ObjectId, value: bytes) -> None:
+        """Count a value, and start what is needed to decode it. This is not done in the threads that decode."""
+        self._size += len(value)
+        if self._size > MOST_BYTES:
+            raise StepFailed(f"the objects have more than {size(MOST_BYTES)}", remedy="name fewer at a time")
+        if plain_object(name, value) is None:
             self._decoder()
-        for name in encoded:
-            if name.is_custom and name.resource not in self._stored_versions:
-                self._define(source, name.resource, revisions[name])
-        objects = each(lambda name: self._decode(source, name, versions[name].value), versions)
-        return list(zip(objects, versions.values(), strict=True))
+            if name.is_custom and not self._stored_versions.get(name.resource):
+                self._stored_versions[name.resource] = self._define(source, name.resource)
 
-    def _define(self, source: Source, resource: str, revision: int) -> None:
-        """Let the temporary API server serve a custom resource."""
-        name = [ObjectId(DEFINITIONS, "", resource)]
-        definitions = self.at(source, name, revision) or self.at(self._history, name, self._history.revision)
-        bodies = [stored.body for stored in definitions if stored.body and not stored.is_terminating]
-        self._stored_versions[resource] = defined_by(bodies[0]).api_version if bodies else ""
+    def _define(self, source: Source, resource: str) -> str:
+        """Let the temporary API server serve a custom resource. Return its apiVersion; empty if that has failed."""
+        name = ObjectId(DEFINITIONS, "", resource)
+        for database in (source, self._history):
+            for lifetime in reversed(database.lifetimes_of(name)):
+                revision, _ = database.before_deletion(lifetime, partial(self.outline, database))
+                definition = self._decode(database, name, _value(database, name, revision))
+                if definition.body and not definition.is_terminating:
+                    return defined_by(definition.body).api_version
+        return ""
 
     def _decode(self, source: Source, name: ObjectId, value: bytes) -> Stored:
-        self._check()
+        self.check()
         if body := plain_object(name, value):
             return _checked(source, name, body)
         resource = self.catalogue.named(name.resource)
@@ -114,6 +130,11 @@ class Reader:
             return _checked(source, name, self._decoder().read(name, value, api_version))
         except Unreadable as error:
             return Stored(name, source.name, problem=str(error))
+
+
+def _value(source: Source, name: ObjectId, revision: int) -> bytes:
+    version = source.version(name, revision)
+    return version.value if version else b""
 
 
 def _checked(source: Source, name: ObjectId, body: Body) -> Stored:

@@ -13,47 +13,12 @@ from nornir_etcd.backups.snapshot import file_status, open_snapshot, unpack_snap
 from nornir_etcd.backups.store import backup_store
 from nornir_etcd.backups.stored_values import StoredValues
 from nornir_etcd.exceptions import BackupError
-from nornir_etcd.objects.source import Version
+from nornir_etcd.objects.source import Source
 from nornir_etcd.settings import Settings
 from nornir_etcd.texts.harmless import harmless
 
 Teller = Callable[[int], Callable[[int], None]]
 """Takes the bytes of a file, and returns the function to call with those that have been read."""
-
-
-class Saved:
-    """A `Source`: a database in a file, with the history that it had then."""
-
-    is_remote = False
-
-    def __init__(self, name: str, values: StoredValues) -> None:
-        self.name = name
-        self.revision = values.revision
-        self._values = values
-
-    def last_alive(self, key: bytes, until: int) -> int:
-        """See `Source`."""
-        last = until
-        for revision, _, value in self._values.versions(key):
-            if revision <= last and value is not None:
-                return last if last >= self._values.compact_revision else 0
-            last = min(last, revision - 1)
-        return 0
-
-    def version(self, key: bytes, revision: int) -> Version | None:
-        """See `Source`."""
-        for modified, created, value in self._values.versions(key) if revision >= self._values.compact_revision else ():
-            if modified <= revision:
-                return None if value is None else Version(created, modified, value)
-        return None
-
-    def keys(self, prefix: bytes, revision: int) -> Iterator[bytes]:
-        """See `Source`."""
-        return (key for key, _, has_lease in self._values.names(prefix, revision) if not has_lease)
-
-    def former_keys(self, prefix: bytes) -> Iterator[bytes]:
-        """See `Source`."""
-        return self._values.deleted_names(prefix)
 
 
 def chosen_backups(settings: Settings, cluster: str, name: str = "") -> tuple[Backup, ...]:
@@ -73,7 +38,7 @@ def chosen_backups(settings: Settings, cluster: str, name: str = "") -> tuple[Ba
 
 
 @contextmanager
-def opened_source(settings: Settings, saved: Backup | Path, begin: Teller) -> Iterator[Saved]:
+def opened_source(settings: Settings, saved: Backup | Path, prefix: bytes, begin: Teller) -> Iterator[Source]:
     """Yield a backup of the store, or a file, once it is verified.
 
     Raises:
@@ -95,4 +60,4 @@ def opened_source(settings: Settings, saved: Backup | Path, begin: Teller) -> It
             snapshot = opened.enter_context(unpack_snapshot(archive, name, identities, tell))
         with file_errors(snapshot.path):
             values = opened.enter_context(StoredValues(snapshot, begin(snapshot.size)))
-        yield Saved(name, values)
+        yield Source(name, values, prefix)

@@ -1,164 +1,224 @@
 """Finds what was deleted with a namespace or an object, in one source."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
-from itertools import chain, islice
+from datetime import datetime
+from functools import partial
+from itertools import islice
 from typing import NamedTuple
 
-from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.model.objects import (
-    DEFINITIONS,
-    NAMESPACES,
-    ObjectId,
-    Stored,
-    folder_of,
-    id_of,
-    metadata,
-    owner_references,
-)
-from nornir_etcd.objects.history import History
-from nornir_etcd.objects.reader import Moment, Reader, each
-from nornir_etcd.objects.source import Source
-from nornir_etcd.plan.objects.left_out import MOSTLY_REMADE, NEVER
+from nornir_etcd.etcd.encryption import ENCRYPTED
+from nornir_etcd.exceptions import StepFailed, argument
+from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, ObjectId
+from nornir_etcd.objects.outline import Outline, is_routine
+from nornir_etcd.objects.reader import Reader
+from nornir_etcd.objects.source import Lifetime
+from nornir_etcd.objects.timeline import Timeline
+from nornir_etcd.plan.objects.accident import BEFORE_CONTAINER, Deleted
+from nornir_etcd.plan.objects.request import Selection
 
 MOST_OBJECTS = 50_000
 """In a namespace, or of a resource."""
-_GENERATIONS = 10
-"""Of owners. A Deployment has two."""
+_BATCH = 256
+"""So many objects are decrypted together."""
 
 
-class Wish(NamedTuple):
-    """A target with its resource resolved.
-
-    Attributes:
-        name: an object; a namespace stands for its content too.
-        resource: of a namespace, only this resource is wanted; empty: all.
-    """
-
-    name: ObjectId
-    resource: str = ""
-
-    @property
-    def is_namespace(self) -> bool:
-        """Whether it stands for the content of a namespace."""
-        return self.name.resource == NAMESPACES
-
-
-class Search(NamedTuple):
-    """Looks into sources.
+class _State(NamedTuple):
+    """An object at the revision from which it comes back.
 
     Attributes:
-        reader: turns their values into objects.
-        cluster: shows what exists now.
-        reads_existing: whether an object that is named is wanted although it exists again.
+        lifetime: the object.
+        intact: the last revision before its deletion began, or that of its namespace, definition or owner.
+        revision: that of its content, which is earlier if the operator has chosen a time.
+        outline: its metadata then.
     """
 
-    reader: Reader
-    cluster: History
-    reads_existing: bool
+    lifetime: Lifetime
+    intact: int
+    revision: int
+    outline: Outline
 
-    def with_content(self, source: Source, wish: Wish, until: int) -> list[Stored] | None:
-        """Return an object as it was before its deletion, with what it had then; None if the source lacks it."""
-        moment = next(iter(self.reader.before_deletion(source, [wish.name], until)), None)
-        if moment is None:
-            return None
-        itself = [] if wish.resource else [self._itself(moment.stored, wish)]
-        if wish.is_namespace:
-            folders = self._folders(source, moment.revision, wish)
-            names = self._names(source, folders, moment.revision)
-            return [*itself, *self._read(source, names, moment.revision), *self._older(source, folders, names, moment)]
-        if wish.name.resource == DEFINITIONS:
-            names = self._names(source, [folder_of(self.reader.prefix, wish.name.name)], moment.revision)
-            return [*itself, *self._read(source, names, moment.revision)]
-        return [*itself, *self._dependents(source, moment)]
 
-    def deleted_within(self, source: Source, wish: Wish) -> list[Stored]:
-        """Return what was deleted in a namespace that the source still has, each as it was before its deletion."""
-        namespace = source.version(wish.name.key(self.reader.prefix), source.revision)
-        if namespace is None:
-            return []
-        names = self._former(source, self._folders(source, source.revision, wish))
-        moments = self.reader.before_deletion(source, self._missing(names), source.revision)
-        return [moment.stored for moment in moments if moment.revision >= namespace.created]
+class Search:
+    """Looks into one source.
 
-    def _folders(self, source: Source, revision: int, wish: Wish) -> list[bytes]:
-        """Return the folders of a namespace, also those of definitions that were deleted since."""
-        prefix = self.reader.prefix
-        resources = {wish.resource}
-        if not wish.resource:
-            resources = {resource.name for resource in self.reader.catalogue.resources if resource.is_namespaced}
-            resources |= {id_of(prefix, key).name for key in source.keys(folder_of(prefix, DEFINITIONS), revision)}
-        return [folder_of(prefix, resource, wish.name.name) for resource in sorted(resources - NEVER)]
+    Args:
+        timeline: the source.
+        reader: turns its values into objects.
+        at: only objects that were created up to this time are found, as they were then.
 
-    def _names(self, source: Source, folders: Iterable[bytes], revision: int) -> list[ObjectId]:
-        return self._collect(source, folders, lambda folder: source.keys(folder, revision))
+    Raises:
+        StepFailed: the source shows no times, but `at` needs them.
+    """
 
-    def _former(self, source: Source, folders: Iterable[bytes]) -> list[ObjectId]:
-        return self._collect(source, folders, source.former_keys)
+    def __init__(self, timeline: Timeline, reader: Reader, at: datetime | None) -> None:
+        self._timeline = timeline
+        self._source = timeline.source
+        self._cluster = timeline.cluster
+        self._reader = reader
+        self._at = at
+        self._owned: dict[str, dict[str, list[Lifetime]]] = {}
+        if at and not timeline.clock.time_of(self._source.revision):
+            problem = f"{self._source.name} has no Lease of the control plane, so its times are unknown"
+            raise StepFailed(problem, remedy=f"choose a backup with {argument('source')}, without {argument('at')}")
+        until = timeline.clock.revision_at(at) if at else self._source.revision
+        self._is_late = not until
+        self._until = until or self._source.oldest
 
-    def _collect(
-        self, source: Source, folders: Iterable[bytes], keys_in: Callable[[bytes], Iterable[bytes]]
-    ) -> list[ObjectId]:
-        lists = each(lambda folder: _most(keys_in(folder)), folders, in_threads=source.is_remote)
-        names = [id_of(self.reader.prefix, key) for key in _most(chain.from_iterable(lists))]
-        if len(names) > MOST_OBJECTS:
-            raise StepFailed(f"there are more than {MOST_OBJECTS:,} objects", remedy="name one resource at a time")
-        return names
+    def deletions(self, selection: Selection, complete: Collection[int]) -> list[Deleted]:
+        """Return each former state of a target with what it had and owned, and what was deleted within it.
 
-    def _missing(self, names: Iterable[ObjectId]) -> list[ObjectId]:
-        by_key = {name.key(self.reader.prefix): name for name in names}
-        existing = self.cluster.existing(list(by_key))
-        return [name for key, name in by_key.items() if key not in existing]
+        Args:
+            selection: the target.
+            complete: the revisions that created those of its states which a newer source has whole.
+        """
+        lifetimes = self._source.lifetimes_of(selection.name)
+        gone = self._gone(lifetimes)
+        states = self._before_deletion(lifetime for lifetime in gone if lifetime.created not in complete)
+        content = self._content(selection)
+        for lifetime in set(lifetimes) - set(gone):
+            within = [inner for inner in content if inner.last >= lifetime.created]
+            if not selection.is_container:
+                within = [owned for state in self._states({lifetime: lifetime.last}) for owned in self._owned_by(state)]
+            states += self._before_deletion(self._gone(within))
+        family = self._with_family(states, selection)
+        earlier = self._before_deletion(self._gone([inner for inner in content if inner not in family]))
+        earlier = [state for state in earlier if not is_routine(state.lifetime.name, state.outline)]
+        deletions = self._read(list(family.values()), selection)
+        deletions += [deleted.skip(BEFORE_CONTAINER) for deleted in self._read(earlier, selection)]
+        return sorted(deletions, key=lambda deleted: -deleted.created)
 
-    def _read(self, source: Source, names: list[ObjectId], revision: int) -> list[Stored]:
-        missing = set(self._missing(names))
-        return [replace(stored, exists=stored.id not in missing) for stored in self.reader.at(source, names, revision)]
+    def last_states(self, names: Iterable[ObjectId]) -> list[Deleted]:
+        """Return the last state of each object that the source has, without what it had or owned."""
+        states = self._before_deletion(lifetime for name in names for lifetime in self._source.lifetimes_of(name))
+        return self._read(list({state.lifetime.name: state for state in states}.values()), None)
 
-    def _itself(self, stored: Stored, wish: Wish) -> Stored:
-        """Return the object of a wish with whether it exists. It then loses its content, unless that is wanted."""
-        if self._missing([stored.id]):
-            return stored
-        is_wanted = self.reads_existing and not wish.is_namespace
-        return replace(stored if is_wanted else Stored(stored.id, stored.source), exists=True)
+    def _content(self, selection: Selection) -> list[Lifetime]:
+        """Return everything that a namespace or a definition has had in this source."""
+        if selection.name.resource == NAMESPACES:
+            return _limited(self._source.lifetimes(selection.resource, selection.name.name))
+        if selection.name.resource == DEFINITIONS:
+            return _limited(self._source.lifetimes(selection.name.name))
+        return []
 
-    def _older(self, source: Source, folders: list[bytes], names: list[ObjectId], moment: Moment) -> Iterator[Stored]:
-        """Yield what was deleted shortly before a namespace was, on purpose or not."""
-        if moment.revision < source.revision:
-            former = (
-                name for name in set(self._former(source, folders)) - set(names) if name.resource not in MOSTLY_REMADE
-            )
-            for name in self._missing(sorted(former)):
-                if source.last_alive(name.key(self.reader.prefix), moment.revision):
-                    yield Stored(name, source.name, is_older=True, skipped="it was deleted before its namespace")
+    def _gone(self, lifetimes: list[Lifetime]) -> list[Lifetime]:
+        """Return the lifetimes that have ended, or whose object only waits for its finalizers."""
+        ended = set(filter(self._timeline.has_ended, lifetimes))
+        living = [lifetime.name for lifetime in lifetimes if lifetime not in ended]
+        now = self._cluster.revision
+        # A deletionTimestamp is a change, so an object that was never changed need not be decrypted.
+        changed = [name for name in living if (version := self._cluster.version(name)) and version.is_changed]
+        outlines = self._reader.outlines(self._cluster, [(name, now) for name in changed])
+        terminating = {name for name, outline in zip(changed, outlines, strict=True) if outline.is_terminating}
+        return [lifetime for lifetime in lifetimes if lifetime in ended or lifetime.name in terminating]
 
-    def _dependents(self, source: Source, moment: Moment) -> list[Stored]:
-        """Return the missing objects that an object has owned, also through others."""
-        owner = moment.stored
-        if not owner.body or not (owner.id.namespace or owner.id.is_custom):
-            return []
-        prefix = self.reader.prefix
-        folders = self._folders(source, moment.revision, Wish(ObjectId(NAMESPACES, "", owner.id.namespace)))
-        if not owner.id.namespace:
-            everywhere = {resource.name for resource in self.reader.catalogue.resources} - NEVER
-            folders = sorted({*folders, *(folder_of(prefix, resource) for resource in everywhere)})
-        missing = [name for name in self._missing(self._names(source, folders, moment.revision)) if name != owner.id]
-        candidates = self.reader.at(source, missing, moment.revision)
-        known = {stored.id: stored for stored in candidates}
+    def _before_deletion(self, lifetimes: Iterable[Lifetime]) -> list[_State]:
+        lifetimes = list(lifetimes)
+        # This decrypts the last versions in parallel. Few objects need an earlier one.
+        self._reader.outlines(self._source, [(lifetime.name, lifetime.last) for lifetime in lifetimes])
+        read = partial(self._reader.outline, self._source)
+        return self._states({lifetime: self._source.before_deletion(lifetime, read)[0] for lifetime in lifetimes})
 
-        def descends(stored: Stored, generations: int) -> bool:
-            for reference in owner_references(stored.body) if generations else ():
-                if reference.get("uid") == metadata(owner.body).get("uid"):
-                    return True
-                name = self.reader.catalogue.owner(reference, stored.id.namespace)
-                if name and name not in known:
-                    known[name] = next(iter(self.reader.at(source, [name], moment.revision)), Stored(name, ""))
-                if name and descends(known[name], generations - 1):
-                    return True
+    def _states(self, intact: dict[Lifetime, int]) -> list[_State]:
+        """Return objects at some revisions, or at the operator's time if that is earlier. Later ones are skipped."""
+        revisions = {lifetime: min(last, self._until) for lifetime, last in intact.items()}
+        revisions = {lifetime: revision for lifetime, revision in revisions.items() if lifetime.created <= revision}
+        outlines = self._reader.outlines(self._source, [(lifetime.name, at) for lifetime, at in revisions.items()])
+        return [
+            _State(lifetime, intact[lifetime], revision, outline)
+            for (lifetime, revision), outline in zip(revisions.items(), outlines, strict=True)
+            if not (self._is_late and self._at and outline.created_at and outline.created_at > self._at)
+        ]
+
+    def _with_family(self, states: list[_State], selection: Selection) -> dict[Lifetime, _State]:
+        """Return objects with all that Kubernetes has deleted because of them, also through other objects."""
+        family: dict[Lifetime, _State] = {}
+        while states:
+            family |= {state.lifetime: state for state in states}
+            children = (child for state in states for child in self._children(state, selection))
+            states = list({child.lifetime: child for child in children if child.lifetime not in family}.values())
+        return family
+
+    def _children(self, parent: _State, selection: Selection) -> list[_State]:
+        """Return what an object contained or owned when its deletion began."""
+        name = parent.lifetime.name
+        scope = selection if name == selection.name else Selection(name)
+        children = self._at_same_revision(parent, self._content(scope))
+        if not scope.resource:
+            owned = self._at_same_revision(parent, self._owned_by(parent))
+            children += [child for child in owned if self._has_lost(child, parent.outline.uid)]
+        if parent.outline.has_deletion_begun:
+            return children
+        return [child for child in children if not child.outline.is_terminating]
+
+    def _at_same_revision(self, parent: _State, lifetimes: list[Lifetime]) -> list[_State]:
+        existing = (lifetime for lifetime in lifetimes if lifetime.last >= parent.revision)
+        return self._states({lifetime: min(parent.intact, lifetime.last) for lifetime in existing})
+
+    def _has_lost(self, child: _State, owner: str) -> bool:
+        """Whether an object had an owner, and has been deleted or orphaned since."""
+        if owner not in child.outline.owners:
             return False
+        if self._timeline.has_ended(child.lifetime):
+            return True
+        (present,) = self._reader.outlines(self._cluster, [(child.lifetime.name, self._cluster.revision)])
+        # A controller adopts its orphaned Pods and ReplicaSets by itself.
+        is_orphan = owner not in present.owners and not is_routine(child.lifetime.name, child.outline)
+        return present.is_terminating or is_orphan
 
-        return [stored for stored in candidates if descends(stored, _GENERATIONS)]
+    def _owned_by(self, owner: _State) -> list[Lifetime]:
+        """Return the objects of an owner that were changed or deleted. A cluster-scoped owner can own any object."""
+        namespace = owner.lifetime.name.namespace
+        if namespace not in self._owned:
+            self._owned[namespace] = self._by_owner(filter(self._is_touched, self._source.lifetimes("", namespace)))
+        return self._owned[namespace].get(owner.outline.uid, [])
+
+    def _is_touched(self, lifetime: Lifetime) -> bool:
+        """Whether a deletion may have affected an object."""
+        if self._source is self._cluster:
+            return lifetime.modified > self._source.oldest or self._timeline.has_ended(lifetime)
+        present = self._cluster.version(lifetime.name)
+        if present is None or present.created != lifetime.created:
+            return True
+        # A new key for encryption changes all Secrets of the cluster, and to decrypt them all would take minutes.
+        return present.modified > self._source.oldest and not present.value.startswith(ENCRYPTED)
+
+    def _by_owner(self, lifetimes: Iterator[Lifetime]) -> dict[str, list[Lifetime]]:
+        """Return objects by the UIDs of their owners, in their first and their last version."""
+        owned = defaultdict(list)
+        while batch := list(islice(lifetimes, _BATCH)):
+            firsts = [(lifetime.name, max(lifetime.created, self._source.oldest)) for lifetime in batch]
+            lasts = [(lifetime.name, lifetime.last) for lifetime in batch]
+            outlines = (self._reader.outlines(self._source, versions) for versions in (firsts, lasts))
+            for lifetime, first, last in zip(batch, *outlines, strict=True):
+                for owner in {*first.owners, *last.owners}:
+                    owned[owner].append(lifetime)
+        return owned
+
+    def _read(self, states: list[_State], selection: Selection | None) -> list[Deleted]:
+        objects = self._reader.objects(self._source, [(state.lifetime.name, state.revision) for state in states])
+        return [
+            Deleted(
+                replace(
+                    stored,
+                    exists=self._cluster.version(stored.id) is not None,
+                    is_named=bool(selection and selection.names(stored.id)),
+                ),
+                state.lifetime.created,
+                self._timeline.times(state.intact, state.revision),
+                created_at=state.outline.created_at,
+                is_routine=is_routine(stored.id, state.outline),
+                is_stale=self._source is not self._cluster and state.revision == self._source.revision,
+                is_terminating=state.outline.has_deletion_begun,
+                is_late=self._is_late,
+            )
+            for state, stored in zip(states, objects, strict=True)
+        ]
 
 
-def _most(keys: Iterable[bytes]) -> list[bytes]:
-    """Return one more than the most, if there are as many."""
-    return list(islice(keys, MOST_OBJECTS + 1))
+def _limited(lifetimes: Iterator[Lifetime]) -> list[Lifetime]:
+    first = list(islice(lifetimes, MOST_OBJECTS + 1))
+    if len(first) > MOST_OBJECTS:
+        raise StepFailed(f"there are more than {MOST_OBJECTS:,} objects", remedy="name one resource at a time")
+    return first

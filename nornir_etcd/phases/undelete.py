@@ -1,7 +1,7 @@
 """What `undelete` reads: the deleted objects, and what the cluster has of those that they refer to."""
 
 from collections.abc import Sequence
-from contextlib import ExitStack, closing, suppress
+from contextlib import AbstractContextManager, ExitStack, closing, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from pathlib import Path
@@ -11,7 +11,8 @@ from nornir.core.inventory import Host, Inventory
 
 from nornir_etcd.apply.data.objects import Undeletion
 from nornir_etcd.connect.route import etcd_client
-from nornir_etcd.exceptions import BackupError, NornirEtcdError, StepFailed, argument
+from nornir_etcd.etcd_client.rpc import linearizable_read
+from nornir_etcd.exceptions import NornirEtcdError, StepFailed, argument
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.objects import NAMESPACES, ObjectId, metadata
 from nornir_etcd.model.refusal import Refusal
@@ -20,17 +21,18 @@ from nornir_etcd.objects import history, present
 from nornir_etcd.objects.api import Api
 from nornir_etcd.objects.control_plane import DEFAULT_PREFIX, ControlPlane, find_control_plane
 from nornir_etcd.objects.decoder import Decoder, started_decoder
-from nornir_etcd.objects.finding import MOST_BACKUPS, Opener, find_objects
-from nornir_etcd.objects.history import History
-from nornir_etcd.objects.listing import MOST_LISTED, deleted_objects
+from nornir_etcd.objects.finding import MOST_BACKUPS, Findings, find_objects
+from nornir_etcd.objects.history import opened_history
+from nornir_etcd.objects.listing import list_deleted
 from nornir_etcd.objects.reader import Reader
-from nornir_etcd.objects.saved import chosen_backups, opened_source
-from nornir_etcd.objects.search import Search
+from nornir_etcd.objects.rows import listed_row, object_rows, search_notes
+from nornir_etcd.objects.saved import Teller, chosen_backups, opened_source
 from nornir_etcd.objects.source import Source
 from nornir_etcd.objects.terminating import terminating_namespaces
+from nornir_etcd.objects.timeline import Opener
 from nornir_etcd.observe.apiserver import with_readiness
 from nornir_etcd.phases.usage import PAGE_TIMEOUT_FACTOR, progress_callback, reading_member
-from nornir_etcd.plan.objects.choice import Item
+from nornir_etcd.plan.objects.exclusion import apply_exclusions
 from nornir_etcd.plan.objects.planner import Choice
 from nornir_etcd.plan.objects.request import Request
 from nornir_etcd.report.data.objects import ObjectReport
@@ -43,10 +45,7 @@ from nornir_etcd.run.situation import Situation
 from nornir_etcd.ssh.tunnel import Tunnel
 
 KEEP_HISTORY = "API servers compact etcd's history every 5 minutes; `nornir-etcd backup create` keeps it"
-LISTED = (
-    "Pods, ReplicaSets and other objects that controllers make are not listed; "
-    "`nornir-etcd undelete NAMESPACE --dry-run` also finds what existed only for some minutes"
-)
+LISTED = "Pods, ReplicaSets and other objects that controllers make are not listed"
 
 
 @dataclass
@@ -55,15 +54,25 @@ class Session:
 
     Attributes:
         opened: closes the connections when the run ends.
+        options: what a recommended command needs to reach the same cluster and sources.
         via: the host of the API server, if the operator has named one.
         listed: the objects of a run without targets.
-        undeletion: those of a run with targets.
+        findings: what a run with targets has found.
+        undeletion: what becomes of that.
     """
 
     opened: ExitStack
+    options: Sequence[str]
     via: Host | None = None
     listed: list[ObjectReport] = field(default_factory=list, repr=False)
+    findings: Findings | None = field(default=None, repr=False)
     undeletion: Undeletion | None = None
+
+    def rows(self) -> list[ObjectReport]:
+        """Return each object for the report, with what has become of it so far."""
+        if self.undeletion and self.findings:
+            return object_rows(self.undeletion.items.values(), self.findings, self.options)
+        return self.listed
 
 
 def run_undelete(
@@ -76,25 +85,20 @@ def run_undelete(
     if request.via and request.via not in inventory.hosts:
         raise StepFailed(argument("via"), expected="a host of the inventory", found=repr(request.via))
     with ExitStack() as opened:
-        session = Session(opened)
+        session = Session(opened, _options(request, inventory, cluster))
         if request.via and request.via not in {member.name for member in cluster.members}:
             others = opened.enter_context(isolated(nr, [inventory.hosts[request.via]], dry_run=run.dry_run))
             session.via = others.inventory.hosts[request.via]
         reads = (partial(_read, session),)
         report = run_alone(command._replace(inputs=(request,), reads=reads), nr, inventory, cluster, run)
-    objects = list(map(_row, session.undeletion.items.values())) if session.undeletion else session.listed
-    return report.model_copy(update={"objects": objects})
+    return report.model_copy(update={"objects": session.rows()})
 
 
-def _row(item: Item) -> ObjectReport:
-    return ObjectReport(
-        **item.id._asdict(),
-        state=item.state,
-        source=item.source,
-        reason=item.reason,
-        remedy=item.remedy,
-        differences=list(item.differences),
-    )
+def _options(request: Request, inventory: Inventory, cluster: Cluster) -> list[str]:
+    members = [member.name for member in cluster.members]
+    has_other_hosts = inventory.hosts.keys() - {*members, request.via}
+    options = {"--hosts": has_other_hosts and ",".join(members), "--via": request.via, "--from": request.source}
+    return [word for name, value in options.items() if value for word in (name, str(value))]
 
 
 def _read(session: Session, situation: Situation) -> Situation:
@@ -118,27 +122,26 @@ def _with_objects(session: Session, situation: Situation) -> Situation:
     plane = _control_plane(session, situation, kubeconfig)
     tunnel = session.opened.enter_context(closing(Tunnel(plane.host, situation.nr.config)))
     api = session.opened.enter_context(closing(Api(plane.server(), tunnel)))
-    cluster = _history(situation)
-    _check_same_cluster(api, cluster, plane.prefix)
     catalogue = api.catalogue()
     with ExitStack() as temporary:
-        decoder = cache(partial(_decoder, temporary, situation, plane))
-        reader = Reader(plane.prefix, catalogue, cluster, decoder, check)
-        search = Search(reader, cluster, reads_existing=request.folder is not None)
-        findings = find_objects(search, request, partial(_openers, situation))
-    names = findings.objects.keys()
+        cluster = temporary.enter_context(_history(situation, plane.prefix))
+        _check_same_cluster(api, cluster)
+        reader = Reader(catalogue, cluster, cache(partial(_decoder, temporary, situation, plane)), check)
+        findings = find_objects(cluster, reader, request, partial(_openers, situation, plane.prefix))
+    session.findings = findings._replace(objects=apply_exclusions(findings.objects, request.exclusions, catalogue))
+    objects = [deleted.stored for deleted in session.findings.objects.values()]
+    names = [stored.id for stored in objects if not stored.skipped]
     namespaces = {name.name if name.resource == NAMESPACES else name.namespace for name in names} - {""}
-    items, existing = present.read_items(
-        api, catalogue, list(findings.objects.values()), creates=request.folder is None
-    )
+    items, existing = present.read_items(api, catalogue, objects, creates=request.folder is None)
     session.undeletion = Undeletion(api, {item.id: item for item in items}, dict(existing.uids), check)
     choice = Choice(items, plane.host.name, terminating_namespaces(api, catalogue, namespaces))
+    notes = search_notes(items, session.findings)
     if situation.run.dry_run and any(item.source == history.NAME and item.state == "planned" for item in items):
-        findings.notes.append(KEEP_HISTORY)
-    return replace(situation.with_inputs(choice, session.undeletion), notes=(*situation.notes, *findings.notes))
+        notes.append(KEEP_HISTORY)
+    return replace(situation.with_inputs(choice, session.undeletion), notes=(*situation.notes, *notes))
 
 
-def _check_same_cluster(api: Api, cluster: History, prefix: bytes) -> None:
+def _check_same_cluster(api: Api, cluster: Source) -> None:
     """Check that an API server stores its objects in this etcd.
 
     Raises:
@@ -146,7 +149,7 @@ def _check_same_cluster(api: Api, cluster: History, prefix: bytes) -> None:
     """
     name = ObjectId(NAMESPACES, "", "kube-system")
     served = metadata(api.find(name.url("v1")) or {})
-    stored = cluster.version(name.key(prefix), cluster.revision)
+    stored = cluster.version(name)
     has_uid = stored and (stored.value.startswith(b"k8s:enc:") or str(served.get("uid")).encode() in stored.value)
     if not (stored and has_uid and str(stored.modified) == served.get("resourceVersion")):
         remedy = f"name a host of this cluster's control plane with {argument('via')}"
@@ -155,33 +158,13 @@ def _check_same_cluster(api: Api, cluster: History, prefix: bytes) -> None:
 
 def _with_list(session: Session, situation: Situation) -> Situation:
     request = situation.desired.get(Request)
-    cluster = _history(situation)
     prefix = DEFAULT_PREFIX
     with suppress(NornirEtcdError):  # the list needs no API server
         prefix = _control_plane(session, situation, "").prefix
-    sources: dict[ObjectId, str] = {}
-    notes = []
-
-    def compare(source: Source) -> None:
-        notes.append(f"compared with {source.name}")
-        for name in deleted_objects(source, cluster, prefix, request.namespace):
-            _check_interrupt(situation.run)
-            if len(sources) == MOST_LISTED:
-                notes.append(f"only {MOST_LISTED:,} are listed: select a namespace with {argument('namespace')}")
-                return
-            sources.setdefault(name, source.name)
-
-    if request.source is None:
-        compare(cluster)
-    try:
-        for opened in _openers(situation)[:1]:
-            with opened() as source:
-                compare(source)
-    except BackupError as error:
-        if request.source is not None:
-            raise
-        notes.append(f"not compared with a backup: {error}")
-    session.listed = [ObjectReport(**name._asdict(), state="deleted", source=sources[name]) for name in sorted(sources)]
+    with _history(situation, prefix) as cluster:
+        check = partial(_check_interrupt, situation.run)
+        missing, notes = list_deleted(cluster, request, partial(_openers, situation, prefix), check)
+    session.listed = list(map(listed_row, missing))
     return replace(situation, notes=(*situation.notes, *notes, LISTED))
 
 
@@ -199,10 +182,12 @@ def _control_plane(session: Session, situation: Situation, kubeconfig: str) -> C
     return find_control_plane([session.via] if session.via else hosts, situation.nr.config, kubeconfig, timeout)
 
 
-def _history(situation: Situation) -> History:
+def _history(situation: Situation, prefix: bytes) -> AbstractContextManager[Source]:
     member = reading_member(situation.state, situation.run.scope)
     client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
-    return History(client, member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR)
+    if situation.state.life == "live":  # Afterwards, even a follower has every deletion that was confirmed.
+        linearizable_read(client, timeout=member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR)
+    return opened_history(client, member.settings.etcd_snapshot_timeout, prefix, _progress(situation, "read-history"))
 
 
 def _decoder(temporary: ExitStack, situation: Situation, plane: ControlPlane) -> Decoder:
@@ -215,16 +200,23 @@ def _decoder(temporary: ExitStack, situation: Situation, plane: ControlPlane) ->
     return temporary.enter_context(started_decoder(plane, host, member, situation.nr.config))
 
 
-def _openers(situation: Situation) -> Sequence[Opener]:
+def _openers(situation: Situation, prefix: bytes) -> Sequence[Opener]:
     """Return a function for each backup or file that opens it, the newest first."""
-    source = situation.desired.get(Request).source
-    name = situation.cluster.name
+    request = situation.desired.get(Request)
     settings = situation.cluster.members[0].settings
-    begin = partial(
-        progress_callback, situation.announce, name, interrupted=situation.run.interrupted, step="read-backup"
-    )
-    saved = [source] if isinstance(source, Path) else chosen_backups(settings, name, source or "")[:MOST_BACKUPS]
-    return [partial(opened_source, settings, backup, begin) for backup in saved]
+    begin = _progress(situation, "read-backup")
+    if isinstance(request.source, Path):
+        return [partial(opened_source, settings, request.source, prefix, begin)]
+    backups = chosen_backups(settings, situation.cluster.name, request.source or "")
+    # Of the backups after a chosen time, the first one has the most of what existed then.
+    later = sum(backup.time > request.at for backup in backups) if request.at else 0
+    backups = backups[max(0, later - 1) :][:MOST_BACKUPS]
+    return [partial(opened_source, settings, backup, prefix, begin) for backup in backups]
+
+
+def _progress(situation: Situation, step: str) -> Teller:
+    name = situation.cluster.name
+    return partial(progress_callback, situation.announce, name, interrupted=situation.run.interrupted, step=step)
 
 
 def _check_interrupt(run: RunContext) -> None:

@@ -1,6 +1,7 @@
 """`undelete`: bring back deleted objects of Kubernetes, while the cluster keeps running."""
 
 from collections.abc import Iterable
+from datetime import datetime, timezone
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -45,6 +46,25 @@ def undelete(
             is_shared=False,
         ),
     ] = None,
+    at: Annotated[
+        str | datetime | None,
+        Option(
+            "Bring back what existed at this time, such as 2027-01-02T09:30:00Z. Without a zone, it is in UTC.",
+            "TIME",
+            kind=str | None,
+            is_shared=False,
+        ),
+    ] = None,
+    exclude: Annotated[
+        str | Iterable[str] | None,
+        Option(
+            "Skip an object such as rolebinding/guest, or a whole resource. Can be repeated.",
+            "OBJECT",
+            kind=list[str] | None,
+            python='What to skip: an object such as "rolebinding/guest", a whole resource, or a list of these.',
+            is_shared=False,
+        ),
+    ] = None,
     to_folder: Annotated[
         str | Path | None,
         Option("Write the objects as YAML for kubectl, and create nothing.", "DIR", kind=Path | None, is_shared=False),
@@ -58,28 +78,30 @@ def undelete(
 ) -> "Command":
     """Bring back deleted objects of Kubernetes. The cluster keeps running, and keeps all later writes.
 
-    Takes them from etcd's history, or else from the newest backup that has them, as they were before their deletion
-    began. Creates them through the API. Changes nothing that exists, except the claimRef of a released volume. If an
-    object is refused, run the same command again to continue. Without objects, only lists what was deleted.
+    Takes them from etcd's history and the backups, as they were before their deletion began, and creates them through
+    the API. Overwrites nothing. Names what differs or is still missing afterwards, with what to do. If an object is
+    refused, run the same command again to continue. Without objects, only lists what was deleted.
     """
     from nornir_etcd.exceptions import InventoryError, argument
     from nornir_etcd.phases.undelete import run_undelete
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.objects.planner import plan_undelete
-    from nornir_etcd.plan.objects.request import Request, targets_in
+    from nornir_etcd.plan.objects.request import Request, chosen_time, exclusions_in, targets_in
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.run.command import Command, Locks
     from nornir_etcd.run.preflight import Preflight
 
     targets = targets_in(objects, namespace or "")
-    if to_folder and not targets:
-        raise InventoryError(f"{argument('to_folder')}: name the namespace or the objects to write")
+    for name, value in {"to_folder": to_folder, "at": at, "exclude": exclude}.items():
+        if value and not targets:
+            raise InventoryError(f"{argument(name)}: name the namespace or the objects to bring back")
+    time = chosen_time(at, datetime.now(timezone.utc))
     saved = Path(source).expanduser() if source and not names_backup(source) else source or None
     folder = Path(to_folder).expanduser() if to_folder else None
     planner = Planner(plan_undelete, refuses=guards.UNCLEAR_CLUSTER, needs_hosts=False)
     return Command(
         "undelete",
-        inputs=(Request(targets, namespace or "", saved, folder, via or ""),),
+        inputs=(Request(targets, namespace or "", saved, folder, via or "", time, exclusions_in(exclude)),),
         deep="never",
         plans=planner if targets else None,
         preflight=Preflight(without_tls=None, access=None, checks=()),

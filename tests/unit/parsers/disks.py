@@ -215,7 +215,9 @@ def searched_databases() -> list[Reader]:
             open_snapshot(path, "file", list, lambda _: None) as snapshot,
             StoredValues(snapshot, lambda _: None) as values,
         ):
-            for key in islice([*(key for key, _, _ in values.names(b"/")), *values.deleted_names(b"/")], 20):
+            for key in islice(
+                [*(key for key, _, _ in values.names(b"/")), *(key for key, _, _ in values.changes(b"/"))], 20
+            ):
                 list(values.versions(key))
 
     return [Reader([database(), *snapshots()], PAGE_MUTATIONS, read, (BackupError,), repair=with_checksums)]

@@ -1,0 +1,123 @@
+"""Turns what a search has found into the rows and notes of a report. Pure: no I/O."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import groupby
+
+from nornir_etcd.exceptions import argument
+from nornir_etcd.model.objects import ObjectId
+from nornir_etcd.notation.times import exact_time
+from nornir_etcd.objects.finding import Findings
+from nornir_etcd.objects.listing import Missing
+from nornir_etcd.plan.objects.accident import BEFORE_CONTAINER, LONG_BEFORE, Deleted
+from nornir_etcd.plan.objects.choice import Item
+from nornir_etcd.plan.objects.commands import undelete_command
+from nornir_etcd.report.data.objects import FormerState, ObjectReport
+from nornir_etcd.report.figures import plural
+
+MOST_NEARBY = 500
+"""So many other deletions of the same time are named, cluster-scoped objects first."""
+_NAMES_IN_COMMAND = 20
+_NAMES_IN_NOTE = 10
+_GRANTS = ("rolebindings", "clusterrolebindings")
+
+
+def listed_row(missing: Missing, reason: str = "", remedy: str = "") -> ObjectReport:
+    """Return the row of an object that was not asked for."""
+    fields = missing.name._asdict() | missing.times._asdict()
+    return ObjectReport(**fields, state="deleted", source=missing.source, reason=reason, remedy=remedy)
+
+
+def object_rows(items: Iterable[Item], findings: Findings, options: Sequence[str]) -> list[ObjectReport]:
+    """Return a row for each object that was asked for, and for each that was deleted at the same time.
+
+    Args:
+        items: what becomes of the objects, or has become of them.
+        findings: the result of the search.
+        options: what another command needs to reach the same cluster and sources.
+    """
+    objects = findings.objects
+    earlier = (name for name, deleted in objects.items() if deleted.stored.skipped in {BEFORE_CONTAINER, LONG_BEFORE})
+    remedies = _remedies(earlier, options)
+    rows = [_row(item, objects.get(item.id), remedies.get(item.id, "")) for item in items]
+    nearby = _nearby(findings)[:MOST_NEARBY]
+    lacking = {missing.name for missing in findings.nearby}
+    # If a namespace comes back only for one of its objects, its name stands for all the others.
+    targets = {missing.name: missing.name for missing in nearby}
+    targets |= {name: container for name in targets for container in name.containers if container in lacking}
+    remedies = _remedies(set(targets.values()), options)
+    for missing in nearby:
+        when = "at about the same time" if missing.times.deleted_at else "after the same backup"
+        rows.append(listed_row(missing, f"it was deleted {when}", remedies[targets[missing.name]]))
+    return rows
+
+
+def search_notes(items: Iterable[Item], findings: Findings) -> list[str]:
+    """Return what the operator should know about the sources before confirming."""
+    notes = list(findings.notes)
+    planned = (findings.objects.get(item.id) for item in items if item.state == "planned")
+    if stale := [deleted.stored for deleted in planned if deleted and deleted.is_stale]:
+        sources = " and ".join(sorted({stored.source for stored in stale}))
+        notes.append(
+            f"for {plural(len(stale), 'object')}, the source is {sources}, from before the deletion: what was created "
+            "or changed since is lost, and what was revoked or deleted on purpose since returns too; skip such "
+            f"objects with {argument('exclude')}"
+        )
+    if grants := [str(stored.id) for stored in stale if stored.id.resource in _GRANTS]:
+        more = f" and {len(grants) - _NAMES_IN_NOTE} more" if len(grants) > _NAMES_IN_NOTE else ""
+        notes.append(f"check that this access is still wanted: {', '.join(grants[:_NAMES_IN_NOTE])}{more}")
+    if len(_nearby(findings)) > MOST_NEARBY:
+        notes.append(f"only {MOST_NEARBY} other deletions of that time are named; `nornir-etcd undelete` lists more")
+    return notes
+
+
+def _row(item: Item, deleted: Deleted | None, command: str) -> ObjectReport:
+    others = deleted.others if deleted and item.state != "left-out" else ()
+    remedies = [item.remedy, command]
+    if others:
+        item = item.noting(f"it has {len(others) + 1} former states, and this is the newest")
+        remedies.append(_choose_state(others[0]))
+    return ObjectReport(
+        **item.id._asdict(),
+        **(deleted.times._asdict() if deleted else {}),
+        state=item.state,
+        source=item.source,
+        reason=item.reason,
+        remedy="; ".join(filter(None, remedies)),
+        differences=list(item.differences),
+        other_states=[
+            FormerState(
+                source=other.stored.source, content_at=other.times.content_at, deleted_at=other.times.deleted_at
+            )
+            for other in others
+        ],
+    )
+
+
+def _choose_state(state: Deleted) -> str:
+    time = state.times.content_at
+    option = f"{argument('at')} {exact_time(time)}" if time else f"an older backup with {argument('source')}"
+    return f"for the state before, pass {option}; if the object exists by then, add {argument('to_folder')}"
+
+
+def _nearby(findings: Findings) -> list[Missing]:
+    """Return the other deletions of the same time, without those that come back with one of them."""
+    others = [missing for missing in findings.nearby if missing.name not in findings.objects]
+    names = {missing.name for missing in others}
+    uids = {missing.outline.uid for missing in others}
+    roots = (
+        missing
+        for missing in others
+        if names.isdisjoint(missing.name.containers) and uids.isdisjoint(missing.outline.owners)
+    )
+    return sorted(roots, key=lambda missing: (missing.name.namespace, missing.name))
+
+
+def _remedies(names: Iterable[ObjectId], options: Sequence[str]) -> Mapping[ObjectId, str]:
+    """Return for each object the command that brings it back. Objects of one namespace share a command."""
+    remedies = {}
+    for _, group in groupby(sorted(names, key=lambda name: (name.namespace, name)), lambda name: name.namespace):
+        neighbours = list(group)
+        for start in range(0, len(neighbours), _NAMES_IN_COMMAND):
+            part = neighbours[start : start + _NAMES_IN_COMMAND]
+            remedies |= dict.fromkeys(part, f"if that was part of the accident, run {undelete_command(part, *options)}")
+    return remedies
