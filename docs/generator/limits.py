@@ -105,6 +105,7 @@ def _objects() -> dict[str, str]:
         "objects of a namespace or a definition": f"{search.MOST_OBJECTS:,}",
         "all objects that a run reads": _size(reader.MOST_BYTES),
         "backups that are searched without `--from`": f"the newest {finding.MOST_BACKUPS}",
+        "other deletions of the same time that are named": f"the first {finding.MOST_NEARBY:,}",
         "deleted objects that are listed": f"the first {listing.MOST_LISTED:,}",
     }
 

@@ -20,13 +20,15 @@ from nornir_etcd.plan.objects.request import Request, Selection, selection_for
 
 MOST_BACKUPS = 10
 """Backups that are searched unless one is named. Each is fetched and unpacked, also for a mistyped name."""
+MOST_NEARBY = 500
+"""So many other deletions of the same time are named, cluster-scoped objects first."""
 
 
 class Findings(NamedTuple):
     """The result of a search.
 
     Attributes:
-        objects: what the targets stand for, and what that needs.
+        objects: what the targets stand for, what that needs, and what else was replaced at about the same time.
         nearby: all that the cluster lacks and that was deleted at about the same time.
         notes: for the operator.
     """
@@ -83,6 +85,7 @@ class _Finder:
         self._pending = list(self._deletions)
         self._accidents: dict[Selection, dict[ObjectId, Deleted]] = {}
         self._needed: dict[ObjectId, Deleted] = {}
+        self._replaced: dict[ObjectId, Deleted] = {}
         self._missing = Listing(reader.check)
 
     @property
@@ -107,6 +110,9 @@ class _Finder:
         needed += filter(_is_retained, search.last_states(self._lacking(_volumes_of(self._returning()))))
         self._needed |= {deleted.stored.id: deleted for deleted in needed}
         self._missing.add(missing_objects(timeline))
+        if self._request.folder is None:
+            replaced = filter(self._differs, search.last_states(self._made_again(source)))
+            self._replaced |= {deleted.stored.id: deleted for deleted in replaced}
 
     def failure(self) -> StepFailed | None:
         """Return why the sources so far are not enough for some target."""
@@ -133,8 +139,8 @@ class _Finder:
         if self._missing.is_cut:
             notes.append(f"the cluster lacks more than {MOST_LISTED:,} objects, so not every other deletion is named")
         periods = periods_of(objects.values())
-        nearby = [missing for missing in self._missing.objects.values() if missing.times.overlaps(periods)]
-        return Findings(objects, nearby, notes)
+        nearby = [missing for missing in self._missing.lacking if missing.times.overlaps(periods)]
+        return Findings(self._replaced | objects, nearby, notes)
 
     def _is_found(self, selection: Selection) -> bool:
         """Whether the sources show what has happened to a target. To find no deletion does not prove that."""
@@ -153,13 +159,29 @@ class _Finder:
         is_chosen = request.at or (request.source and selection.name not in self._accidents[selection])
         if not (present and request.folder and is_chosen) or selection.is_container:
             return None
-        (now,) = self._reader.objects(self._cluster, [(selection.name, self._cluster.revision)])
-        for state in search.last_states([selection.name]):
-            is_same_object = state.created == present.created and not state.is_late and state.stored.body and now.body
-            if is_same_object and differences(selection.name, state.stored.body, now.body):
+        for state in search.last_states([selection.name], also_living=True):
+            if state.created == present.created and not state.is_late and self._differs(state):
                 self.notes.append(f"{selection} was not deleted: its file has its content from {state.stored.source}")
                 return Deleted(replace(state.stored, is_named=True), times=Times(state.times.content_at))
         return None
+
+    def _made_again(self, source: Source) -> list[ObjectId]:
+        """Return the other objects of a source that were deleted at about the same time, and exist again."""
+        objects = self._objects()
+        periods = periods_of(objects.values())
+        existing = (missing for missing in self._missing.objects.values() if missing.exists)
+        nearby = (
+            missing.name for missing in existing if missing.source == source.name and missing.times.overlaps(periods)
+        )
+        return [name for name in nearby if name not in objects][:MOST_NEARBY]
+
+    def _differs(self, deleted: Deleted) -> bool:
+        """Whether the present object of that name has other content, and is not being deleted."""
+        former = deleted.stored
+        (present,) = self._reader.objects(self._cluster, [(former.id, self._cluster.revision)])
+        if not former.body or not present.body or present.is_terminating:
+            return False
+        return bool(differences(former.id, former.body, present.body))
 
     def _accident(self, selection: Selection) -> dict[ObjectId, Deleted]:
         """Return the objects of a target. A target that is one resource does not stand for its namespace."""

@@ -18,12 +18,13 @@ MOST_LISTED = 20_000
 
 
 class Missing(NamedTuple):
-    """An object that the cluster lacks, with the name of a source that has it."""
+    """A deleted object, with the name of a source that has it. It `exists` if it was made again."""
 
     name: ObjectId
     source: str
     times: Times
     outline: Outline
+    exists: bool
 
 
 @dataclass
@@ -39,6 +40,11 @@ class Listing:
     check: Callable[[], None]
     objects: dict[ObjectId, Missing] = field(default_factory=dict)
     is_cut: bool = False
+
+    @property
+    def lacking(self) -> list[Missing]:
+        """The objects that were not made again, sorted."""
+        return [missing for _, missing in sorted(self.objects.items()) if not missing.exists]
 
     def add(self, objects: Iterable[Missing]) -> None:
         """Take the objects of one source, unless a newer source has had them."""
@@ -70,7 +76,7 @@ def list_deleted(
             with opened() as source:
                 listing.add(missing_objects(coverage.extend(source, Clock(source)), request.namespace))
             has_day = coverage.reach and coverage.reach < cluster.opened_at - LOOK_BACK
-            if listing.is_cut or (listing.objects and has_day):
+            if listing.is_cut or (listing.lacking and has_day):
                 break
     except BackupError as error:
         if request.source is not None:
@@ -78,11 +84,11 @@ def list_deleted(
         notes.append(f"a backup was not searched: {error}")
     if listing.is_cut:
         notes.append(f"only {MOST_LISTED:,} are listed: select a namespace with {argument('namespace')}")
-    return [listing.objects[name] for name in sorted(listing.objects)], [f"compared with {coverage}", *notes]
+    return listing.lacking, [f"compared with {coverage}", *notes]
 
 
 def missing_objects(timeline: Timeline, namespace: str = "") -> Iterator[Missing]:
-    """Yield the objects that a source has and the cluster lacks, except those that controllers delete by themselves.
+    """Yield the objects of a source that were deleted, except those that controllers delete by themselves.
 
     Namespaces come first. Of several objects with one name, the newest comes last.
     """
@@ -90,7 +96,7 @@ def missing_objects(timeline: Timeline, namespace: str = "") -> Iterator[Missing
     namespaces = (lifetime for lifetime in source.lifetimes(NAMESPACES) if namespace in {"", lifetime.name.name})
     others = (lifetime for lifetime in source.lifetimes("", namespace) if lifetime.name.resource != NAMESPACES)
     for lifetime in filter(timeline.has_ended, chain(namespaces, others)):
-        if timeline.cluster.version(lifetime.name) is None:
-            intact, outline = source.before_deletion(lifetime, outline_of_value)
-            if not is_routine(lifetime.name, outline):
-                yield Missing(lifetime.name, source.name, timeline.times(intact, intact), outline)
+        intact, outline = source.before_deletion(lifetime, outline_of_value)
+        if not is_routine(lifetime.name, outline):
+            exists = timeline.cluster.version(lifetime.name) is not None
+            yield Missing(lifetime.name, source.name, timeline.times(intact, intact), outline, exists)

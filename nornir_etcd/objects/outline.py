@@ -4,6 +4,7 @@ Every built-in kind has its metadata in the same field, so one schema is enough 
 """
 
 import json
+from collections.abc import Mapping
 from contextlib import suppress
 from datetime import datetime, timezone
 from pathlib import Path
@@ -20,6 +21,9 @@ _PROTO = Path(__file__).with_suffix(".proto")
 _PROTOBUF_MAGIC = b"k8s\0"
 _UNINSTALLING = {"owner": "helm", "status": "uninstalling"}
 """Helm gives the record of a release these labels before it deletes anything (pkg/action/uninstall.go)."""
+_AUTOMANAGED = "kube-aggregator.kubernetes.io/automanaged"
+"""The label of the APIService that an API server keeps for each group and version of a definition."""
+_LABELS = {*_UNINSTALLING, _AUTOMANAGED}
 _MALFORMED = (DecodeError, ValueError, TypeError, AttributeError, OverflowError, OSError, RecursionError)
 _MADE_BY_CONTROLLERS = ("pods", "replicasets", "controllerrevisions", "endpointslices")
 _IN_EACH_NAMESPACE = (("serviceaccounts", "default"), ("configmaps", "kube-root-ca.crt"))
@@ -32,7 +36,7 @@ class Outline(NamedTuple):
         uid: its UID.
         created_at: its creationTimestamp.
         is_terminating: whether it has a deletionTimestamp.
-        is_uninstalling: whether it records a Helm release that is being uninstalled.
+        labels: its labels, as far as they matter here.
         owners: the UIDs of its owners.
         controller: the kind of the owner that controls it.
         renewed_at: the renewTime of a Lease.
@@ -41,7 +45,7 @@ class Outline(NamedTuple):
     uid: str = ""
     created_at: datetime | None = None
     is_terminating: bool = False
-    is_uninstalling: bool = False
+    labels: Mapping[str, str] = {}
     owners: tuple[str, ...] = ()
     controller: str = ""
     renewed_at: datetime | None = None
@@ -49,14 +53,14 @@ class Outline(NamedTuple):
     @property
     def has_deletion_begun(self) -> bool:
         """Whether Kubernetes or Helm has marked the object for deletion."""
-        return self.is_terminating or self.is_uninstalling
+        return self.is_terminating or _UNINSTALLING.items() <= self.labels.items()
 
 
 def is_routine(name: ObjectId, outline: Outline) -> bool:
     """Whether controllers create and delete such objects by themselves, so that a deletion indicates no accident."""
     if name.resource in _MADE_BY_CONTROLLERS:
         return bool(outline.controller) or not outline.uid
-    if name.resource in {"endpoints", "certificatesigningrequests"}:
+    if name.resource in {"endpoints", "certificatesigningrequests"} or _AUTOMANAGED in outline.labels:
         return True
     return outline.controller in {"CronJob", "Pod"} or (name.resource, name.name) in _IN_EACH_NAMESPACE
 
@@ -80,7 +84,7 @@ def outline_of_body(name: ObjectId, body: Body) -> Outline:
             uid=str(fields.get("uid", "")),
             created_at=time_in(fields.get("creationTimestamp") or ""),
             is_terminating=bool(fields.get("deletionTimestamp")),
-            is_uninstalling=_UNINSTALLING.items() <= (fields.get("labels") or {}).items(),
+            labels={key: value for key, value in (fields.get("labels") or {}).items() if key in _LABELS},
             owners=tuple(str(owner.get("uid")) for owner in owners),
             controller=next((str(owner.get("kind")) for owner in owners if owner.get("controller")), ""),
             renewed_at=time_in(body.get("spec", {}).get("renewTime") or "") if name.resource == LEASES else None,
@@ -94,7 +98,7 @@ def _outline_of_protobuf(name: ObjectId, raw: bytes) -> Outline:
         uid=fields.uid,
         created_at=_time(fields.creationTimestamp),
         is_terminating=bool(fields.deletionTimestamp.seconds),
-        is_uninstalling=_UNINSTALLING.items() <= {(label.key, label.value) for label in fields.labels},
+        labels={label.key: label.value for label in fields.labels if label.key in _LABELS},
         owners=tuple(owner.uid for owner in fields.ownerReferences),
         controller=next((owner.kind for owner in fields.ownerReferences if owner.controller), ""),
         renewed_at=_time(_parse("Lease", raw).spec.renewTime) if name.resource == LEASES else None,

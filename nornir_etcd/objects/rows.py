@@ -4,9 +4,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 
 from nornir_etcd.exceptions import argument
-from nornir_etcd.model.objects import ObjectId
+from nornir_etcd.model.objects import ObjectId, Stored, metadata, owner_references
 from nornir_etcd.notation.times import exact_time
-from nornir_etcd.objects.finding import Findings
+from nornir_etcd.objects.finding import MOST_NEARBY, Findings
 from nornir_etcd.objects.listing import Missing
 from nornir_etcd.plan.objects.accident import BEFORE_CONTAINER, LONG_BEFORE, Deleted
 from nornir_etcd.plan.objects.choice import Item
@@ -14,10 +14,9 @@ from nornir_etcd.plan.objects.commands import undelete_command
 from nornir_etcd.report.data.objects import FormerState, ObjectReport
 from nornir_etcd.report.figures import plural
 
-MOST_NEARBY = 500
-"""So many other deletions of the same time are named, cluster-scoped objects first."""
 _NAMES_IN_COMMAND = 20
 _NAMES_IN_NOTE = 10
+_DELETED_EARLIER = (BEFORE_CONTAINER, LONG_BEFORE)
 _GRANTS = ("rolebindings", "clusterrolebindings")
 
 
@@ -36,18 +35,18 @@ def object_rows(items: Iterable[Item], findings: Findings, options: Sequence[str
         options: what another command needs to reach the same cluster and sources.
     """
     objects = findings.objects
-    earlier = (name for name, deleted in objects.items() if deleted.stored.skipped in {BEFORE_CONTAINER, LONG_BEFORE})
-    remedies = _remedies(earlier, options)
+    earlier = [deleted.stored for deleted in objects.values() if deleted.stored.skipped in _DELETED_EARLIER]
+    remedies = _remedies(_top_owners(earlier), options)
     rows = [_row(item, objects.get(item.id), remedies.get(item.id, "")) for item in items]
     nearby = _nearby(findings)[:MOST_NEARBY]
     lacking = {missing.name for missing in findings.nearby}
     # If a namespace comes back only for one of its objects, its name stands for all the others.
     targets = {missing.name: missing.name for missing in nearby}
     targets |= {name: container for name in targets for container in name.containers if container in lacking}
-    remedies = _remedies(set(targets.values()), options)
+    remedies = _remedies(targets, options)
     for missing in nearby:
         when = "at about the same time" if missing.times.deleted_at else "after the same backup"
-        rows.append(listed_row(missing, f"it was deleted {when}", remedies[targets[missing.name]]))
+        rows.append(listed_row(missing, f"it was deleted {when}", remedies[missing.name]))
     return rows
 
 
@@ -112,12 +111,29 @@ def _nearby(findings: Findings) -> list[Missing]:
     return sorted(roots, key=lambda missing: (missing.name.namespace, missing.name))
 
 
-def _remedies(names: Iterable[ObjectId], options: Sequence[str]) -> Mapping[ObjectId, str]:
-    """Return for each object the command that brings it back. Objects of one namespace share a command."""
-    remedies = {}
+def _top_owners(objects: Sequence[Stored]) -> dict[ObjectId, ObjectId]:
+    """Return for each object its highest owner among these, or itself. Alone, it would come back without that owner."""
+    by_uid = {metadata(stored.body).get("uid"): stored for stored in objects if stored.body}
+    tops = {}
+    for stored in objects:
+        path = [stored]
+        while owners := [
+            by_uid[entry.get("uid")] for entry in owner_references(path[-1].body) if entry.get("uid") in by_uid
+        ]:
+            if owners[0] in path:
+                break
+            path.append(owners[0])
+        tops[stored.id] = path[-1].id
+    return tops
+
+
+def _remedies(targets: Mapping[ObjectId, ObjectId], options: Sequence[str]) -> dict[ObjectId, str]:
+    """Return for each object a command that names its target. Targets of one namespace share a command."""
+    names = set(targets.values())
+    remedies: dict[ObjectId, str] = {}
     for _, group in groupby(sorted(names, key=lambda name: (name.namespace, name)), lambda name: name.namespace):
         neighbours = list(group)
         for start in range(0, len(neighbours), _NAMES_IN_COMMAND):
             part = neighbours[start : start + _NAMES_IN_COMMAND]
             remedies |= dict.fromkeys(part, f"if that was part of the accident, run {undelete_command(part, *options)}")
-    return remedies
+    return {name: remedies[target] for name, target in targets.items()}

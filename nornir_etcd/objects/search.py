@@ -89,9 +89,10 @@ class Search:
         deletions += [deleted.skip(BEFORE_CONTAINER) for deleted in self._read(earlier, selection)]
         return sorted(deletions, key=lambda deleted: -deleted.created)
 
-    def last_states(self, names: Iterable[ObjectId]) -> list[Deleted]:
-        """Return the last state of each object that the source has, without what it had or owned."""
-        states = self._before_deletion(lifetime for name in names for lifetime in self._source.lifetimes_of(name))
+    def last_states(self, names: Iterable[ObjectId], *, also_living: bool = False) -> list[Deleted]:
+        """Return the last deleted state of each object that the source has, without what it had or owned."""
+        lifetimes = (lifetime for name in names for lifetime in self._source.lifetimes_of(name))
+        states = self._before_deletion(lifetimes if also_living else filter(self._timeline.has_ended, lifetimes))
         return self._read(list({state.lifetime.name: state for state in states}.values()), None)
 
     def _content(self, selection: Selection) -> list[Lifetime]:

@@ -1,22 +1,22 @@
-"""A member's history and a snapshot of it answer alike, and as the writes say."""
+"""A member's history has each object as the writes say."""
 
 from __future__ import annotations
 
 import json
 import random
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from nornir_etcd.etcd_client.lease import grant
 from nornir_etcd.etcd_client.maintenance_rpc import compact
 from nornir_etcd.etcd_client.rpc import call_etcd
-from nornir_etcd.exceptions import EtcdRefused
 from nornir_etcd.model.objects import Catalogue, ObjectId
-from nornir_etcd.objects.history import FINE, History, probes
-from nornir_etcd.objects.listing import deleted_objects
+from nornir_etcd.objects.history import opened_history
+from nornir_etcd.objects.listing import list_deleted
 from nornir_etcd.objects.reader import Reader
-from nornir_etcd.objects.saved import Saved
+from nornir_etcd.objects.source import Source
+from nornir_etcd.plan.objects.request import Request
 from tests.contract.backups import TIMEOUT, database
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.releases import RELEASES, programs
@@ -31,8 +31,12 @@ FOLDER = b"/registry/secrets/shop/"
 KEYS = [b"%s%d" % (FOLDER, number) for number in range(12)]
 
 
+def history_of(client: Any) -> Any:
+    return opened_history(client, TIMEOUT, b"/registry/", lambda _total: lambda _done: None)
+
+
 @pytest.mark.parametrize("release", RELEASES)
-def test_both_sources_have_each_key_as_it_was(release: str, tmp_path: Path) -> None:
+def test_the_history_has_each_key_as_it_was(release: str, tmp_path: Path) -> None:
     etcd = EtcdCluster(tmp_path)
     etcd.nodes[0].binary = programs(release, tmp_path) / "etcd"
     dice = random.Random(1)  # noqa: S311 - repeatable
@@ -54,22 +58,15 @@ def test_both_sources_have_each_key_as_it_was(release: str, tmp_path: Path) -> N
                 client.put(key, state[key])
         oldest = 60
         compact(client, revision=oldest, timeout=TIMEOUT)
-        history = History(client, TIMEOUT)
-        assert (history.oldest, history.revision) == (oldest, revision)
-        with stored(database(client), tmp_path) as values:
-            for source in (history, Saved("file", values)):
-                for until in (revision, 150, oldest, oldest - 1):
-                    for key in KEYS:
-                        alive = max((at for at in range(oldest, until + 1) if key in states[at]), default=0)
-                        assert source.last_alive(key, until) == alive
-                        version = source.version(key, until)
-                        assert (version and version.value) == (states[until].get(key) if until >= oldest else None)
-                    if until >= oldest:
-                        assert list(source.keys(FOLDER, until)) == sorted(states[until])
-                assert set(source.former_keys(FOLDER)) >= set(KEYS) - states[revision].keys()
-        compact(client, revision=revision, timeout=TIMEOUT)
-        with pytest.raises(EtcdRefused, match="compacted while it was read; run the same command again"):
-            history.version(KEYS[0], oldest)
+        with history_of(client) as history:
+            compact(client, revision=revision, timeout=TIMEOUT)
+            assert (history.oldest, history.revision) == (oldest, revision)
+            lifetimes = list(history.lifetimes("", "shop"))
+            for at in range(oldest, revision + 1):
+                names = [lifetime.name for lifetime in lifetimes if lifetime.created <= at <= lifetime.last]
+                assert {name.key(b"/registry/"): history.version(name, at).value for name in names} == states[at]
+            first = ObjectId("secrets", "shop", "1")
+            assert history.lifetimes_of(first) == [lifetime for lifetime in lifetimes if lifetime.name == first]
 
 
 def test_a_large_folder_is_read_whole_and_its_deleted_keys_are_listed(tmp_path: Path) -> None:
@@ -82,11 +79,11 @@ def test_a_large_folder_is_read_whole_and_its_deleted_keys_are_listed(tmp_path: 
         compact(client, revision=revision, timeout=TIMEOUT)
         for key in (keys[0], keys[-1], *unlisted):
             client.delete(key)
-        history = History(client, TIMEOUT)
-        assert list(history.keys(b"/registry/configmaps/shop/", revision)) == keys
         deleted = [ObjectId("configmaps", "shop", key.rpartition(b"/")[2].decode()) for key in (keys[0], keys[-1])]
-        assert list(deleted_objects(history, history, b"/registry/", "")) == deleted
-        assert list(deleted_objects(history, history, b"/registry/", "other")) == []
+        with history_of(client) as history:
+            for namespace, expected in {"": deleted, "shop": deleted, "configmaps": []}.items():
+                listed, _ = list_deleted(history, Request(namespace=namespace), list, lambda: None)
+                assert [missing.name for missing in listed] == expected
 
 
 def test_a_value_that_is_not_what_its_key_says_is_unreadable(tmp_path: Path) -> None:
@@ -106,9 +103,9 @@ def test_a_value_that_is_not_what_its_key_says_is_unreadable(tmp_path: Path) -> 
             body = {"apiVersion": "example.com/v1beta1", "metadata": {"name": name.name}} | changes[name.name]
             client.put(name.key(b"/registry/"), json.dumps(body))
         with stored(database(client), tmp_path) as values:
-            source = Saved("file", values)
-            reader = Reader(b"/registry/", Catalogue(), source, pytest.fail, lambda: None)
-            real, *forged = reader.at(source, names, source.revision)
+            source = Source("file", values, b"/registry/")
+            reader = Reader(Catalogue(), source, pytest.fail, lambda: None)
+            real, *forged = reader.objects(source, [(name, source.revision) for name in names])
     assert (real.body["metadata"], real.problem) == ({"name": "real"}, "")
     problem = "its name or apiVersion does not match its key in etcd; use another backup"
     assert [(entry.body, entry.problem) for entry in forged] == [({}, problem)] * 6
@@ -118,12 +115,3 @@ def test_a_version_cannot_end_the_path_of_a_request() -> None:
     name = ObjectId("widgets.example.com", "", "a")
     assert name.url("example.com/v1") == "/apis/example.com/v1/widgets/a"
     assert name.url("apps/v1/daemonsets?a=") == "/apis/apps%2Fv1/daemonsets%3Fa%3D/widgets/a"
-
-
-def test_few_revisions_are_sampled_and_none_is_far_from_the_next() -> None:
-    newest = 10**7
-    revisions = probes(newest, 1, FINE)
-    assert len(revisions) < 1500
-    assert revisions[-1] == 1
-    for later, earlier in zip(revisions, revisions[1:], strict=False):  # noqa: RUF007 - as clear as pairwise
-        assert 0 < later - earlier <= max(1, (newest - later) // FINE)

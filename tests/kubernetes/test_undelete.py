@@ -155,15 +155,18 @@ def test_jobs_pods_and_claims_are_treated_by_their_state(small: Plane, shop: Sho
     shop.create("Pod", "bare", spec=POD)
     shop.claim("kept", shop.create("Widget", "operator"))
     shop.claim("lost")
+    shop.claim("both")
     service = shop.create("Service", "web", spec={"ports": [{"port": 80}]})
     eventually(lambda: shop.get("Job", "done")["status"].get("completionTime"), "the Job's end")
     shop.must("DELETE", shop.path("ConfigMap", "obsolete"))
     shop.delete()
-    shop.must("DELETE", f"{VOLUMES}/{shop.name}-lost")
+    for name in ("lost", "both"):
+        shop.must("DELETE", f"{VOLUMES}/{shop.name}-{name}")
     taken = {"ports": [{"port": 80}], "clusterIP": service["spec"]["clusterIP"]}
     shop.must("POST", "/api/v1/namespaces/default/services", {"metadata": {"name": "other"}, "spec": taken})
 
-    run = undelete(small, shop.name)
+    run = undelete(small, shop.name, "--exclude", f"pv/{shop.name}-lost")
+    shop.await_bound("both")
     assert states(run, "jobs/done", "configmaps/obsolete") == ["left-out"] * 2
     assert states(run, "jobs/waiting", "pods/bare", "resourcequotas/quota", "services/web") == ["created"] * 4
     assert shop.ask("GET", shop.path("Job", "done"))[0] == 404
@@ -199,7 +202,7 @@ def test_after_a_compaction_the_newest_backup_that_has_it_is_used(small: Plane, 
     assert password(shop) == PASSWORD
     assert states(undelete(small, "secret/db", "-n", shop.name, "--from", older), "secrets/db") == ["exists"]
     assert password(shop) == PASSWORD
-    assert "is not in etcd's history or " in undelete(small, "mistyped", code=3).cluster["refusals"][0]
+    assert "found no deletion of namespaces/mistyped" in undelete(small, "mistyped", code=3).cluster["refusals"][0]
 
 
 def test_a_backup_from_after_the_deletion_keeps_the_history(small: Plane, shop: Shop) -> None:
@@ -209,9 +212,8 @@ def test_a_backup_from_after_the_deletion_keeps_the_history(small: Plane, shop: 
     compact(small)
     assert states(undelete(small), f"namespaces/{shop.name}") == ["deleted"]
     run = undelete(small, "secret/db", "-n", shop.name, "--from", path)
-    assert {name: row["state"] for name, row in rows(run).items()} == dict.fromkeys(
-        (f"namespaces/{shop.name}", "secrets/db"), "created"
-    )
+    created = [name for name, row in rows(run).items() if row["state"] != "deleted"]
+    assert created == [f"namespaces/{shop.name}", "secrets/db"]
     assert password(shop) == PASSWORD
 
 
@@ -266,7 +268,8 @@ def test_an_object_brings_what_it_has_owned_from_python(small: Plane, shop: Shop
         "nr = nornir_etcd.load_workspace(); "
         "events = []; "
         f"report = nornir_etcd.undelete(nr, objects, namespace={shop.name!r}, confirm='etcd', events=events.append); "
-        "print(report.changed, sorted((row['name'], row['state']) for row in report.table('objects'))); "
+        "rows = [row for row in report.table('objects') if row['state'] == 'created']; "
+        "print(report.changed, sorted((row['name'], row['state']) for row in rows)); "
         "print([event.step for event in events if event.event == 'step-progress' and event.done == event.total])"
     )
     printed = small.workspace.finish(small.workspace.launch(sys.executable, "-c", program))
