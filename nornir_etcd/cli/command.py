@@ -250,6 +250,7 @@ def _finish(session: CommonOptions, report: Report, unwritten: Mapping[Path, str
     from nornir_etcd.report.exit_codes import exit_code, status_line
     from nornir_etcd.report.model import Severity
     from nornir_etcd.report.news import is_change
+    from nornir_etcd.report.objects.attention import attention_counts
     from nornir_etcd.report.outputs import write_outputs
     from nornir_etcd.report.problems import verdict
 
@@ -260,7 +261,7 @@ def _finish(session: CommonOptions, report: Report, unwritten: Mapping[Path, str
         code = _print_failure(session.exit_style, USAGE, *failures)
     elif session.exit_style == "nagios":
         prompts.say(status_line(code, verdict(report)[1]))
-    has_problems = bool(code or report.count(Severity.WARNING))
+    has_problems = bool(code or report.count(Severity.WARNING) or attention_counts(report.clusters))
     if session.only_changes:
         with last_run.news_since(session.only_changes, report) as news:
             for line in news:

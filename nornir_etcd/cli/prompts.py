@@ -75,7 +75,7 @@ def offer(question: str) -> bool:
 
 
 def name(question: str) -> str:
-    """Print one line, ask for the cluster's name, and return the answer."""
+    """Print the question, ask for the cluster's name, and return the answer."""
     with ASKING, answerable():
         prompt = f"{harmless(question)}\nType the cluster's name to continue: "
         print(prompt, end="", file=sys.stderr, flush=True)  # noqa: T201 - output of a command

@@ -5,17 +5,19 @@ import shlex
 from pathlib import Path
 from typing import Any, TypeVar
 
-from nornir_etcd.report.model import ClusterReport, Finding, Report, StepReport
+from nornir_etcd.report.commands import ARGUMENTS
+from nornir_etcd.report.model import ClusterReport, Finding, ObjectReport, Report, StepReport
 from nornir_etcd.report.part import Part
 from nornir_etcd.report.refusal import RefusalReport
 
 _Part = TypeVar("_Part", bound=Part)
 
-COMMAND = r"`nornir-etcd (?!adopt|checks)[^`]*(?=`)"
+COMMAND = rf"`nornir-etcd (?!adopt|checks){ARGUMENTS}(?=`)"
 """A command that reads a workspace, without its closing backtick."""
 ADVISING: dict[type[Part], tuple[str, ...]] = {
     Report: ("warnings", "clusters"),
-    ClusterReport: ("refusals", "refused", "notes", "error", "plan", "findings", "hidden"),
+    ClusterReport: ("refusals", "refused", "notes", "error", "plan", "findings", "hidden", "objects"),
+    ObjectReport: ("reason", "remedy"),
     StepReport: ("reason", "undo", "error", "refusal"),
     RefusalReport: ("problem", "expected", "found", "remedy"),
     Finding: ("message", "remedy"),

@@ -22,7 +22,8 @@ from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport
 from nornir_etcd.report.fleet import FLEET, detailed, without_ok, worst_first
 from nornir_etcd.report.layout import STYLES, Indented, TableView
-from nornir_etcd.report.objects import object_table
+from nornir_etcd.report.objects.attention import shows_members
+from nornir_etcd.report.objects.console import object_blocks
 from nornir_etcd.report.problems import Problem, headline, main_line, member_names, problems, work_besides_problem
 from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.summary import run_name, summary, wrong
@@ -36,6 +37,7 @@ from nornir_etcd.report.usage.text import (
     usage_sections,
     usage_sentence,
 )
+from nornir_etcd.report.wrapping import PHRASE, Narrow, Wrapped, wrapped
 from nornir_etcd.texts.harmless import harmless
 
 DIFF_STYLE = {"+": "green", "-": "red", "@": "cyan"}
@@ -76,13 +78,14 @@ def print_view(view: RenderableType) -> None:
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")  # a locale without arrows must not cause a traceback
     console = Console()
+    crop = not isinstance(view, Narrow)  # a word of a command may be longer than a line
     if sys.stdout.isatty():
-        console.print(view)
+        console.print(view, crop=crop)
         return
     if not os.environ.get("COLUMNS", "").isdecimal():
         console.size = (LOG_WIDTH, 25)  # the height is not used
     with console.capture() as captured:
-        console.print(view)
+        console.print(view, crop=crop)
     sys.stdout.writelines(f"{line.rstrip()}\n" for line in captured.get().splitlines())
     sys.stdout.flush()
 
@@ -101,7 +104,10 @@ def report_view(report: ReportData, *, verbose: bool = False) -> RenderableType:
     clusters = [_cluster(part, cluster, verbose=verbose) for cluster in part.clusters]
     others = list(_others(report, shown))
     total = _summary(report.model_copy(update={"runbook": part.runbook}))
-    return Group(*warnings, *([Text()] if warnings else []), *clusters, *others, *([Text()] if others else []), total)
+    parts = [*warnings, *([Text()] if warnings else []), *clusters, *others, *([Text()] if others else [])]
+    if report.runbook == "undelete" or any(cluster.objects for cluster in shown):
+        return Narrow(Group(*map(wrapped, parts), Wrapped(total, unit=PHRASE)))
+    return Group(*parts, total)
 
 
 def _others(report: ReportData, shown: Sequence[ClusterData]) -> Iterator[Text]:
@@ -119,6 +125,8 @@ def _others(report: ReportData, shown: Sequence[ClusterData]) -> Iterator[Text]:
 
 def _harmless(value: object, field: str = "") -> object:
     """Return a value from the report with harmless text. Only diffs and outputs keep their line breaks."""
+    if field == "objects":  # their outline shows a line break in a name as an escape
+        return value
     if isinstance(value, dict):
         return {name: _harmless(part, name) for name, part in value.items()}
     if isinstance(value, list):
@@ -143,18 +151,17 @@ def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Rend
     blocks.append([Text(f"✗ {reason}", style="red") for reason in wrong(cluster) if reason != cause])
     blocks += [_problem(problem, now, verbose=verbose) for problem in remaining if problem.counts]
     blocks.append([Text(work)] if (work := work_besides_problem(cluster)) else [])
-    blocks.append([TableView(*member_table(cluster.members), SPARE)] if cluster.members else [])
+    blocks += _objects_and_members(report, cluster, verbose=verbose)
     if cluster.usage:
         blocks += _usage(
             cluster.usage, [cause, *cluster.notes], tables=verbose or report.runbook == "usage", full=verbose
         )
-    blocks.append(_objects(cluster, full=verbose or report.dry_run))
     if cluster.plan:
         full = verbose or report.dry_run
         blocks += [[_plan(cluster, full=full)], *_failures(cluster.plan, cause)]
         blocks += _diffs(cluster, verbose=verbose) if full else ()
         blocks += _outputs(cluster, verbose=verbose)
-    blocks.append([Text(f"· {note}", style="dim") for note in cluster.notes])
+    blocks.append([Text(f"· {note}", style="dim") for note in cluster.notes if cluster.objects is None])
     minor = [problem for problem in remaining if not problem.counts and problem.severity is not Severity.OK]
     if verbose:
         blocks += [_problem(problem, now, verbose=True) for problem in minor]
@@ -175,8 +182,11 @@ def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Rend
     return Group(heading, Indented(Group(*parts if in_heading else (Text(), *parts))))
 
 
-def _objects(cluster: ClusterData, *, full: bool) -> list[RenderableType]:
-    return [TableView(*object_table(cluster.objects, full=full), ("from",), ("count",))] if cluster.objects else []
+def _objects_and_members(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Iterator[list[RenderableType]]:
+    if cluster.objects is not None:
+        yield from object_blocks(cluster, "all" if verbose else "plan" if report.dry_run else "short")
+    if cluster.members and (verbose or shows_members(cluster)):
+        yield [TableView(*member_table(cluster.members), SPARE)]
 
 
 def _usage(usage: UsageReport, shown: Sequence[str], *, tables: bool, full: bool) -> Iterator[list[RenderableType]]:

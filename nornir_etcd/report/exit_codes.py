@@ -30,6 +30,7 @@ def exit_code(report: ReportData, style: ExitStyle = "default") -> int:
     """
     from nornir_etcd.report.data.finding import Severity  # noqa: PLC0415 - `--help` does not need it
     from nornir_etcd.report.data.step import StepStatus  # noqa: PLC0415 - `--help` does not need it
+    from nornir_etcd.report.objects.attention import attention_counts  # noqa: PLC0415 - as above
 
     if style == "default":
         return report.exit_code
@@ -37,7 +38,7 @@ def exit_code(report: ReportData, style: ExitStyle = "default") -> int:
         return 2
     if report.exit_code:
         return NAGIOS_UNKNOWN
-    return 1 if report.count(Severity.WARNING) else 0
+    return 1 if report.count(Severity.WARNING) or attention_counts(report.clusters) else 0
 
 
 def status_line(code: int, text: str) -> str:

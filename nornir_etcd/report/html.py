@@ -13,13 +13,14 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from nornir_etcd.report import attributes, figures, problems, summary, task_output
 from nornir_etcd.report.authority import authority_line
 from nornir_etcd.report.cells import cell_text
+from nornir_etcd.report.commands import WIDTH, command_parts, continued_lines
 from nornir_etcd.report.data.cluster import ClusterData, Outcome
 from nornir_etcd.report.data.finding import Finding
 from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import StepReport
 from nornir_etcd.report.fleet import worst_first
-from nornir_etcd.report.objects import object_table
+from nornir_etcd.report.objects import attention, outline
 from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.usage import text as usage_text
 from nornir_etcd.report.usage import treemap
@@ -68,7 +69,7 @@ def to_html(report: ReportData) -> str:
     hashes. All text from the report is escaped. Control characters and characters that change the text direction are
     made visible.
     """
-    style = _page_part("page.css") + _page_part("usage.css")
+    style = _page_part("page.css") + _page_part("usage.css") + _page_part("objects.css")
     script = _page_part("tables.js") + _page_part("page.js")
     policy = (
         f"default-src 'none'; style-src '{_hash(style)}'; script-src '{_hash(script)}'; img-src data:; "
@@ -97,12 +98,16 @@ def page_environment() -> Environment:
         "task_output": task_output,
         "treemap": treemap,
         "usage_text": usage_text,
-        "object_table": object_table,
+        "attention": attention,
+        "outline": outline,
+        "command_parts": command_parts,
+        "command_block": command_block,
     }
     functions = (authority_line, cell_text, is_calm, problems.ordered_problems, remedy_parts, severity_counts, timeline)
     templates.globals |= {function.__name__: function for function in functions}
     templates.globals |= {"LOOKS": LOOKS, "SYMBOLS": SYMBOLS, "MANY": MANY, "LONG": LONG}
     templates.tests |= {"unreached": summary.unreached, "calm": is_calm, "only_usage": problems.is_only_usage}
+    templates.tests |= {"only_objects": attention.is_only_objects}
     return templates
 
 
@@ -118,6 +123,11 @@ def remedy_parts(remedy: str) -> list[tuple[str, list[str]]]:
     return list(zip(parts[::2], [*commands, []], strict=True))
 
 
+def command_block(commands: Sequence[str]) -> str:
+    """Return commands as lines for a shell."""
+    return "\n".join(line for command in commands for line in continued_lines(command, WIDTH))
+
+
 def is_calm(cluster: ClusterData) -> bool:
     """Whether the cluster has no problems."""
     return LOOKS[problems.headline(cluster)[0]] in ("ok", "info", "dim")
@@ -126,7 +136,11 @@ def is_calm(cluster: ClusterData) -> bool:
 def with_details(clusters: Sequence[ClusterData]) -> list[ClusterData]:
     """Return the clusters that get a section. One without problems needs none, if its details are in another file."""
     started = (cluster for cluster in clusters if cluster.outcome is not Outcome.SKIPPED)
-    return [cluster for cluster in started if not (cluster.omitted_ok and is_calm(cluster) and not cluster.usage)]
+    return [
+        cluster
+        for cluster in started
+        if not (cluster.omitted_ok and is_calm(cluster) and not (cluster.usage or cluster.objects))
+    ]
 
 
 class Bar(NamedTuple):
@@ -170,7 +184,8 @@ def to_cell(part: ReportData | ClusterData | StepReport | Finding | Rows) -> str
     """
     cell = page_environment().get_template("cell.html.j2")
     kind = next(name for model, name in CELL_KINDS.items() if isinstance(part, model))
-    style = _page_part("cell.css") + _page_part("usage.css").replace("\n.", "\n.nornir-etcd .")
+    shared = _page_part("usage.css") + _page_part("objects.css")
+    style = _page_part("cell.css") + shared.replace("\n.", "\n.nornir-etcd .")
     return cell.render(kind=kind, part=part, style=style, script=_page_part("tables.js"))
 
 

@@ -7,6 +7,7 @@ from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
+from nornir_etcd.report.objects.attention import attention_phrase
 from nornir_etcd.report.summary import finding_counts, summary_line
 from nornir_etcd.report.task_output import plain_lines
 from nornir_etcd.report.usage.text import usage_sentence
@@ -65,6 +66,8 @@ def _run_case(report: ReportData, cluster: ClusterData) -> ET.Element:
         reasons = [reason for reason in (cluster.error, *cluster.refusals, *errors) if reason]
         failure = ET.SubElement(case, "failure", message=_valid([*reasons, outcome][0]), type=outcome)
         failure.text = _valid("\n".join(reasons))
+    elif attention := attention_phrase(cluster):
+        ET.SubElement(case, "failure", message=attention, type="warning")
     return case
 
 

@@ -6,6 +6,7 @@ from datetime import datetime
 
 from nornir_etcd.report.attributes import member_table
 from nornir_etcd.report.authority import authority_line
+from nornir_etcd.report.commands import WIDTH, command_parts, continued_lines
 from nornir_etcd.report.console import certificate_table, mesh_table
 from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Severity
@@ -13,7 +14,8 @@ from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport
 from nornir_etcd.report.exit_codes import EXIT_CODES
 from nornir_etcd.report.figures import duration, since
-from nornir_etcd.report.objects import object_table
+from nornir_etcd.report.objects.attention import is_only_objects, shows_members
+from nornir_etcd.report.objects.outline import Batch, Group, attention_groups, other_groups
 from nornir_etcd.report.problems import Problem, headline, main_line, problems, work_besides_problem
 from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.summary import run_name, summary_line, wrong
@@ -67,10 +69,11 @@ def _cluster(cluster: ClusterData, now: datetime) -> Iterator[str]:
         yield markdown_table(["finding", "what", "what to do", "check"], map(_problem, shown))
     if ok := dict.fromkeys(finding.code for finding in cluster.findings if finding.severity is Severity.OK):
         yield f"ok: {', '.join(map(escape, ok))}"
-    if cluster.members:
+    yield from _objects("Needs attention", [group for groups in attention_groups(cluster, "all") for group in groups])
+    yield from _objects("Objects", other_groups(cluster, "all"))
+    if shows_members(cluster):
         yield text_table(*member_table(cluster.members)).replace("| unhealthy |", "| **unhealthy** |")
     yield from _usage(cluster.usage) if cluster.usage else ()
-    yield from ("### Objects", text_table(*object_table(cluster.objects, full=True))) if cluster.objects else ()
     if cluster.plan:
         yield "### Plan"
         yield text_table(["plan", "step", "host", "why"], map(_step, cluster.plan))
@@ -79,6 +82,11 @@ def _cluster(cluster: ClusterData, now: datetime) -> Iterator[str]:
             yield escape(diff.heading)
             yield _fenced(diff.text, "diff")
         yield from _outputs(cluster)
+    if not is_only_objects(cluster):
+        yield from _ports_and_certificates(cluster, now)
+
+
+def _ports_and_certificates(cluster: ClusterData, now: datetime) -> Iterator[str]:
     if cluster.mesh:
         yield "### Peer ports"
         yield text_table(*mesh_table(cluster))
@@ -87,6 +95,47 @@ def _cluster(cluster: ClusterData, now: datetime) -> Iterator[str]:
         yield text_table(*certificate_table(cluster, now))
     if cluster.authority:
         yield escape(authority_line(cluster.authority))
+
+
+def _objects(heading: str, groups: Sequence[Group]) -> Iterator[str]:
+    if groups:
+        yield f"### {heading}"
+    for group in groups:
+        yield f"**{group.label}** {escape(group.title)}"
+        for case in group.cases:
+            yield "\n".join(line for batch in case.batches for line in _batch(batch))
+            yield from _remedy(case.remedy) if case.remedy else ()
+
+
+def _batch(batch: Batch) -> Iterator[str]:
+    yield f"- {escape(' · '.join(batch.facts))}"
+    for line in batch.lines:
+        differences = line.differences and f"; differs in {_code(line.differences)}"
+        yield f"  - {_code(line.resource)} ({line.total}): {_code(line.names)}{differences}"
+    yield from (f"  - {escape(' · '.join(facts))}" for facts in batch.other_states)
+
+
+def _remedy(remedy: str) -> Iterator[str]:
+    """Yield a remedy with its commands as code, which keeps their quotes and spaces. Long ones get a block."""
+    paragraph = "→"
+    for text, commands in command_parts(f" {remedy}"):
+        paragraph += " ".join(map(escape, text.split(" ")))
+        lines = [line for command in commands for line in continued_lines(command, WIDTH)]
+        if len(lines) > 1:
+            yield paragraph.rstrip()
+            yield _fenced("\n".join(lines), "sh")
+            paragraph = "…"
+        elif lines:
+            paragraph += _code(lines[0])
+    if paragraph.strip("…. "):
+        yield paragraph
+
+
+def _code(text: str) -> str:
+    """Return a harmless line as a code span that it cannot close."""
+    longest = max(map(len, re.findall("`+", text)), default=0)
+    fence = "`" * (longest + 1)
+    return f"{fence} {text} {fence}" if longest else f"`{text}`"
 
 
 def _outputs(cluster: ClusterData) -> Iterator[str]:

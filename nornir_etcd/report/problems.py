@@ -3,7 +3,7 @@
 A problem is a finding with everything that follows from it. The same finding of several members is one problem.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 from typing import NamedTuple
@@ -14,6 +14,7 @@ from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import StepStatus
 from nornir_etcd.report.deeds import deeds
 from nornir_etcd.report.figures import epoch, plural, size
+from nornir_etcd.report.objects.attention import attention_phrase, is_listing, is_only_objects, shows_members
 from nornir_etcd.report.summary import health, is_stated, urgency, wrong
 from nornir_etcd.report.usage.text import usage_sentence
 
@@ -149,6 +150,9 @@ def main_line(cluster: ClusterData) -> tuple[str, str]:
         return cluster.outcome.value, next(iter(reasons), "")
     if worst is not None and worst.counts:
         return worst.severity.value, worst.text
+    if attention := attention_phrase(cluster):
+        work = _other_work([cluster]) if is_listing(cluster) else deeds([cluster])
+        return "warning", "; ".join(filter(None, (work, attention)))
     word = "ok" if cluster.outcome is Outcome.CHECKED else cluster.outcome.value
     return word, _without_problems([cluster])
 
@@ -190,6 +194,8 @@ def _without_problems(clusters: Sequence[ClusterData]) -> str:
     work = deeds(clusters) or _other_work(clusters)
     if work and members and all(member.deployed is False for member in members):
         return work
+    if work and all(is_only_objects(cluster) and not shows_members(cluster) for cluster in clusters):
+        return work
     return "; ".join(filter(None, (work, health(members))))
 
 
@@ -197,8 +203,7 @@ def _other_work(clusters: Sequence[ClusterData]) -> str:
     """Return the number of steps that have no words of their own, or that there were none. Empty after `verify`."""
     statuses = [step.status for cluster in clusters for step in cluster.plan]
     if not statuses and clusters and all(cluster.objects is not None for cluster in clusters):
-        deleted = sum(row.state == "deleted" for cluster in clusters for row in cluster.objects or ())
-        return f"found {plural(deleted, 'deleted object')}" if deleted else "found nothing to bring back"
+        return _objects_without_steps(clusters)
     if planned := statuses.count(StepStatus.PLANNED):
         return f"would run {plural(planned, 'step')}"
     if done := statuses.count(StepStatus.DONE):
@@ -211,11 +216,24 @@ def _other_work(clusters: Sequence[ClusterData]) -> str:
     return "no changes"
 
 
+def _objects_without_steps(clusters: Sequence[ClusterData]) -> str:
+    """Return what `undelete` has listed, or why it had nothing to do."""
+    states = Counter(row.state for cluster in clusters for row in cluster.objects or ())
+    if states["deleted"] and all(map(is_listing, clusters)):
+        return f"found {plural(states['deleted'], 'deleted object')}"
+    if missing := states["deleted"] + states["left-out"]:
+        return f"no changes; {plural(missing, 'deleted object')} left out"
+    return "found nothing to bring back"
+
+
 def work_besides_problem(cluster: ClusterData) -> str:
     """Return what the run has done or would do, as a sentence, if the headline shows a problem instead."""
     has_problem = cluster.stopped or any(problem.counts for problem in problems(cluster))
-    work = deeds([cluster]) if has_problem else ""
-    return work and f"This run {work}."
+    if not has_problem:
+        return ""
+    work = deeds([cluster])
+    sentences = (work and f"This run {work}", attention_phrase(cluster))
+    return " ".join(f"{sentence}." for sentence in sentences if sentence)
 
 
 def ordered_problems(clusters: Iterable[ClusterData]) -> list[tuple[ClusterData, Problem]]:

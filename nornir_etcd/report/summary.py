@@ -9,6 +9,7 @@ from nornir_etcd.report.data.member import MemberReport
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport, StepStatus
 from nornir_etcd.report.figures import plural
+from nornir_etcd.report.objects.attention import LABELS, attention_counts, is_listing, is_only_objects
 from nornir_etcd.unknown import NOT_ASKED
 
 WORST_FIRST = (Severity.CRITICAL, Severity.UNKNOWN, Severity.WARNING, Severity.ADVICE, Severity.OK)
@@ -116,16 +117,31 @@ def summary(report: ReportData) -> list[tuple[str, Severity | None]]:
     elif all(cluster.outcome is Outcome.CHECKED for cluster in report.clusters):
         changed = ""
     skipped = sum(cluster.outcome is Outcome.SKIPPED for cluster in report.clusters)
-    changed += f", {plural(skipped, 'cluster')} not started" if skipped else ""
-    started = (cluster for cluster in report.clusters if cluster.outcome is not Outcome.SKIPPED)
+    started = [cluster for cluster in report.clusters if cluster.outcome is not Outcome.SKIPPED]
     members = [member for cluster in started for member in cluster.members]
+    result = _object_total(report) if started and all(map(is_only_objects, started)) else health(members) + changed
+    result += f", {plural(skipped, 'cluster')} not started" if skipped else ""
     is_offline = not members and all(cluster.usage for cluster in report.clusters) and report.runbook == "usage"
     return [
-        (run_name(report) + ("" if is_offline else f": {health(members)}{changed}"), None),
+        (run_name(report) + ("" if is_offline else f": {result}"), None),
+        *((f"{count} {label}", LABELS[label]) for label, count in attention_counts(report.clusters).items()),
         *_task_counts(report),
         *finding_counts(report),
         (f"{(report.finished_at - report.started_at).total_seconds():.1f} s", None),
     ]
+
+
+def _object_total(report: ReportData) -> str:
+    """Return how many objects `undelete` has listed, planned, written or created."""
+    clusters = [cluster for cluster in report.clusters if not (report.dry_run and cluster.stopped)]
+    states = [row.state for cluster in clusters for row in cluster.objects or ()]
+    if all(map(is_listing, report.clusters)):
+        return f"{plural(len(states), 'object')} listed"
+    if report.dry_run:
+        return f"{plural(states.count('planned'), 'object')} planned"
+    if "written" in states and "created" not in states:
+        return f"{plural(states.count('written'), 'object')} written"
+    return f"{plural(states.count('created'), 'object')} created"
 
 
 def _task_counts(report: ReportData) -> list[tuple[str, Severity | None]]:

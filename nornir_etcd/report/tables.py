@@ -1,6 +1,7 @@
 """The parts of a report as tables of plain values. Pure: no I/O."""
 
 from collections.abc import Callable, Iterator, Sequence
+from datetime import datetime
 from enum import Enum
 from typing import Any, NamedTuple
 
@@ -10,6 +11,8 @@ from nornir_etcd.report.data.member import CertificateReport, MemberReport
 from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport
+from nornir_etcd.report.objects.attention import attention_label
+from nornir_etcd.report.objects.times import in_utc
 from nornir_etcd.report.problems import ordered_problems
 from nornir_etcd.report.table import Table
 from nornir_etcd.report.usage.model import Share
@@ -41,7 +44,19 @@ def _plan(report: ReportData) -> Iterator[dict[str, Any]]:
 
 def _objects(report: ReportData) -> Iterator[dict[str, Any]]:
     for cluster in report.clusters:
-        yield from ({"cluster": cluster.name, **dict(row)} for row in cluster.objects or ())
+        for row in cluster.objects or ():
+            times = {name: in_utc(value) for name, value in row if isinstance(value, datetime)}
+            # Each is what selects that state: a time for `at`, or else its source.
+            others = [
+                in_utc(state.content_at).isoformat() if state.content_at else state.source for state in row.other_states
+            ]
+            yield {
+                "cluster": cluster.name,
+                **dict(row),
+                **times,
+                "other_states": others,
+                "attention": attention_label(row),
+            }
 
 
 def _usage(report: ReportData) -> Iterator[dict[str, Any]]:
@@ -82,7 +97,11 @@ TABLES = {
         [name for name in StepReport.model_fields if name != "log"],
         ("status", "action", "host", "reason", "seconds"),
     ),
-    "objects": _Layout(_objects, list(ObjectReport.model_fields), ("state", "namespace", "resource", "name", "reason")),
+    "objects": _Layout(
+        _objects,
+        (*ObjectReport.model_fields, "attention"),
+        ("state", "attention", "namespace", "resource", "name", "deleted_at", "content_at", "reason"),
+    ),
     "usage": _Layout(
         _usage,
         ("resource", "namespace", *list(Share.model_fields)[1:], "live"),

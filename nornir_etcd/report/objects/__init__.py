@@ -1,0 +1,1 @@
+"""Shows the objects of `undelete`: first those that need attention."""
