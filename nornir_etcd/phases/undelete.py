@@ -31,6 +31,7 @@ from nornir_etcd.objects.source import Source
 from nornir_etcd.objects.terminating import terminating_namespaces
 from nornir_etcd.objects.timeline import Opener
 from nornir_etcd.observe.apiserver import with_readiness
+from nornir_etcd.phases.objects_question import with_plan_in_question
 from nornir_etcd.phases.usage import PAGE_TIMEOUT_FACTOR, progress_callback, reading_member
 from nornir_etcd.plan.objects.exclusion import apply_exclusions
 from nornir_etcd.plan.objects.planner import Choice
@@ -89,6 +90,7 @@ def run_undelete(
         if request.via and request.via not in {member.name for member in cluster.members}:
             others = opened.enter_context(isolated(nr, [inventory.hosts[request.via]], dry_run=run.dry_run))
             session.via = others.inventory.hosts[request.via]
+        command, run = with_plan_in_question(command, run, session.rows)
         reads = (partial(_read, session),)
         report = run_alone(command._replace(inputs=(request,), reads=reads), nr, inventory, cluster, run)
     return report.model_copy(update={"objects": session.rows()})
