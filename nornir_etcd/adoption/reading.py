@@ -6,7 +6,6 @@ import posixpath
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from datetime import datetime, timezone
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -17,7 +16,6 @@ from nornir_etcd.adoption.origin import PLACES
 from nornir_etcd.adoption.session import Sessions
 from nornir_etcd.adoption.tls import server_ca
 from nornir_etcd.adoption.variables import apiserver_files, own_client_address
-from nornir_etcd.etcd import database
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.transport import WITH_FILES, tls_in
 from nornir_etcd.etcd.urls import CLIENT_PORT
@@ -27,12 +25,12 @@ from nornir_etcd.etcd_client.membership_rpc import live_members
 from nornir_etcd.exceptions import CommandFailed, NornirEtcdError, PkiError
 from nornir_etcd.model.denial import Denial
 from nornir_etcd.model.paths import key_beside
+from nornir_etcd.observe.disks import members_at
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys, pem
 from nornir_etcd.pki.authority import load_authority
 from nornir_etcd.pki.leaf import Leaf, client_request, issue
 from nornir_etcd.signers import private_files
-from nornir_etcd.ssh.transfer import read_part
 from nornir_etcd.ssh.tunnel import open_tunnel
 
 if TYPE_CHECKING:
@@ -40,6 +38,8 @@ if TYPE_CHECKING:
 
 TIMEOUT = 5.0
 """Seconds for an answer of etcd."""
+LIST_TIMEOUT = 60.0
+"""Seconds for a host to list a data directory."""
 
 
 class Credentials(NamedTuple):
@@ -226,10 +226,8 @@ def members_on_disk(sessions: Sessions, name: str, host: HostFacts) -> tuple[Mem
         RemoteError: the database cannot be read.
         ValueError: it is no database.
     """
-    path = f"{host.flags.get('data-dir', '').rstrip('/')}/member/snap/db"
-    return database.members_in_database(
-        partial(read_part, sessions[name], sessions.config, path, purpose="read the members")
-    )
+    folder = f"{host.flags.get('data-dir', '').rstrip('/')}/member"
+    return members_at(sessions[name], sessions.config, folder, LIST_TIMEOUT, {})
 
 
 def read_members(

@@ -84,7 +84,7 @@ def last_applied_entry(read: Read) -> tuple[int, int]:
 
 
 def members_in_database(read: Read) -> tuple[MemberInfo, ...]:
-    """Return the members of the cluster that a database knows.
+    """Return the members that a database lists. Some may be of a former cluster: see `membership.current_members`.
 
     Args:
         read: see `last_applied_entry`.

@@ -166,6 +166,19 @@ def read_raft_log(files: Sequence[bytes], applied: tuple[int, int] = (0, 0)) -> 
     return RaftLog(node_id, cluster_id, *last, commit, written, uncommitted, complete, damage)
 
 
+def intact_entries(file: bytes) -> Iterator[Any]:
+    """Yield each raftpb.Entry in a WAL file, even if a later leader has replaced it.
+
+    Raises:
+        ValueError: a record is damaged.
+    """
+    for kind, content in _read_records([file]):
+        if kind == _DAMAGE:
+            raise ValueError(content)
+        if kind == ENTRY:
+            yield content
+
+
 def _read_records(files: Sequence[bytes]) -> Iterator[tuple[int, Any]]:
     """Yield type and content of all records that can be read, and where others are damaged.
 

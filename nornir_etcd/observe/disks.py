@@ -1,15 +1,20 @@
 """Reads the data on members' disks: the raft log if there is no quorum, and the v2 store before an upgrade to 3.6."""
 
-from functools import partial
+import re
+from collections.abc import Iterator, Mapping
+from functools import cache, partial
 
 from nornir.core import Nornir
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 from nornir.core.task import Task
 
+from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.database import last_applied_entry, members_in_database
+from nornir_etcd.etcd.membership import current_members
 from nornir_etcd.etcd.raft_log import RaftLog, read_raft_log
 from nornir_etcd.etcd.versions import V2_CHECK, WITHOUT_V2, parse_version
+from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation, Disk
 from nornir_etcd.model.paths import REPLACED, layout
@@ -28,6 +33,9 @@ PURPOSE = "read the WAL"
 V2_DEADLINE = 120.0
 """Seconds. The tool reads the whole WAL: five files of 64 MB or more."""
 _LIST = 'list() { stat -c "%s %Y %n" "$1"/*.wal; }'
+_SIZES = 'sizes() { cd "$1" && stat -c "%s %n" snap/*.snap wal/*.wal; }'
+_SIZE_AND_NAME = r"(?m)^(\d+) (\w+/[0-9a-f]{16}-[0-9a-f]{16}\.\w+)$"
+"""A raft snapshot is named by its term and index, a WAL file by a sequence number and the index of its first entry."""
 
 
 def observe_raft_logs(nr: Nornir, cluster: Cluster, observation: ClusterObservation) -> dict[str, Maybe[Disk]]:
@@ -86,24 +94,66 @@ def disk_at(host: Host, config: Config, folder: str, timeout: float) -> Disk:
     rows = [line.split(" ", 2) for line in listed.stdout.decode().splitlines()]
     read = partial(read_part, host, config, f"{folder.removesuffix('wal')}snap/db", purpose="read the database")
     committed = last_applied_entry(read)  # before the log, which may grow
-    files: list[bytes] = []
+    files: dict[str, bytes] = {}
     log: RaftLog | None = None
     damage = ValueError("no WAL file")
     for size, _, path in sorted(rows, key=lambda row: row[2], reverse=True):  # their names begin with a sequence number
-        files.insert(0, _content(host, config, path, int(size)))
+        files = {path: _content(host, config, path, int(size)), **files}
         try:
-            log = read_raft_log(files, committed)
+            log = read_raft_log(list(files.values()), committed)
         except ValueError as error:  # an earlier file may show whose log it is, and where the damage begins
             damage = error
         if log is not None and log.complete:
             break
     if log is None:
         raise damage
-    return Disk(log, written_at=max(float(modified) for _, modified, _ in rows), members=members_in_database(read))
+    members = members_at(host, config, folder.removesuffix("/wal"), timeout, files)
+    return Disk(log, written_at=max(float(modified) for _, modified, _ in rows), members=members)
+
+
+def members_at(
+    host: Host, config: Config, folder: str, timeout: float, cached: Mapping[str, bytes]
+) -> tuple[MemberInfo, ...]:
+    """Return the members of the cluster that a data directory belongs to. etcd need not answer for that.
+
+    Args:
+        host: a host of the inventory.
+        config: Nornir's configuration.
+        folder: the folder `member` of the data directory.
+        timeout: seconds to list it.
+        cached: the WAL files that have been read already, by path.
+
+    Raises:
+        RemoteError: the folder could not be read.
+        ValueError: it has no database of etcd.
+    """
+    purpose = "read the members"
+    read = cache(partial(read_part, host, config, f"{folder}/snap/db", purpose=purpose))
+    listed = members_in_database(read)
+    _, applied = last_applied_entry(read)
+    script = "\n".join([_SIZES, shell_call("sizes", folder)])
+    # stat fails if there is no raft snapshot yet.
+    listing = run_script(host, config, script, deadline=timeout, purpose=purpose, check=False)
+    rows = re.findall(_SIZE_AND_NAME, listing.stdout.decode(errors="replace"))
+    sizes = {f"{folder}/{name}": int(size) for size, name in rows}
+
+    def content(path: str) -> bytes:
+        try:
+            return cached.get(path) or _content(host, config, path, sizes[path])
+        except CommandFailed:  # The data may be usable without this file.
+            return b""
+
+    def files_after(index: int) -> Iterator[bytes]:
+        paths = sorted(path for path in sizes if path.endswith(".wal"))
+        begun = sum(int(path.removesuffix(".wal")[-16:], 16) <= index for path in paths)
+        return map(content, paths[max(0, begun - 1) :])
+
+    newest = max((path for path in sizes if path.endswith(".snap")), default="")
+    return current_members(listed, applied, content(newest) if newest else b"", files_after)
 
 
 def _content(host: Host, config: Config, path: str, size: int) -> bytes:
-    """Return a WAL file. An etcd that starts cuts off the empty part for a moment (ZeroToEnd in wal.go)."""
+    """Return a file. An etcd that starts cuts off the empty part of its WAL for a moment (ZeroToEnd in wal.go)."""
     content = bytearray()
     while len(content) < size:
         expected = min(DOWNLOAD_CHUNK, size - len(content))

@@ -28,6 +28,7 @@ from nornir_etcd.exceptions import BackupError
 from nornir_etcd.phases.saved_usage import file_usage
 from nornir_etcd.report.console import report_view
 from nornir_etcd.report.outputs import FORMS
+from tests.unit.etcd import test_membership
 from tests.unit.etcd.test_raft_log import Wal, put
 from tests.unit.etcd.test_wal import varint
 from tests.unit.parsers.mutations import EDGES, WIDE_EDGES, binary_number, flipped, overwritten, rough
@@ -267,6 +268,17 @@ def _other_record(content: bytes, chance: Random) -> bytes:
     for record in records:
         written.add(*record)
     return bytes(written.files[0])
+
+
+def memberships() -> list[Reader]:
+    snapshot = test_membership.SNAPSHOT
+    log = test_membership.log_of(6, 7)
+    names = test_membership.names
+    mutations = (rough, flipped, binary_number)
+    return [
+        Reader([snapshot], mutations, lambda content: names(content, log)),
+        Reader([log], (*mutations, _other_record), lambda content: names(snapshot, content), memory_per_byte=200),
+    ]
 
 
 def wals() -> list[Reader]:

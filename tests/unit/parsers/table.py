@@ -44,6 +44,7 @@ PARSERS = (
     Parser(PAGES, "last entry and members in a member's database", 7000, "disks.members_disks"),
     Parser(PAGES, "a database, counted as by usage", 1000, "disks.counted_databases"),
     Parser(PAGES, "a database, searched as by undelete", 1000, "disks.searched_databases"),
+    Parser(WAL, "the members in a raft snapshot and the log after it", 4000, "disks.memberships"),
     Parser(WAL, "the raft log in one or two files", 8000, "disks.wals"),
     Parser(METRICS, "a member's metrics, with percentiles", 10000, "members.scrapes"),
     Parser(METRICS, "a member's metrics, into checks", 250, "members.checked_scrapes"),
