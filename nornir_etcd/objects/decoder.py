@@ -13,16 +13,14 @@ import ssl
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
-from http import HTTPStatus
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from nornir_etcd.etcd.encryption import IDENTITY, KMS, encryption_of
 from nornir_etcd.etcd.urls import TEMPORARY_PEER_URL, url_host
-from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.objects import Body, ObjectId, metadata
 from nornir_etcd.objects.api import READY_PATH, Api, Server
+from nornir_etcd.objects.decoding import Decoder, Unreadable
 from nornir_etcd.rehearsal import temporary_etcd
 from nornir_etcd.rehearsal.workplace import Workplace
 from nornir_etcd.runtimes.identity import FIND_APISERVER, LAUNCH, LAUNCHED_ROOT
@@ -33,12 +31,13 @@ from nornir_etcd.ssh.transfer import FOLDER
 from nornir_etcd.ssh.tunnel import Tunnel
 
 if TYPE_CHECKING:
-    from etcd3 import MultiEndpointEtcd3Client
     from nornir.core.configuration import Config
     from nornir.core.inventory import Host
 
     from nornir_etcd.model.member_state import MemberState
     from nornir_etcd.objects.control_plane import ControlPlane
+
+__all__ = ["Decoder", "Unreadable", "plain_object", "started_decoder"]
 
 START_SECONDS = 120.0
 LIFE_SECONDS = 4 * 3600
@@ -48,8 +47,8 @@ MEMORY = {"etcd": 128 * 1024, "kube-apiserver": 512 * 1024}
 _WORK = "undelete"
 _STDERR = 4096
 _LOOPBACK = "127.0.0.1"
-_SERVED_SECONDS = 15.0
-"""Until a new definition is served."""
+_WITHOUT_KMS = "&".join(f"exclude=kms-provider{suffix}" for suffix in ("s", *(f"-{number}" for number in range(10))))
+"""A KMS plugin that is down only concerns the values that need it."""
 _ETCD_FLAGS = (
     *temporary_etcd.MEMBER_FLAGS,
     *temporary_etcd.client_tls_flags("."),
@@ -93,51 +92,8 @@ class _Program(NamedTuple):
     flags: list[str]
 
 
-class Unreadable(Exception):
-    """Why a value cannot be read. It never quotes the value."""
-
-
-class Decoder(NamedTuple):
-    """The temporary API server and its etcd. Thread-safe, for different objects."""
-
-    api: Api
-    etcd: MultiEndpointEtcd3Client
-    prefix: bytes
-
-    def read(self, name: ObjectId, value: bytes, api_version: str) -> Body:
-        """Return a value as an object. For a custom resource, its definition must have been read before.
-
-        Raises:
-            Unreadable: no key opens it, or it is damaged.
-            NornirEtcdError: the temporary programs do not answer.
-        """
-        call_etcd(
-            self.etcd,
-            "KV/Txn",
-            START_SECONDS,
-            success=[{"request_put": {"key": name.key(self.prefix), "value": value}}],
-        )
-        end = time.monotonic() + (_SERVED_SECONDS if name.is_custom else 0)
-        while (answer := self.api.get(name.url(api_version))).status == HTTPStatus.NOT_FOUND and time.monotonic() < end:
-            time.sleep(0.1)
-        if answer.is_ok:
-            return answer.body
-        server = f"the API server on {self.api.host}"
-        encryption = encryption_of(value)
-        if answer.status != HTTPStatus.INTERNAL_SERVER_ERROR:
-            raise Unreadable(f"{server} cannot read it: HTTP {answer.status}")
-        if encryption.provider == IDENTITY:
-            raise Unreadable(f"{server} cannot read it: it is damaged, or the provider identity is missing there")
-        kind = "KMS plugin" if encryption.provider == KMS else f"{encryption.provider} key"
-        remedy = "add it to that server's --encryption-provider-config"
-        raise Unreadable(f"it needs the {kind} {encryption.key}, which {server} lacks; {remedy}")
-
-
 def plain_object(name: ObjectId, value: bytes) -> Body | None:
-    """Return an object that needs no API server: a custom one in plain text, or one that only shows its deletion.
-
-    The temporary API server would remove a definition that is being deleted.
-    """
+    """Return an object that needs no API server: a custom one in plain text, or one that only shows its deletion."""
     with suppress(ValueError):
         body = json.loads(value) if value.startswith(b"{") else None
         if body and (name.is_custom or metadata(body).get("deletionTimestamp")):
@@ -210,8 +166,8 @@ def _serving(host: Host, config: Config, files: dict[str, str], program: _Progra
 def _await_ready(api: Api) -> None:
     """Wait until it has created its own objects, which it would otherwise do over those that are read."""
     end = time.monotonic() + START_SECONDS
-    while not api.get(READY_PATH).is_ok:
+    while not api.get(READY_PATH).is_ok and not api.get(f"{READY_PATH}?{_WITHOUT_KMS}").is_ok:
         if time.monotonic() > end:
-            remedy = "check the host's load, and that a KMS plugin has the same socket on the host as in the container"
+            remedy = "check the host's load, and that a KMS plugin runs, with the same socket as in the container"
             raise StepFailed("the temporary API server did not become ready", host=api.host, remedy=remedy)
         time.sleep(0.2)
