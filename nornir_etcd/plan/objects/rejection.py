@@ -1,4 +1,8 @@
-"""Why an API server has rejected an object, without the content that it quotes. Pure: no I/O."""
+"""Why an API server has rejected an object, without the secrets that it may quote. Pure: no I/O.
+
+A value counts as a secret unless its field is known to hold none. Passwords are also in ConfigMaps, in the environment
+of Pods, in annotations and in custom resources.
+"""
 
 import json
 import re
@@ -6,40 +10,135 @@ from base64 import b64decode
 from collections.abc import Iterator
 from contextlib import suppress
 
-from nornir_etcd.model.objects import Body, metadata
+from nornir_etcd.model.objects import Body, Resource, metadata
 
 HIDDEN = "(hidden)"
 LONGEST = 500
+_LONG = 8
+"""A text of this length is also hidden inside a word."""
 _SHORTEST = 4
-"""Of a text that is hidden wherever it stands. Shorter ones are words of the message too."""
-_VALUE = r'((?:Invalid|Unsupported|Duplicate) value: )(?:"(?:[^"\\]|\\.)*"|.*?(?=: |$))'
+"""Of a part of a value that is hidden."""
+_VALUE = r'(?:(?<!\S)(\S+): )?(?:Invalid|Unsupported|Duplicate) value: ("(?:[^"\\]|\\.)*"|.*?(?=: |$))'
+_FREE_TEXT = "denied the request:|denied request:"
+"""What follows was written by a webhook or a policy."""
+_SERVER_TEXT = (
+    r'(?:Internal error occurred: )?failed calling webhook "[\w.-]+"(?:: failed to call webhook)?'
+    r'|Post "https://[\w.-]+\.svc:\d+[^" ]*"|(?:no endpoints available for )?service "[\w-]+"(?: not found)?'
+    r"|dial tcp \S+ (?:connect: connection refused|i/o timeout)|context deadline exceeded"
+    r'|admission webhook "[\w.-]+" denied the request:'
+    r"|ValidatingAdmissionPolicy '[\w.-]+' with binding '[\w.-]+' denied request:"
+    r'|^[\w.-]+ "[^"]+" is (?:invalid|forbidden):|exceeded quota: [\w.-]+'
+    r"|(?<!\S)\S+: (?:(?:Invalid|Unsupported|Duplicate|Required) value|Forbidden)"
+)
+"""The API server's own words and names. To hide one that equals a value would give that value away."""
+_PRIVATE_FIELDS = frozenset(
+    """annotations args binaryData command data options parameters repository request stringData url value
+    volumeAttributes""".split()  # noqa: SIM905 - a long list
+)
+"""Where built-in kinds hold text of any meaning."""
+_PUBLIC_FIELD = (
+    r"apiVersion|kind|type|name|namespace|image|replicas|port|\w+Port|(?:secret|service|serviceAccount|\w+Class)Name"
+)
+"""What custom resources call their references and settings, by the conventions of Kubernetes."""
+_ORDINARY = r"(?i)true|false|yes|no|on|off|none|default|enabled|disabled|always|never|error|info|\d{1,2}"
+_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+_Path = tuple[str, ...]
+_Span = tuple[int, int]
 
 
 def rejection(message: str, body: Body) -> str:
-    """Return a message of the API server. Validation and webhooks quote values, which may have been encrypted."""
-    content = {name: part for name, part in body.items() if name not in {"apiVersion", "kind", "metadata", "type"}}
-    names = {metadata(body).get("name"), metadata(body).get("namespace")}
-    texts = {form for text in _texts([content, metadata(body).get("annotations")]) for form in _forms(text)} - names
-    message = re.sub(_VALUE, rf"\1{HIDDEN}", message)
-    quoted = sorted((text for text in texts if len(text) >= _SHORTEST and text in message), key=len, reverse=True)
-    if quoted:
-        message = re.sub("|".join(map(re.escape, quoted)), HIDDEN, message)
+    """Return a message of the API server about an object."""
+    free_text = re.search(_FREE_TEXT, message)
+    kept = [match.span() for match in re.finditer(_SERVER_TEXT, message[: free_text.end() if free_text else None])]
+    spans = [
+        (start, end)
+        for text in _secrets(body)
+        for start, end in _places(text, message)
+        if not any(first <= start and end <= last for first, last in kept)
+    ]
+    spans += [match.span(2) for match in re.finditer(_VALUE, message) if not _is_shown(match[1], match[2], body)]
+    message = _without(message, spans)
     return message if len(message) <= LONGEST else f"{message[:LONGEST]}..."
 
 
-def _texts(part: object) -> Iterator[str]:
-    if isinstance(part, str):
-        yield part
-    elif isinstance(part, (dict, list)):
-        for inner in part.values() if isinstance(part, dict) else part:
-            yield from _texts(inner)
+def _is_shown(field: str | None, value: str, body: Body) -> bool:
+    """Whether the value in a validation error is public. A structure may have private fields."""
+    return bool(field) and "{" not in value and _is_public(tuple(re.findall(r"[A-Za-z]\w*", field or "")), body)
+
+
+def _is_public(path: _Path, body: Body) -> bool:
+    if not path or _PRIVATE_FIELDS.intersection(path):
+        return False
+    group, _, version = str(body.get("apiVersion", "")).rpartition("/")
+    is_built_in = bool(version) and "." not in Resource(group, version, "", "", is_namespaced=False).name
+    return is_built_in or path[0] == "metadata" or bool(re.fullmatch(_PUBLIC_FIELD, path[-1]))
+
+
+def _secrets(body: Body) -> set[str]:
+    """Return the texts to hide. Annotations and URLs repeat the object's name, but in a Secret it may be a password."""
+    names = {metadata(body).get("name"), metadata(body).get("namespace")}
+    texts: set[str] = set()
+    for path, text in _values(body, ()):
+        if body.get("kind") == "Secret" and path[:1] in {("data",), ("stringData",)}:
+            texts.update(_forms(text))
+        elif not _is_public(path, body) and not re.fullmatch(_ORDINARY, text):
+            texts.update(form for form in _forms(text) if form not in names)
+    return texts - {""}
+
+
+def _values(part: object, path: _Path) -> Iterator[tuple[_Path, str]]:
+    if isinstance(part, dict):
+        for key, inner in part.items():
+            yield from _values(inner, (*path, key))
+    elif isinstance(part, list):
+        for inner in part:
+            yield from _values(inner, path)
+    elif path[-1:] == (_APPLIED,):
+        try:
+            yield from _values(json.loads(str(part)), ())
+        except (ValueError, RecursionError):
+            yield path, str(part)
+    elif part is not None and not isinstance(part, bool):
+        yield path, str(part)
 
 
 def _forms(text: str) -> Iterator[str]:
-    """Yield a text as a message may have it: decoded from base64, escaped, or in one line."""
-    plain = [text]
+    """Yield a value as a message may have it: decoded from base64, in parts, escaped, or in one line."""
+    plain = {text, *_parts(text)}
     with suppress(ValueError):
-        plain.append(b64decode(text, validate=True).decode())
+        content = b64decode(text, validate=True)
+        plain.add(f"[{' '.join(map(str, content))}]" if content else "")  # Go prints bytes like this.
+        plain.update([content.decode(), *_parts(content.decode())])
     for form in plain:
-        yield " ".join(form.split())
-        yield " ".join(json.dumps(form, ensure_ascii=False)[1:-1].split())
+        escaped = json.dumps(form, ensure_ascii=False)[1:-1]
+        by_go = re.sub("[<>&]", lambda match: f"\\u{ord(match[0]):04x}", escaped)
+        yield from (" ".join(written.split()) for written in (form, escaped, by_go, json.dumps(form)[1:-1]))
+
+
+def _parts(text: str) -> list[str]:
+    """Return what may be a secret inside a file or URL: lines, assigned values, and what is not an ordinary word."""
+    assigned = re.findall(r"""[=:][ \t]*["']?([^\s"',;:=@&]+)""", text)
+    tokens = [token for token in re.findall(r"[\w+/-]+", text) if len(token) >= _LONG and not token.isalpha()]
+    parts = map(str.strip, (*text.splitlines(), *assigned, *tokens))
+    return [part for part in parts if len(part) >= _SHORTEST and not re.fullmatch(_ORDINARY, part)]
+
+
+def _places(text: str, message: str) -> Iterator[_Span]:
+    """Yield where a message has a text. A short one does not count as a part of a longer word."""
+    start = message.find(text)
+    while start >= 0:
+        end = start + len(text)
+        follows_letter = message[start - 1 : start].isalnum() and message[start - 2 : start - 1] != "\\"
+        if len(text) >= _LONG or not (follows_letter or message[end : end + 1].isalnum()):
+            yield start, end
+        start = message.find(text, end)
+
+
+def _without(message: str, spans: list[_Span]) -> str:
+    parts: list[str] = []
+    at = 0
+    for start, end in sorted(spans):
+        if start > at or not parts:
+            parts += [message[at:start], HIDDEN]
+        at = max(at, end)
+    return "".join(parts) + message[at:]
