@@ -164,7 +164,8 @@ CODES: Final = {
     "Backup, undelete, restore and recover": {
         "backup.store": "The store cannot take the backup.",
         "undelete.source": "The objects cannot be read: no source has them, or no API server can be used.",
-        "undelete.terminating": "The namespace is still being deleted.",
+        "undelete.refused": "None of the missing objects can be created. The report has the reason for each.",
+        "undelete.terminating": "The namespace is still being deleted. Further lines name what holds it.",
         "undelete.unreadable": "None of the objects can be read, for example because a key for encryption is missing.",
         "restore.source": "There is no usable backup or snapshot.",
         "restore.choice": "The backups have several lines. Choose a backup with `--backup`.",

@@ -3,12 +3,12 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from nornir_etcd.exceptions import argument
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.objects.choice import Item
+from nornir_etcd.plan.objects.holds import Terminating, holds
 from nornir_etcd.plan.objects.request import Request
 from nornir_etcd.plan.step import Consent, Plan, Step
 from nornir_etcd.signers.content import StoreContent
@@ -26,7 +26,7 @@ class Choice:
 
     items: Sequence[Item] = field(default=(), repr=False)
     host: str = ""
-    terminating: Sequence[str] = ()
+    terminating: Sequence[Terminating] = ()
 
 
 def plan_undelete(desired: Desired, state: ClusterState, _store: StoreContent) -> Plan:
@@ -34,36 +34,50 @@ def plan_undelete(desired: Desired, state: ClusterState, _store: StoreContent) -
     choice = desired.get(Choice)
     folder = desired.get(Request).folder
     planned = [item for item in choice.items if item.state == "planned"]
-    unreadable = [item for item in choice.items if item.state == "unreadable"]
+    failed = [item for item in choice.items if item.state in {"refused", "unreadable"}]
     if choice.terminating and folder is None:
-        return Plan(refusals=tuple(_still_deleted(state.name, namespace) for namespace in choice.terminating))
-    if unreadable and not planned:
-        return Plan(refusals=(Refusal("undelete.unreadable", state.name, failure(unreadable)),))
+        lines = [hold for namespace in choice.terminating for hold in holds(namespace)]
+        refusals = (Refusal("undelete.terminating", state.name, hold.problem, remedy=hold.remedy) for hold in lines)
+        return Plan(refusals=tuple(refusals))
+    if failed and not planned:
+        return Plan(refusals=(_nothing_possible(state.name, failed),))
     if not planned:
         return Plan()
     work = f"{_counted(len(planned), 'object')} from {' and '.join(dict.fromkeys(item.source for item in planned))}"
     if folder is not None:
         return Plan(((Step("", Action.WRITE_OBJECTS, f"{work}, to {folder}"),),))
-    changes = [f"creates {work}"]
+    changes = [f"create {work}"]
     if volumes := sum(bool(item.volume) for item in planned):
-        changes.append(f"changes the claimRef of {_counted(volumes, 'released volume')}")
-    if unreadable:
-        changes.append(f"cannot read {_counted(len(unreadable), 'other object')}")
-    consent = Consent("restore", state.name, f"this {', and '.join(changes)}; nothing else is changed")
+        changes.append(f"change the claimRef of {_counted(volumes, 'released volume')}")
+    text = f"this would {' and '.join(changes)}, and change nothing else"
+    if failed:
+        text += f"; {_counted(len(failed), 'other object')} cannot come back"
+    consent = Consent("restore", state.name, text)
     return Plan(((Step(choice.host, Action.CREATE_OBJECTS, work),),), consents=(consent,))
 
 
 def failure(items: Sequence[Item]) -> str:
-    """Return the first of the objects that do not come back, with its reason."""
-    items = sorted(items, key=lambda item: bool(item.owners))  # an owner explains its dependents
+    """Return the first of the objects that did not come back, with its reason and its remedy."""
+    first = _first(items)
+    return "; ".join(filter(None, (f"{_subject(items)} did not come back: {first.reason}", first.remedy)))
+
+
+def _nothing_possible(cluster: str, items: Sequence[Item]) -> Refusal:
+    first = _first(items)
+    problem = f"{_subject(items)} cannot come back: {first.reason}"
+    if first.state == "unreadable":
+        return Refusal("undelete.unreadable", cluster, problem, remedy=first.remedy)
+    return Refusal("undelete.refused", cluster, problem, remedy=first.remedy)
+
+
+def _first(items: Sequence[Item]) -> Item:
+    """Return the object that explains most: an owner before its dependents, and then one with a remedy."""
+    return min(items, key=lambda item: (bool(item.owners), not item.remedy))
+
+
+def _subject(items: Sequence[Item]) -> str:
     others = f" (and {_counted(len(items) - 1, 'other object')})" if len(items) > 1 else ""
-    return f"{items[0].id}{others} did not come back: {items[0].reason}"
-
-
-def _still_deleted(cluster: str, namespace: str) -> Refusal:
-    wait = f"wait until it is gone (`kubectl describe namespace {namespace}` shows what holds it)"
-    remedy = f"{wait}; meanwhile, a backup keeps etcd's history, and {argument('to_folder')} saves the objects"
-    return Refusal("undelete.terminating", cluster, f"namespace {namespace} is still being deleted", remedy=remedy)
+    return f"{_first(items).id}{others}"
 
 
 def _counted(count: int, noun: str) -> str:
