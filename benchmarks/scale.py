@@ -15,6 +15,7 @@ from benchmarks.cost import SECONDS, retried, sshd_pids
 from benchmarks.figures import FLEET, MEMBERS, OURS, START, WITH_SSH, WITHOUT_SSH, Figures
 from benchmarks.subject import PYTHON, Subject, be_patient, on_new_lab
 from nornir_etcd.lab import Node
+from nornir_etcd.texts import yaml_writer
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -74,5 +75,5 @@ def _aliases(real: Subject, hosts: int) -> Subject:
                 for suffix in (".pem", "-key.pem"):
                     (certs / "members" / f"{name}{suffix}").rename(certs / "members" / f"{alias}{suffix}")
                 data = {"deploy_name": cluster, "etcd_name": name, "etcd_initial_cluster_token": f"etcd-{REAL}"}
-                yaml.safe_dump({alias: host | {"data": data}}, inventory)
+                inventory.write(yaml_writer.document({alias: host | {"data": data}}))
     return subject

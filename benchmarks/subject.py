@@ -15,6 +15,7 @@ from benchmarks.cost import PATIENCE, SECONDS, measured, run
 from benchmarks.figures import MEMBERS, Cost
 from nornir_etcd.lab import Lab
 from nornir_etcd.lab.inventory import write_inventory
+from nornir_etcd.texts import yaml_writer
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -80,7 +81,7 @@ def be_patient(workspace: Path, hosts: int) -> None:
     runner = config["runner"]["options"]
     runner["num_workers"] = max(runner["num_workers"], hosts)
     for path, content in zip(paths, (groups, config), strict=True):
-        path.write_text(yaml.safe_dump(content), encoding="utf-8")
+        path.write_text(yaml_writer.document(content), encoding="utf-8")
 
 
 @contextmanager

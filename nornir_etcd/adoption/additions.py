@@ -23,7 +23,7 @@ from nornir_etcd.adoption.search import AnsibleHost, hosts_of, read_hosts
 from nornir_etcd.adoption.session import Sessions, Trust, general_proxy
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import AnsibleMember
-from nornir_etcd.ansible.nornir_inventory import common_items, ssh_config, yaml_text
+from nornir_etcd.ansible.nornir_inventory import common_items, ssh_config
 from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd_client.membership_rpc import live_members
@@ -34,6 +34,7 @@ from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.ssh.known_hosts import OWN
 from nornir_etcd.ssh.options import OPTIONS_NAME, look_up_destination, merged_options
 from nornir_etcd.ssh.sudo import VARIABLE
+from nornir_etcd.texts import yaml_writer
 
 OF_ONE_HOST = {"etcd_address", "etcd_extra_sans", "etcd_member", "etcd_name"}
 """Variables that a new host does not get from the others."""
@@ -227,4 +228,4 @@ def _texts(members: Mapping[str, ClusterMember], cluster: Cluster, first: Host, 
             config += f"\n{ssh_config([AnsibleMember(name, member.connection, [])])}"
         entries[name] = {key: value for key, value in entry.items() if value}
     path = Path(str((merged_options(first).extras or {}).get("ssh_config_file")))
-    return {host_file: yaml_text(entries)} | ({path: config} if config else {})
+    return {host_file: yaml_writer.document(entries)} | ({path: config} if config else {})

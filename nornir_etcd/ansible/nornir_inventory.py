@@ -1,7 +1,6 @@
 """Converts the members of an Ansible inventory to an inventory of Nornir: to files without passwords, or to objects."""
 
 import atexit
-import io
 import os
 import re
 import shutil
@@ -12,10 +11,10 @@ from pathlib import Path
 from typing import Any
 
 from nornir.core.inventory import ConnectionOptions, Defaults, Group, Groups, Host, Hosts, Inventory, ParentGroups
-from ruamel.yaml import YAML
 
 from nornir_etcd.ansible.members import GROUP, AnsibleMember, ConvertedInventory
 from nornir_etcd.ssh.options import OPTIONS_NAME
+from nornir_etcd.texts import yaml_writer
 
 SSH_CONFIG = "ssh_config"
 SSH_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")
@@ -48,10 +47,10 @@ def inventory_files(inventory: ConvertedInventory) -> dict[str, str]:
     for name in inventory.group_names:
         groups[name] = groups.get(name, {}) | _filled({"data": inventory.groups.get(name)})
     files = {
-        "inventory/hosts.yaml": f"---\n# The members of your etcd clusters.\n{yaml_text(hosts)}",
+        "inventory/hosts.yaml": f"---\n# The members of your etcd clusters.\n{yaml_writer.document(hosts)}",
         "inventory/groups.yaml": "---\n# Variables by group. Every host of the group etcd is a member.\n"
-        + yaml_text(groups),
-        "inventory/defaults.yaml": f"---\n# Variables of all hosts.\n{yaml_text({'data': {}})}",
+        + yaml_writer.document(groups),
+        "inventory/defaults.yaml": f"---\n# Variables of all hosts.\n{yaml_writer.document({'data': {}})}",
         SSH_CONFIG: ssh_config(members),
     }
     return _filled(files)
@@ -115,17 +114,6 @@ def ssh_config(members: Iterable[AnsibleMember]) -> str:
             proxy = re.sub(_RELATIVE, lambda path: f"{path[1]}{os.path.normpath(Path(path[2]).absolute())}", proxy)
             blocks.append("\n  ".join([*lines, f"ProxyCommand {proxy}\n"]))
     return "\n".join(blocks)
-
-
-def yaml_text(content: Mapping[str, Any]) -> str:
-    """Return the text of an inventory file."""
-    stream = io.StringIO()
-    yaml = YAML(typ="safe", pure=True)  # the same parser as when it is read again
-    yaml.default_flow_style = False
-    yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]  # declared only as None
-    yaml.width = 120
-    yaml.dump(dict(content), stream)
-    return stream.getvalue()
 
 
 def nornir_inventory(inventory: ConvertedInventory) -> Inventory:

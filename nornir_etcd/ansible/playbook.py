@@ -6,10 +6,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ruamel.yaml import YAML
-
 from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.texts import yaml_writer
 
 ROLE = "etcd"
 _TASKS = ("pre_tasks", "tasks", "post_tasks")
@@ -112,8 +111,7 @@ def _values(source: object) -> dict[str, str]:
 
 def _written(variables: object, path: Path) -> Path:
     """Write variables to a file. Vault tags stay unchanged, because Ansible reads them."""
-    with path.open("w", encoding="utf-8") as file:
-        YAML(typ="rt").dump(variables, file)
+    path.write_text(yaml_writer.as_written(variables), encoding="utf-8")
     return path
 
 

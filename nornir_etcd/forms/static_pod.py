@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.forms.base import Form
 from nornir_etcd.runtimes import Runtime, runtime
-from nornir_etcd.texts import config_file, pod_edit, yaml_text
+from nornir_etcd.texts import config_file, pod_edit, yaml_writer
 from nornir_etcd.texts.arguments import Hidden, flag_name, given_flags, variable_name
 from nornir_etcd.texts.pod import (
     Mount,
@@ -137,7 +137,7 @@ class StaticPod(Form):
     @staticmethod
     def flag_word(value: object, name: str) -> str:
         """`$` is doubled, because the kubelet expands `$(NAME)` in a Pod's command."""
-        return yaml_text.quoted(f"--{name}={value}".replace("$", "$$"))
+        return yaml_writer.quoted(f"--{name}={value}".replace("$", "$$"))
 
     def missing_safeguard(self, text: str, fingerprint: str) -> str:
         guard = {"path": f"{self.settings.etcd_data_dir}/member", "type": "Directory"}

@@ -4,9 +4,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from nornir_etcd.lab.lab import Lab
+from nornir_etcd.texts import yaml_writer
 
 
 def write_inventory(
@@ -54,5 +53,5 @@ def write_inventory(
         },
     }
     for name, content in files.items():
-        (directory / f"{name}.yaml").write_text(yaml.safe_dump(content, sort_keys=False), encoding="utf-8")
+        (directory / f"{name}.yaml").write_text(yaml_writer.document(content), encoding="utf-8")
     return directory / "config.yaml"

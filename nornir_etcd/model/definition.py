@@ -24,7 +24,7 @@ from nornir_etcd.forms.systemd import Service
 from nornir_etcd.model.metrics_urls import FLAG, LOOPBACK, metrics_address, metrics_urls
 from nornir_etcd.model.paths import layout
 from nornir_etcd.settings.addresses import initial_cluster_entries, ip
-from nornir_etcd.texts import yaml_text
+from nornir_etcd.texts import yaml_writer
 from nornir_etcd.texts.arguments import Hidden
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ class FirstStart(NamedTuple):
 
 def template_filters(flag_word: Callable[[object, str], str]) -> dict[str, Callable[..., str]]:
     """Return the filters for a template, with `Form.flag_word`. Every value passes one, so that it stays one value."""
-    return {"quote": yaml_text.quoted, "flag": flag_word}
+    return {"quote": yaml_writer.quoted, "flag": flag_word}
 
 
 def template_variables(

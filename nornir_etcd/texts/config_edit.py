@@ -1,13 +1,12 @@
 """Changes flags in etcd's --config-file. Every other byte stays the same. Pure: no I/O."""
 
-import json
 import re
 from collections.abc import Mapping
 from typing import Any
 
 import yaml
 
-from nornir_etcd.texts import yaml_text
+from nornir_etcd.texts import yaml_text, yaml_writer
 from nornir_etcd.texts.config_file import Loader, composed, config_flags, key_name
 from nornir_etcd.texts.config_keys import as_read, has_key, is_read_by_all, place, stored
 from nornir_etcd.texts.yaml_text import Edit
@@ -64,8 +63,7 @@ def _require_flags(content: str, expected: Mapping[str, str], flag: str) -> None
 
 def _written(flag: str, value: str) -> str:
     """Return a value as JSON, which is also YAML."""
-    typed = stored(flag, value)
-    return yaml_text.quoted(typed) if isinstance(typed, str | list) else json.dumps(typed)
+    return yaml_writer.inline(stored(flag, value))
 
 
 def _with_flag(content: str, flag: str, value: str) -> str:
@@ -80,7 +78,7 @@ def _with_flag(content: str, flag: str, value: str) -> str:
     if mapping.tag == _ALIAS:
         raise ValueError(f"cannot edit {section[0]}: it is an alias in {_line(mapping)}")
     if section and (parent is None or not isinstance(mapping, yaml.MappingNode)):
-        entries = f'{{"{key}": {written}}}'
+        entries = yaml_writer.inline({key: stored(flag, value)})
         edit = _replacement(content, parent, entries) if parent else _addition(content, document, section[0], entries)
     elif entry := _entry(mapping, key):
         edit = _replacement(content, entry, written)
@@ -123,7 +121,7 @@ def _addition(content: str, mapping: yaml.Node, key: str, written: str) -> Edit:
     """Return the edit that adds an entry after the last one of a mapping, in its style."""
     if not mapping.value:
         end = mapping.end_mark.index - 1
-        return Edit(end, end, f'"{key}": {written}')
+        return Edit(end, end, f"{yaml_writer.inline(key)}: {written}")
     last_key, last_value = mapping.value[-1]
     newline = "\r\n" if "\r\n" in content else "\n"
     start = last_key.start_mark.index
@@ -131,9 +129,9 @@ def _addition(content: str, mapping: yaml.Node, key: str, written: str) -> Edit:
     end = _end(content, last_value)
     if not _is_block(mapping):
         space = " " if indent.strip() else f"{newline}{indent}"
-        return Edit(end, end, f',{space}"{key}": {written}')
+        return Edit(end, end, f",{space}{yaml_writer.inline(key)}: {written}")
     end += len(re.split(r"\r?\n", content[end:], maxsplit=1)[0])
-    return Edit(end, end, f"{newline}{indent}{key}: {written}")
+    return Edit(end, end, f"{newline}{indent}{yaml_writer.scalar(key)}: {written}")
 
 
 def _removal(content: str, mapping: yaml.Node, entry: _Entry) -> Edit:

@@ -145,6 +145,6 @@ def _annotation_edits(
         if pair is None:
             missing[key] = value
         elif pair[1].value != value or pair[1].tag != "tag:yaml.org,2002:str":
-            yield yaml_text.replace_scalar(pair[1], value)
+            yield yaml_text.replace_scalar(pair[1], value, flow=bool(getattr(present[1], "flow_style", False)))
     if missing:
         yield yaml_text.insert_entries(text, present, missing)

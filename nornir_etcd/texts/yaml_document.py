@@ -26,12 +26,13 @@ def load(text: str, source: object, kind: str = "safe") -> Any:
     Args:
         text: the document.
         source: what a message calls it, such as its path.
-        kind: ruamel's `typ`: safe, or rt to keep tags.
+        kind: ruamel's `typ`: safe, or rt to keep tags and quotes.
 
     Raises:
         InventoryError: it cannot be read; with the line and the cause, but without values, because they may be secrets.
     """
     yaml = YAML(typ=kind, pure=True)  # its parser in C, if that is installed, only knows YAML 1.1
+    yaml.preserve_quotes = True  # for Ansible, "no" is a string only with them
     yaml.Constructor = type("Constructor", (_Constructor, yaml.Constructor), {})
     try:
         check_limits(text, source)

@@ -1,12 +1,10 @@
 """Edits YAML as text. All bytes outside of an edit stay the same. Pure: no I/O.
 
 No library's dump does this: ruamel.yaml's round trip rewrites `null`, folds long lines and moves the dashes of lists.
-PyYAML's also drops the quotes of "1e-3", "0o17" and "y", which Go then reads as numbers and as a boolean.
-Here, a parser only finds the positions. Callers must parse the result again and check it, because YAML has more forms
-than these functions handle.
+Here, a parser only finds the positions, and `yaml_writer` writes the new values. Callers must parse the result again
+and check it, because YAML has more forms than these functions handle.
 """
 
-import json
 import re
 from collections.abc import Iterable
 from typing import Any, NamedTuple
@@ -14,6 +12,7 @@ from typing import Any, NamedTuple
 import yaml
 
 from nornir_etcd.exceptions import one_line
+from nornir_etcd.texts.yaml_writer import quoted, scalar, single_quoted
 
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 """Seven times as fast as SafeLoader, if PyYAML was built with libyaml."""
@@ -24,10 +23,6 @@ _MOST_NODES = 5000
 others."""
 DEEPEST = 100
 
-# Text that every YAML parser reads as a string without quotes: a flag, a path or an image, and an annotation's key.
-_PLAIN = r"(?a)(?:--|/|[A-Za-z][\w.-]*(?::\d+)?/)[\w./=@%+-]+(?:[:,][\w./=@%+-]+)*"
-_PLAIN_KEY = r"(?a)annotations|imageTag|extraArgs|etcd-servers|[A-Za-z][\w.-]*/[\w.-]*\w"
-_UNPRINTABLE = "[\x7f-\xa0\u2028\u2029\ud800-\udfff\ufeff\ufffe\uffff]"
 _DASH = r"[ \t]*-[ \t]+"
 _NULL = "tag:yaml.org,2002:null"
 _MERGE = "tag:yaml.org,2002:merge"
@@ -69,12 +64,6 @@ class Edit(NamedTuple):
     start: int
     end: int
     text: str
-
-
-def quoted(value: object) -> str:
-    """Return a value as a JSON string, or a mapping or list as JSON. YAML reads such text as the same value."""
-    text = json.dumps(value if isinstance(value, dict | list) else str(value), ensure_ascii=False)
-    return re.sub(_UNPRINTABLE, lambda match: f"\\u{ord(match[0]):04x}", text)
 
 
 def compose(text: str) -> yaml.MappingNode:
@@ -141,10 +130,10 @@ def replace_scalar(node: yaml.Node, value: str, *, flow: bool = False) -> Edit:
     line = node.start_mark.line
     if not isinstance(node, yaml.ScalarNode) or line != node.end_mark.line:
         raise ValueError(f"cannot edit line {line + 1}: its value is not a string on one line")
-    if node.style == "'" and value.isprintable():
-        text = "'" + value.replace("'", "''") + "'"
-    elif node.style is None and re.fullmatch(_PLAIN, value) and not (flow and "," in value):
-        text = value
+    if node.style == "'":
+        text = single_quoted(value)
+    elif node.style is None and not (flow and "," in value):
+        text = scalar(value)
     else:
         text = quoted(value)
     return _replace(node, text)
@@ -164,7 +153,7 @@ def _replace(node: yaml.Node, text: str) -> Edit:
 
 
 def append_mapping(text: str, sequence: yaml.SequenceNode, entries: dict[str, str]) -> Edit:
-    """Return the edit that adds a mapping to the end of a list. Its keys are written without quotes."""
+    """Return the edit that adds a mapping to the end of a list."""
     if not sequence.value:
         return replace_value(text, sequence, [entries])
     at = _item_end(text, sequence, len(sequence.value) - 1)
@@ -172,7 +161,7 @@ def append_mapping(text: str, sequence: yaml.SequenceNode, entries: dict[str, st
         return Edit(at, at, f", {quoted(entries)}")
     newline = _newline(text)
     indent = " " * sequence.start_mark.column
-    item = f"{newline}{indent}  ".join(f"{key}: {_name(value)}" for key, value in entries.items())
+    item = f"{newline}{indent}  ".join(f"{scalar(key)}: {scalar(value)}" for key, value in entries.items())
     is_new_line = text[at - 1] == "\n"
     return Edit(at, at, f"{indent}- {item}{newline}" if is_new_line else f"{newline}{indent}- {item}")
 
@@ -211,7 +200,7 @@ def append_items(text: str, sequence: yaml.SequenceNode, values: Iterable[str], 
         return Edit(end, end, "".join(f", {quoted(value)}" for value in values))
     before = _before(text, last)
     at = _line_end(text, end)
-    return Edit(at, at, "".join(f"{_newline(text)}{before}{_plain(value)}" for value in values))
+    return Edit(at, at, "".join(f"{_newline(text)}{before}{scalar(value)}" for value in values))
 
 
 def remove_item(text: str, sequence: yaml.SequenceNode, at: int) -> Edit:
@@ -269,11 +258,11 @@ def insert_entries(text: str, pair: tuple[yaml.Node, yaml.Node], entries: dict[s
     if first.index <= at:
         raise ValueError(f"cannot edit line {first.line + 1}: its mapping does not begin below its key")
     start = f"{_newline(text)}{' ' * first.column}"
-    return Edit(at, at, "".join(f"{start}{_name(name)}: {quoted(value)}" for name, value in entries.items()))
+    return Edit(at, at, "".join(f"{start}{scalar(name)}: {quoted(value)}" for name, value in entries.items()))
 
 
 def insert_section(text: str, document: yaml.MappingNode, key: str, entries: dict[str, Any]) -> Edit:
-    """Return the edit that adds a mapping to the beginning of a document. Its key is written without quotes.
+    """Return the edit that adds a mapping to the beginning of a document.
 
     Raises:
         ValueError: the document is in braces.
@@ -281,7 +270,7 @@ def insert_section(text: str, document: yaml.MappingNode, key: str, entries: dic
     if document.flow_style:
         raise ValueError("cannot add a section: the whole document is in braces")
     first = document.value[0][0].start_mark
-    return Edit(first.index, first.index, f"{key}: {quoted(entries)}{_newline(text)}{' ' * first.column}")
+    return Edit(first.index, first.index, f"{scalar(key)}: {quoted(entries)}{_newline(text)}{' ' * first.column}")
 
 
 def apply_edits(text: str, edits: Iterable[Edit]) -> str:
@@ -304,14 +293,6 @@ def require_expected(content: object, expected: object, noun: str) -> None:
     """
     if content != expected:
         raise ValueError(f"cannot edit {noun} in which the edit would also change other values")
-
-
-def _plain(value: str) -> str:
-    return value if re.fullmatch(_PLAIN, value) else quoted(value)
-
-
-def _name(name: str) -> str:
-    return name if re.fullmatch(_PLAIN_KEY, name) else quoted(name)
 
 
 def _newline(text: str) -> str:

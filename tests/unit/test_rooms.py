@@ -209,10 +209,11 @@ def circle(graph: Mapping[str, Collection[str]]) -> list[str]:
     return []
 
 
-def test_the_lab_knows_nothing_of_the_rest_and_only_the_command_line_knows_the_lab() -> None:
+def test_the_lab_knows_only_the_yaml_writer_and_only_the_command_line_knows_the_lab() -> None:
     for module in modules(HOUSE):
         if room(module) == "lab":
-            others = {room(name) for name in imported(HOUSE, module) if name.startswith(f"{PACKAGE}.")}
+            names = set(imported(HOUSE, module)) - {f"{PACKAGE}.texts", f"{PACKAGE}.texts.yaml_writer"}
+            others = {room(name) for name in names if name.startswith(f"{PACKAGE}.")}
             assert others <= {"lab"}, module
     assert importers(HOUSE, "nornir_etcd.lab") - {"lab"} == {"cli"}
 

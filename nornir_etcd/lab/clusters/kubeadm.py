@@ -3,7 +3,6 @@
 After kubernetes/kubernetes: cmd/kubeadm/app/phases/etcd/local.go, phases/certs/certlist.go, util/pkiutil.
 """
 
-import json
 from pathlib import Path
 from typing import Any, cast
 
@@ -13,6 +12,7 @@ from nornir_etcd.lab.certificates import CertificatePaths
 from nornir_etcd.lab.clusters.site import ClientFiles, Site
 from nornir_etcd.lab.machine import LabError, attempts, read_template
 from nornir_etcd.lab.node import Node
+from nornir_etcd.texts import yaml_writer
 
 PKI = "/etc/kubernetes/pki"
 DATA = "/var/lib/etcd"
@@ -137,7 +137,7 @@ def write_kubeadm_manifest(site: Site, node: Node, start: dict[str, str]) -> Non
     release = site.version.rpartition(".")[0]
     flags = RELEASE_FLAGS.get(release, RELEASE_FLAGS["3.6"]) | start
     pod = kubeadm_manifest(node, site.image, flags, has_livez=release != "3.4")
-    node.write("/etc/kubernetes/manifests/etcd.yaml", yaml.safe_dump(pod), 0o600)
+    node.write("/etc/kubernetes/manifests/etcd.yaml", yaml_writer.document(pod), 0o600)
 
 
 def kubeadm_manifest(node: Node, image: str, flags: dict[str, str], *, has_livez: bool = True) -> dict[str, Any]:
@@ -150,9 +150,9 @@ def kubeadm_manifest(node: Node, image: str, flags: dict[str, str], *, has_livez
         has_livez: whether etcd serves `/livez` and `/readyz`.
     """
     all_flags = sorted((member_flags(node, f"{PKI}/etcd") | flags).items())
-    command = json.dumps(["etcd", *(f"--{name}={value}" for name, value in all_flags)])
+    command = yaml_writer.inline(["etcd", *(f"--{name}={value}" for name, value in all_flags)])
     live, ready = ("/livez", "/readyz") if has_livez else ("/health", "/health")
     text = read_template("kubeadm-etcd.yaml").format(
-        address=node.address, command=command, image=image, live=live, ready=ready
+        address=node.address, command=command, image=yaml_writer.scalar(image), live=live, ready=ready
     )
     return cast("dict[str, Any]", yaml.safe_load(text))

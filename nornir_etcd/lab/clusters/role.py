@@ -14,6 +14,7 @@ from nornir_etcd.lab.clusters.site import ClientFiles, Site
 from nornir_etcd.lab.debian import ready_build
 from nornir_etcd.lab.machine import read_template, replace_file, run_program
 from nornir_etcd.lab.node import Node
+from nornir_etcd.texts import yaml_writer
 
 PKI = "/etc/kubernetes/pki"
 # The certificate that members and clients share.
@@ -42,7 +43,7 @@ def apply_role(site: Site) -> None:
 def role_manifest(node: Node, image: str, initial_cluster: str) -> str:
     """Return the static Pod of a host."""
     template = read_template("role-etcd.yaml")
-    return template.format(name=node.name, address=node.address, image=image, peers=initial_cluster)
+    return template.format(name=node.name, address=node.address, image=yaml_writer.scalar(image), peers=initial_cluster)
 
 
 def _create_certificates(directory: Path, addresses: list[str]) -> None:

@@ -8,7 +8,6 @@
 There is no network for Pods, no kube-proxy and no DNS: Pods need `hostNetwork`.
 """
 
-import json
 import re
 import secrets
 from collections.abc import Mapping
@@ -20,6 +19,7 @@ from nornir_etcd.lab.lab import Lab
 from nornir_etcd.lab.machine import LabError, read_template
 from nornir_etcd.lab.node import Node
 from nornir_etcd.lab.provision import API_NAME, ETCD_IMAGE, FILES, REGISTRY_NAME
+from nornir_etcd.texts import yaml_writer
 
 CONFIG = "/root/kubeadm.yaml"
 """What kubeadm got on a host."""
@@ -62,7 +62,7 @@ def init(lab: Lab, etcd: Mapping[str, object]) -> None:
     first = lab.nodes[0]
     kubelet = (FILES / "kubernetes/var/lib/kubelet/config.yaml").read_text(encoding="utf-8")
     values = {"kubernetes": lab.kubernetes_version, "registry": REGISTRY_NAME, "kubelet": kubelet}
-    _write_config(first, "kubeadm-init.yaml", etcd=json.dumps(etcd), key=secrets.token_hex(32), **values)
+    _write_config(first, "kubeadm-init.yaml", etcd=yaml_writer.inline(etcd), key=secrets.token_hex(32), **values)
     run_kubeadm(first, f"init --config {CONFIG}")
     _let_root_use_kubectl(first)
 
@@ -78,7 +78,7 @@ def join(lab: Lab, host: str) -> None:
     key = next(yaml.safe_load_all(first.run(f"cat {CONFIG}").stdout))["certificateKey"]
     run_kubeadm(first, f"init phase upload-certs --upload-certs --config {CONFIG}")
     token = run_kubeadm(first, "token create").strip()
-    _write_config(node, "kubeadm-join.yaml", key=key, token=token)
+    _write_config(node, "kubeadm-join.yaml", key=key, token=yaml_writer.quoted(token))
     run_kubeadm(node, f"join --config {CONFIG}")
     _let_root_use_kubectl(node)
 

@@ -22,6 +22,7 @@ from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.texts.arguments import variable_name
 from nornir_etcd.texts.service import release_of
+from nornir_etcd.texts.yaml_writer import single_quoted
 from nornir_etcd.unknown import Unknown
 
 KUBESPRAYS = "/etc/etcd.env"
@@ -149,7 +150,8 @@ def _of_kubespray(member: MemberState, flags: Mapping[str, str], text: str) -> I
     if (expected := release_of(text)) != release_of(member.definition or ""):
         checksum = "and its etcd_binary_checksum, if kubespray does not know this release"
         variables.append(f"etcd_version: {expected} ({checksum})")
-    if extra := [f"{variable_name(name)}: '{value}'" for name, value in flags.items() if value and name not in RENAMED]:
+    changed = {variable_name(name): value for name, value in flags.items() if value and name not in RENAMED}
+    if extra := [f"{name}: {single_quoted(value)}" for name, value in changed.items()]:
         variables.append(f"etcd_extra_vars: {{{', '.join(extra)}}}")
     if variables:
         why = f"kubespray's playbooks write {KUBESPRAYS} and the unit again"

@@ -5,9 +5,9 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 import pytest
-import yaml
 
 from nornir_etcd.lab.clusters.kubeadm import RELEASE_FLAGS, kubeadm_manifest
+from nornir_etcd.texts import yaml_writer
 from tests.unit.program import ROOT
 
 FIRST, JOINED = ({"initial-cluster": text} for text in (
@@ -23,4 +23,4 @@ def test_the_manifest_is_that_of_the_real_kubeadm(name: str, number: int, start:
     recorded = (ROOT / f"tests/data/kubeadm/{name}.yaml").read_text(encoding="utf-8")
     node = SimpleNamespace(name=f"node-{number}", address=f"10.90.0.{10 + number}")
     made = kubeadm_manifest(node, "example.com/etcd:3.6.13-0", RELEASE_FLAGS["3.6"] | start)  # type: ignore[arg-type]  # all that it reads
-    assert yaml.safe_dump(made) == recorded
+    assert yaml_writer.document(made) == recorded

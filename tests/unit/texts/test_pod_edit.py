@@ -260,7 +260,7 @@ def _shared(before: str, after: str) -> tuple[int, int]:
         ('"--etcd-servers=https://a:2379"', '"--etcd-servers=https://b:2379,https://192.0.2.7:2379"'),
         (
             "--etcd_servers\n    - https://a:2379 # x",
-            '--etcd_servers\n    - "https://b:2379,https://192.0.2.7:2379" # x',
+            "--etcd_servers\n    - https://b:2379,https://192.0.2.7:2379 # x",
         ),
     ],
 )
