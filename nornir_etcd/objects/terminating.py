@@ -32,7 +32,7 @@ def _remains(api: Api, catalogue: Catalogue, namespace: Body) -> Terminating:
         url = collection.url(resources[collection.resource].api_version)
         return api.get(url) if collection.resource in _NEEDED_WHOLE else api.get(url, METADATA)
 
-    objects = {}
+    objects: dict[ObjectId, Body] = {}
     unlisted = []
     for collection, answer in zip(collections, each(listed, collections), strict=True):
         objects |= {collection._replace(name=metadata(body)["name"]): body for body in answer.body.get("items") or ()}

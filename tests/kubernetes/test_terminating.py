@@ -17,7 +17,7 @@ def delete_until(shop: Shop, *errors: str) -> None:
     path = f"/api/v1/namespaces/{shop.name}"
     secret(shop)
     shop.must("DELETE", path)
-    eventually(lambda: all(error in str(shop.must("GET", path)["status"]) for error in errors), "errors", timeout=300)
+    eventually(lambda: all(error in str(shop.must("GET", path)["status"]) for error in errors), "errors", timeout=150)
 
 
 def release(plane: Plane, shop: Shop) -> str:
@@ -52,7 +52,7 @@ def webhook(shop: Shop, operation: str, resource: str) -> dict[str, object]:
     }
 
 
-def test_finalizers_webhooks_an_api_service_and_a_lost_node_are_released(small: Plane, shop: Shop) -> None:
+def test_finalizers_webhooks_and_an_api_service_are_released(small: Plane, shop: Shop) -> None:
     for kind, names in {"Widget": "abcde", "ConfigMap": "ab"}.items():
         for name in names:
             shop.create(kind, name)
@@ -61,13 +61,6 @@ def test_finalizers_webhooks_an_api_service_and_a_lost_node_are_released(small: 
     path = f"/api/v1/namespaces/{shop.name}"
     spec = {"spec": {"finalizers": ["kubernetes", "example.com/spec"]}}
     shop.must("PUT", f"{path}/finalize", shop.must("PATCH", path, HELD) | spec)
-    status = {"conditions": [{"type": "Ready", "status": "Unknown"}]}
-    shop.must("POST", "/api/v1/nodes", {"metadata": {"name": "lost"}, "status": status})
-    shop.claim("data")
-    shop.must("PATCH", f"{VOLUMES}/{shop.name}-data", {"spec": {"persistentVolumeReclaimPolicy": "Delete"}})
-    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
-    eventually(lambda: shop.ask("GET", shop.path("ServiceAccount", "default"))[0] == 200, "the account")
-    shop.create("Pod", "db", spec=POD | {"nodeName": "lost", "terminationGracePeriodSeconds": 5, "volumes": volumes})
     webhooks = [webhook(shop, "UPDATE", "widgets"), webhook(shop, "DELETE", "roles"), webhook(shop, "UPDATE", "jobs")]
     configuration = {"metadata": {"name": shop.name}, "webhooks": webhooks}
     shop.must("POST", f"{ADMISSION}/validatingwebhookconfigurations", configuration)
@@ -80,9 +73,22 @@ def test_finalizers_webhooks_an_api_service_and_a_lost_node_are_released(small: 
         text = release(small, shop)
     finally:
         shop.ask("DELETE", f"{services}/v1.metrics.example.com")
-        shop.ask("DELETE", "/api/v1/nodes/lost")
     assert "the finalizer example.com/hold of configmaps/a, configmaps/b" in text
     assert "jobs.example.com" not in text
+
+
+def test_a_pod_on_a_lost_node_is_released_and_its_data_stays(small: Plane, shop: Shop) -> None:
+    status = {"conditions": [{"type": "Ready", "status": "Unknown"}]}
+    shop.must("POST", "/api/v1/nodes", {"metadata": {"name": "lost"}, "status": status})
+    shop.claim("data")
+    shop.must("PATCH", f"{VOLUMES}/{shop.name}-data", {"spec": {"persistentVolumeReclaimPolicy": "Delete"}})
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    eventually(lambda: shop.ask("GET", shop.path("ServiceAccount", "default"))[0] == 200, "the account")
+    shop.create("Pod", "db", spec=POD | {"nodeName": "lost", "terminationGracePeriodSeconds": 5, "volumes": volumes})
+    shop.must("PATCH", shop.path("Pod", "db"), HELD)
+    delete_until(shop)
+    eventually(lambda: shop.get("Pod", "db")["metadata"].get("deletionTimestamp"), "the Pod's deletion")
+    assert "pods/db on node lost" in release(small, shop)
     shop.await_bound("data")
 
 

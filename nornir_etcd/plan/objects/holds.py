@@ -67,10 +67,11 @@ class Terminating:
         return condition.get("message", "") if condition.get("status") == "True" else ""
 
     def had_service(self, client: Body) -> bool:
-        """Whether a webhook or an APIService calls a Service that was deleted with it."""
+        """Whether a webhook or an APIService calls a Service in it that is gone, or whose Pods are."""
         service = client.get("service") or {}
         name = ObjectId("services", service.get("namespace", ""), service.get("name", ""))
-        return name.namespace == self.name and name not in self.objects
+        has_pods = any(not metadata(pod).get("deletionTimestamp") for _, pod in self.of("pods"))
+        return name.namespace == self.name and not (has_pods and name in self.objects)
 
     def is_overdue(self, body: Body) -> bool:
         """Whether an object should be gone by now. The time of a Pod includes its grace period."""
