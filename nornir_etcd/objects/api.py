@@ -1,6 +1,7 @@
 """Sends requests to an API server, through the SSH session of a host."""
 
 import json
+import re
 import ssl
 import threading
 import time
@@ -10,6 +11,7 @@ from http.client import HTTPConnection, HTTPException
 
 from nornir_etcd.exceptions import StepFailed, one_line
 from nornir_etcd.model.objects import Body, Catalogue, discovered
+from nornir_etcd.plan.objects.managers import MANAGER
 from nornir_etcd.ssh.tunnel import Tunnel
 
 THREADS = 8
@@ -100,12 +102,16 @@ class Api:
 
     def create(self, path: str, body: Body) -> Answer:
         """Create an object in a collection."""
-        return self._send("POST", f"{path}?fieldManager=nornir-etcd", body, {"Content-Type": _JSON})
+        return self._send("POST", f"{path}?fieldManager={MANAGER}", body, {"Content-Type": _JSON})
 
-    def patch(self, path: str, changes: Body) -> Answer:
+    def update(self, path: str, body: Body) -> Answer:
+        """Replace an object, unless it has changed since the resourceVersion of the body."""
+        return self._send("PUT", f"{path}?fieldManager={MANAGER}", body, {"Content-Type": _JSON})
+
+    def patch(self, path: str, changes: Body, manager: str = MANAGER) -> Answer:
         """Change fields of an object. With a resourceVersion among them, it must not have changed meanwhile."""
         headers = {"Content-Type": "application/merge-patch+json"}
-        return self._send("PATCH", f"{path}?fieldManager=nornir-etcd", changes, headers)
+        return self._send("PATCH", f"{path}?fieldManager={manager}", changes, headers)
 
     def catalogue(self) -> Catalogue:
         """Return the resources that it stores.
@@ -127,7 +133,7 @@ class Api:
             StepFailed: the server does not answer, or does not work.
             RemoteError: the host cannot connect to it.
         """
-        payload = None if body is None else json.dumps(body).encode()
+        payload = None if body is None else _as_go_writes(body)
         reason = ""
         for attempt in range(_ATTEMPTS):
             time.sleep(max(0, attempt - 1))
@@ -202,3 +208,12 @@ class Api:
         with self._tunnel.dial(server.address, server.port, TIMEOUT) as plain:
             connection.sock = server.context.wrap_socket(plain, server_hostname=server.address)
         return connection
+
+
+def _as_go_writes(body: Body) -> bytes:
+    """Return JSON in the bytes of Go's encoding/json.
+
+    A ControllerRevision keeps its data as it was sent, and controllers compare that byte by byte with their template.
+    """
+    text = json.dumps(body, ensure_ascii=False, separators=(",", ":"))
+    return re.sub(r"[<>&\u2028\u2029\ud800-\udfff]", lambda match: f"\\u{ord(match[0]):04x}", text).encode()

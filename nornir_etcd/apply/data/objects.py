@@ -1,55 +1,37 @@
-"""Creates deleted objects through the API, or writes them to files."""
+"""Creates deleted objects through the API in their order, or writes them to files."""
 
-import hashlib
 import json
-import re
+import shlex
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from copy import deepcopy
-from dataclasses import dataclass, field, replace
-from http import HTTPStatus
+from dataclasses import replace
 from itertools import groupby
 from pathlib import Path
+from urllib.parse import quote
 
 import yaml
 
-from nornir_etcd.exceptions import StepFailed, argument
-from nornir_etcd.model.objects import DEFINITIONS, Body, ObjectId, metadata, owner_references
-from nornir_etcd.objects.api import Answer, Api
+from nornir_etcd.apply.objects.completion import complete, continue_rollout, is_observed
+from nornir_etcd.apply.objects.creation import create
+from nornir_etcd.apply.objects.undeletion import Undeletion
+from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId, metadata
 from nornir_etcd.objects.reader import each
-from nornir_etcd.plan.objects.bodies import is_like, without_cluster_ip
-from nornir_etcd.plan.objects.choice import BEFORE_OWNERS, PENDING_OWNERS, VOLUMES, Item
+from nornir_etcd.plan.objects.admission import required_webhooks, would_block
+from nornir_etcd.plan.objects.commands import undelete_command
+from nornir_etcd.plan.objects.item import BINDINGS, REVISIONS, WEBHOOKS, Item, file_name, stage_of
 from nornir_etcd.plan.objects.planner import failure
-from nornir_etcd.plan.objects.rejection import rejection
 from nornir_etcd.signers.private_files import ignore, make_private_folder, write_private_files
+
+__all__ = ["Undeletion", "create_objects", "write_objects"]
 
 ROUNDS = 3
 """A refused object is tried again: a controller may still have to create its account, or serve its definition."""
 ROUND_PAUSE = 1.0
-_SERVED_SECONDS = 30.0
+_CACHE_SECONDS = 10.0
 _AGAIN = "when that is solved, run the same command again"
-
-
-@dataclass
-class Undeletion:
-    """The objects of a run, which its step works through. So the report has each one, however the step ends.
-
-    Attributes:
-        api: the cluster's API server.
-        items: by name, in their order.
-        uids: of the owners that exist.
-        check: raises an error if the run is interrupted.
-    """
-
-    api: Api
-    items: dict[ObjectId, Item] = field(repr=False)
-    uids: dict[ObjectId, str] = field(repr=False)
-    check: Callable[[], None]
-
-    def with_state(self, *states: str) -> list[Item]:
-        """Return the items that have one of these states."""
-        return [item for item in self.items.values() if item.state in states]
 
 
 class _Progress:
@@ -80,115 +62,91 @@ def create_objects(work: Undeletion, tell: Callable[[int, int], None]) -> None:
     Raises:
         StepFailed: an object is refused or unreadable, the API server does not answer, or the run is interrupted.
     """
-    planned = {item.id: item for item in work.with_state("planned")}
-    progress = _Progress(planned.values(), tell)
-
-    def create(item: Item) -> None:
-        _create(work, item)
-        progress.sent(item)
-
-    for attempt in range(ROUNDS):
-        remaining = [planned[item.id] for item in work.with_state("planned", "refused") if planned[item.id].body]
-        time.sleep(ROUND_PAUSE if attempt and remaining else 0)
-        for _, stage in groupby(remaining, lambda item: item.stage):
-            each(create, list(stage))
-    early = (item for item in planned.values() if item.id.resource in BEFORE_OWNERS and (item.owners or not item.body))
-    each(lambda item: _give_owners(work, item), [item for item in early if work.items[item.id].state != "refused"])
-    if failed := work.with_state("refused", "unreadable"):
-        raise StepFailed(failure(failed), host=work.api.host, remedy=_AGAIN)
+    planned = [item.if_accepted or item for item in work.with_state("planned")]
+    creation = _Creation(work, _Progress(planned, tell))
+    # A quota and each stage after it can refuse other objects, so all earlier ones are retried and completed first.
+    for _, phase in groupby(planned, lambda item: max(item.stage[0], stage_of("resourcequotas") - 1)):
+        creation.run(list(phase))
+    for item in work.with_state("left-out"):
+        if lacking := [
+            owner for owner in item.owners if work.items[owner].state == "refused" and owner not in work.uids
+        ]:
+            work.items[item.id] = item.left_out(f"its owner {lacking[0]} did not come back")
+    _check_complete(work, work.api.host)
 
 
-def _create(work: Undeletion, item: Item) -> None:
-    work.check()
-    body = deepcopy(item.body)
-    if item.owners and item.id.resource in BEFORE_OWNERS:
-        metadata(body).setdefault("annotations", {})[PENDING_OWNERS] = json.dumps(list(item.owners.values()))
-    elif lacking := [owner for owner in item.owners if owner not in work.uids]:
-        work.items[item.id] = replace(item, state="refused", reason=f"its owner {lacking[0]} did not come back")
-        return
-    elif item.owners:
-        metadata(body)["ownerReferences"] = _references(work, item)
-    if item.volume and (reason := _release(work.api, item)):
-        work.items[item.id] = replace(item, state="refused", reason=reason)
-        return
-    collection = item.id._replace(name="").url(body["apiVersion"])
-    answer = work.api.create(collection, body)
-    if _is_address_taken(answer):
-        answer = work.api.create(collection, without_cluster_ip(body))
-        item = item.noting("it has another cluster IP: the former one is not available")
-    work.items[item.id] = _outcome(work, item, answer)
+class _Creation:
+    """Creates objects, and keeps those that it cannot complete yet."""
 
+    def __init__(self, work: Undeletion, progress: _Progress) -> None:
+        self._work = work
+        self._progress = progress
+        self._incomplete: dict[ObjectId, tuple[Item, Body]] = {}
 
-def _outcome(work: Undeletion, item: Item, answer: Answer) -> Item:
-    url = item.id.url(item.body["apiVersion"])
-    if answer.is_ok:
-        work.uids[item.id] = metadata(answer.body)["uid"]
-        if item.id.resource == DEFINITIONS:
-            _await_served(work.api, url)
-        return replace(item, state="created")
-    # Admission and allocators answer before the storage does, so a conflict may have another status.
-    if (existing := work.api.get(url)).is_ok and not metadata(existing.body).get("deletionTimestamp"):
-        work.uids[item.id] = metadata(existing.body)["uid"]
-        differs = f"it was created meanwhile, and differs; to get the former one, name it with {argument('to_folder')}"
-        return replace(item, state="exists", reason="" if is_like(item.body, existing.body) else differs)
-    return replace(item, state="refused", reason=rejection(answer.message, item.body))
+    def run(self, items: Sequence[Item]) -> None:
+        """Create and complete some objects."""
+        work = self._work
+        items = [item for item in items if self._may_return(item)]
+        for attempt in range(ROUNDS):
+            time.sleep(ROUND_PAUSE if attempt and items else 0)
+            for _, group in groupby(items, lambda item: item.stage):
+                stage = list(group)
+                self._await_caches(stage)
+                each(self._create, stage)
+            items = [item for item in items if work.items[item.id].state == "refused" and item.id not in work.uids]
+        each(self._complete, list(self._incomplete))
 
+    def _create(self, planned: Item) -> None:
+        work = self._work
+        work.check()
+        item, body = create(work, planned)
+        work.items[item.id] = item
+        work.items[item.id] = item = continue_rollout(work, item, body)
+        self._progress.sent(item)
+        if item.state == "created":
+            self._incomplete[item.id] = (item, body)
+            # An incomplete namespace shows the next run that this command has created it.
+            if item.id.resource != NAMESPACES and all(owner in work.uids for owner in item.owners):
+                self._complete(item.id)
 
-def _is_address_taken(answer: Answer) -> bool:
-    causes = (answer.body.get("details") or {}).get("causes") or () if not answer.is_ok else ()
-    return any(str(cause.get("field")).startswith("spec.clusterIP") for cause in causes)
+    def _complete(self, name: ObjectId) -> None:
+        work = self._work
+        work.check()
+        item, body = self._incomplete[name]
+        if all(owner in work.uids or work.items[owner].state != "planned" for owner in item.owners):
+            work.items[name] = complete(work, item, body)
+            del self._incomplete[name]
 
+    def _await_caches(self, owners: Sequence[Item]) -> None:
+        """Wait until controllers know the revisions and Pods that they are to adopt, or they would make new ones.
 
-def _await_served(api: Api, url: str) -> None:
-    """Wait until a definition is established. If it never is, its objects are refused."""
-    end = time.monotonic() + _SERVED_SECONDS
-    while time.monotonic() < end:
-        conditions = (api.find(url) or {}).get("status", {}).get("conditions") or ()
-        if any((condition["type"], condition["status"]) == ("Established", "True") for condition in conditions):
-            return
-        time.sleep(0.2)
+        The status of a ReplicaSet proves that. Nothing does for the others, which get a moment.
+        """
+        work = self._work
+        names = [name for owner in owners for name in owner.needs if name in work.uids]
+        end = time.monotonic() + _CACHE_SECONDS
+        if any(name.resource in {*REVISIONS, "pods"} for name in names):
+            time.sleep(ROUND_PAUSE)
+        urls = [name.url("apps/v1") for name in names if name.resource == "replicasets"]
+        each(lambda url: work.wait(url, is_observed, end - time.monotonic()), urls)
 
-
-def _release(api: Api, claim: Item) -> str:
-    """Reserve a released volume for the name of its claim, without the UID. Return why that was not done."""
-    name = metadata(claim.volume)["name"]
-    url = ObjectId(VOLUMES, "", name).url("v1")
-    volume = api.find(url) or {}
-    planned = claim.volume["spec"]["claimRef"]
-    reference = volume.get("spec", {}).get("claimRef") or {}
-    if reference == {field: value for field, value in planned.items() if field not in {"uid", "resourceVersion"}}:
-        return ""
-    if reference != planned or volume["status"].get("phase") != "Released":
-        return f"its volume {name} is not Released, or has changed since the plan"
-    unchanged = {"resourceVersion": metadata(volume)["resourceVersion"]}
-    answer = api.patch(url, {"metadata": unchanged, "spec": {"claimRef": {"uid": None, "resourceVersion": None}}})
-    return "" if answer.is_ok else f"its volume {name} was not changed: {rejection(answer.message, volume)}"
-
-
-def _references(work: Undeletion, item: Item) -> list[Body]:
-    return [{**reference, "uid": work.uids[owner]} for owner, reference in item.owners.items()]
-
-
-def _give_owners(work: Undeletion, item: Item) -> None:
-    """Replace the annotation of an object that was created before its owners. Nothing without it is changed."""
-    work.check()
-    url = item.id.url("v1")
-    lacking = [owner for owner in item.owners if owner not in work.uids]
-    reason = f"it exists, but its owner {lacking[0]} did not come back" if lacking else ""
-    for _ in range(0 if lacking else ROUNDS):
-        body = work.api.find(url) or {}
-        if PENDING_OWNERS not in (metadata(body).get("annotations") or {}):
-            return
-        references = {entry["uid"]: entry for entry in (*_references(work, item), *owner_references(body))}
-        changes = {"annotations": {PENDING_OWNERS: None}, "ownerReferences": list(references.values()) or None}
-        answer = work.api.patch(url, {"metadata": {"resourceVersion": metadata(body)["resourceVersion"], **changes}})
-        reason = "" if answer.is_ok else f"it exists, but did not get its owners: {rejection(answer.message, body)}"
-        if answer.status != HTTPStatus.CONFLICT:
-            break
-    present = work.items[item.id]
-    work.items[item.id] = (
-        replace(present, state="refused", reason=reason) if reason else replace(present, state="created")
-    )
+    def _may_return(self, item: Item) -> bool:
+        """Refuse a webhook or binding that would block the next run. Wait for the Pods that a webhook would block."""
+        work = self._work
+        if item.id.resource not in {*WEBHOOKS, *BINDINGS} or item.is_begun:
+            return True
+        bodies = {name: other.body for name, other in work.items.items() if other.body}
+        for missing in work.with_state("refused", "unreadable"):
+            if would_block(item, missing, bodies):
+                remedy = f"bring that back first; to get this one now, run {undelete_command([item.id])}"
+                work.items[item.id] = item.refused(f"it would block {missing.id}, which did not come back", remedy)
+                return False
+        for webhook in required_webhooks({item.id: item.body}):
+            if webhook.service and webhook.checks_pods_of(bodies):
+                labels = ",".join(map("=".join, bodies[webhook.service]["spec"]["selector"].items()))
+                pods = ObjectId("pods", webhook.service.namespace, "").url("v1")
+                work.wait(f"{pods}?labelSelector={quote(labels)}", lambda listed: listed.get("items"))
+        return True
 
 
 def write_objects(work: Undeletion, folder: Path) -> None:
@@ -207,20 +165,28 @@ def write_objects(work: Undeletion, folder: Path) -> None:
     except OSError as error:
         raise StepFailed(f"{folder} cannot be created", found=error.strerror or str(error)) from error
     files = {}
+    written = {}
     for item in planned:
         body = deepcopy(item.body)
         if item.owners:
-            metadata(body)["ownerReferences"] = _references(work, item)
-        files[folder / file_name(item)] = yaml.safe_dump(body, allow_unicode=True).encode()
+            metadata(body)["ownerReferences"] = work.references(item)
+        files[folder / file_name(item.id)] = yaml.safe_dump(body, allow_unicode=True).encode()
+        written[item.id] = replace(item, state="written")
+        # A manifest cannot set field managers, and kubectl skips files with this ending in a folder.
+        if any(entry.get("operation") == "Apply" and not entry.get("subresource") for entry in item.managers):
+            patch = {"metadata": {"managedFields": work.managers(item, {})}}
+            files[folder / f"{file_name(item.id)}.managers"] = json.dumps(patch).encode()
+            written[item.id] = written[item.id].noting("kubectl takes over its fields", _managers_remedy(folder))
     write_private_files(*files.items())
-    work.items.update({item.id: replace(item, state="written") for item in planned})
-    if failed := work.with_state("unreadable"):
-        raise StepFailed(failure(failed), remedy=_AGAIN)
+    work.items.update(written)
+    _check_complete(work)
 
 
-def file_name(item: Item) -> str:
-    """Return the name of an object's file. It is the same in each run, and begins with its stage."""
-    name = "_".join(filter(None, item.id))
-    if not re.fullmatch(r"[a-z0-9._-]{1,200}", name):  # also for file systems that ignore case
-        name = f"{re.sub(r'[^a-z0-9._-]', '-', name.lower())[:180]}_{hashlib.sha256(name.encode()).hexdigest()[:12]}"
-    return f"{item.stage[0]}_{name}.yaml"
+def _managers_remedy(folder: Path) -> str:
+    patch = 'kubectl patch -f "${f%.managers}" --type=merge --patch-file "$f"'
+    return f"afterwards, give them back with `for f in {shlex.quote(str(folder))}/*.managers; do {patch}; done`"
+
+
+def _check_complete(work: Undeletion, host: str = "") -> None:
+    if failed := work.with_state("refused", "unreadable"):
+        raise StepFailed(failure(failed), host=host, remedy="" if any(item.remedy for item in failed) else _AGAIN)

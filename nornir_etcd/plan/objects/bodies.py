@@ -4,7 +4,13 @@ from collections.abc import Callable, Iterable
 from copy import deepcopy
 
 from nornir_etcd.model.objects import Body, Stored, metadata
+from nornir_etcd.plan.objects.finished import has_finished, is_run
+from nornir_etcd.plan.objects.item import field_at
+from nornir_etcd.plan.objects.managers import managers_at, managers_of
 
+PENDING_OWNERS = "nornir-etcd/owners"
+"""The annotation with the owners of an object that precedes them. With it, an interrupted run can be continued."""
+TOKEN = "kubernetes.io/service-account-token"  # noqa: S105 - the type of a Secret
 _SET_BY_SERVER = (
     "uid",
     "resourceVersion",
@@ -16,7 +22,6 @@ _SET_BY_SERVER = (
     "selfLink",
     "ownerReferences",
 )
-_MARKS = ("labels", "annotations")
 _JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
 _BINDING = ("pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller")
 _PROVISIONING = (
@@ -26,14 +31,37 @@ _PROVISIONING = (
 )
 
 
-def as_new(stored: Stored) -> tuple[Body, str]:
-    """Return the body that creates an object again, without its owners, and in what it will differ."""
+def as_new(stored: Stored) -> Body:
+    """Return the body that creates an object again, without its owners."""
     body = deepcopy(stored.body)
     _remove(metadata(body), _SET_BY_SERVER)
     if not stored.id.is_custom:  # without the subresource, its status is content
         body.pop("status", None)
-    edit = _EDITS.get(stored.id.resource)
-    return body, edit(body, stored.body) if edit else ""
+    _remove(metadata(body).get("annotations"), (PENDING_OWNERS,))
+    if edit := _EDITS.get(stored.id.resource):
+        edit(body, stored.body)
+    return body
+
+
+def side_effect(stored: Stored) -> tuple[str, str]:
+    """Return in what an object differs because it is created again, and what to do about that."""
+    resource = stored.id.resource
+    body = stored.body
+    is_active = not field_at(body, "spec", "suspend")
+    if resource == "secrets" and body.get("type") == TOKEN:
+        return "it gets a new token", "give the new token to those who used the former one"
+    if resource == "persistentvolumes" and field_at(body, "spec", "persistentVolumeReclaimPolicy") != "Retain":
+        return "its reclaim policy was not Retain", "check that its storage still exists"
+    if has_finished(stored):
+        return "it had finished", "create it only if it may run again"
+    if resource == "cronjobs" and is_active:
+        # Without a status, its controller counts from the new creationTimestamp. So no run is repeated either.
+        return "it skips the runs that were due while it was deleted", ""
+    has_status = any(entry.get("subresource") == "status" for entry in managers_of(body))
+    if is_active and (resource == "jobs" or (stored.id.is_custom and has_status and is_run(stored))):
+        return "it had not finished, and runs from its beginning", ""
+    # A former status would report as ready what does not run yet, and refer to a former generation and UIDs.
+    return "its status is left to its operator" if stored.id.is_custom and has_status else "", ""
 
 
 def without_volume(claim: Body) -> Body:
@@ -57,62 +85,42 @@ def _remove(fields: Body | None, names: Iterable[str]) -> None:
             fields.pop(name, None)
 
 
-def _job(body: Body, _former: Body) -> str:
+def _job(body: Body, _former: Body) -> None:
     spec = body["spec"]
     if not spec.get("manualSelector"):  # the server makes selector and labels from the UID
         spec.pop("selector", None)
         _remove(metadata(body).get("labels"), _JOB_LABELS)
         _remove(metadata(spec["template"]).get("labels"), _JOB_LABELS)
-    return "" if spec.get("suspend") else "it had not finished, and runs from its beginning"
 
 
-def _pod(body: Body, former: Body) -> str:
+def _pod(body: Body, former: Body) -> None:
     # The scheduler's binding is not in managedFields. Its node may be full by now.
-    entries = metadata(former).get("managedFields") or ()
-    is_pinned = any("f:nodeName" in entry.get("fieldsV1", {}).get("f:spec", {}) for entry in entries)
+    is_pinned = managers_at(former, "spec", "nodeName")
     _remove(body["spec"], ("ephemeralContainers", *(() if is_pinned else ("nodeName",))))
-    return ""
 
 
-def _claim(body: Body, _former: Body) -> str:
+def _claim(body: Body, _former: Body) -> None:
     # With these, the controller would take the claim for bound already, and mark it as Lost.
     _remove(metadata(body).get("annotations"), _BINDING)
-    return ""
 
 
-def _volume(body: Body, _former: Body) -> str:
+def _volume(body: Body, _former: Body) -> None:
     spec = body["spec"]
     _remove(spec.get("claimRef"), ("uid", "resourceVersion"))
-    is_retained = spec.get("persistentVolumeReclaimPolicy") == "Retain"
-    return "" if is_retained else "its reclaim policy was not Retain, so its storage may be gone"
 
 
-def _secret(body: Body, _former: Body) -> str:
-    if body.get("type") != "kubernetes.io/service-account-token":
-        return ""
+def _secret(body: Body, _former: Body) -> None:
+    if body.get("type") != TOKEN:
+        return
     # The token controller removes a Secret that names the former UID of its account.
     _remove(metadata(body).get("annotations"), ("kubernetes.io/service-account.uid",))
     _remove(body.get("data"), ("token",))
-    return "it gets a new token: the former one ends with its ServiceAccount"
 
 
-def _account(body: Body, _former: Body) -> str:
-    has_settings = body.keys() - {"apiVersion", "kind", "metadata", "secrets"} or metadata(body).get("annotations")
-    is_default = metadata(body).get("name") == "default"
-    return "Kubernetes may create it first, without its settings" if is_default and has_settings else ""
-
-
-def is_like(body: Body, existing: Body) -> bool:
-    """Whether an object that exists has all that a body would have given it."""
-    marks = (metadata(body).get(name, {}).items() <= metadata(existing).get(name, {}).items() for name in _MARKS)
-    return all(marks) and all(existing.get(name) == part for name, part in body.items() if name != "metadata")
-
-
-_EDITS: dict[str, Callable[[Body, Body], str]] = {
+_EDITS: dict[str, Callable[[Body, Body], None]] = {
     "jobs": _job,
     "pods": _pod,
     "persistentvolumeclaims": _claim,
     "persistentvolumes": _volume,
     "secrets": _secret,
-    "serviceaccounts": _account,
 }

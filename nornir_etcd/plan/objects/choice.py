@@ -1,201 +1,158 @@
 """Decides for each stored object whether it comes back, in which form and when. Pure: no I/O."""
 
-import json
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from typing import NamedTuple
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
 
-from nornir_etcd.model.objects import (
-    DEFINITIONS,
-    NAMESPACES,
-    Body,
-    Catalogue,
-    ObjectId,
-    Stored,
-    metadata,
-    owner_references,
+from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId, Stored, metadata
+from nornir_etcd.plan.objects.bodies import as_new, side_effect, without_cluster_ip
+from nornir_etcd.plan.objects.commands import undelete_command
+from nornir_etcd.plan.objects.existing import (
+    changed_fields,
+    is_blank_account,
+    is_incomplete,
+    still_deleted,
+    with_remedy,
 )
-from nornir_etcd.plan.objects.bodies import as_new, without_volume
-from nornir_etcd.plan.objects.fate import ObjectState
-from nornir_etcd.plan.objects.left_out import why_left_out
-
-CLAIMS = "persistentvolumeclaims"
-VOLUMES = "persistentvolumes"
-BEFORE_OWNERS = ("secrets", "configmaps", CLAIMS)
-"""These are created before their owners, which would otherwise make new ones: with another password, or empty."""
-PENDING_OWNERS = "nornir-etcd/owners"
-"""The annotation with the owners of such an object, until they exist. So an interrupted run can be continued."""
-_STAGES = (
-    (DEFINITIONS, NAMESPACES, "storageclasses", "priorityclasses", "runtimeclasses", "ingressclasses"),
-    ("serviceaccounts", "roles", "clusterroles", VOLUMES),
-    (*BEFORE_OWNERS, "rolebindings", "clusterrolebindings", "networkpolicies", "services"),
-    ("limitranges",),  # its limits would refuse claims that are older, but Pods need its defaults
-    (),  # all others
-    ("resourcequotas",),  # until its status is computed, it refuses everything that it counts
-    # They call Services whose Pods do not run yet.
-    ("validatingwebhookconfigurations", "mutatingwebhookconfigurations", "apiservices.apiregistration.k8s.io"),
+from nornir_etcd.plan.objects.finished import is_run
+from nornir_etcd.plan.objects.item import (
+    AGAIN,
+    CLAIMS,
+    DATA,
+    FOLDER,
+    REVISIONS,
+    VOLUMES,
+    Item,
+    Present,
+    field_at,
+    kubectl,
+    stage_of,
 )
-_NO_DATA = "its data does not come back, and it asks for a new volume"
+from nornir_etcd.plan.objects.left_out import CONTROLLED, FINISHED, UNFINISHED, is_controlled, why_left_out
+from nornir_etcd.plan.objects.managers import managers_of
+from nornir_etcd.plan.objects.owners import owners_of, with_controller, with_owners
+from nornir_etcd.plan.objects.rollouts import pods_to_keep, with_rollout
+from nornir_etcd.plan.objects.versions import definition_of, in_served_version
+from nornir_etcd.plan.objects.volumes import with_volume
 
-
-class Present(NamedTuple):
-    """What the cluster has of the objects that the deleted ones refer to.
-
-    Attributes:
-        catalogue: its resources, and those whose definitions come back.
-        uids: of the owners that exist.
-        volumes: the PersistentVolumes of the claims that exist, by name.
-    """
-
-    catalogue: Catalogue
-    uids: Mapping[ObjectId, str] = {}
-    volumes: Mapping[str, Body] = {}
-
-
-@dataclass(frozen=True)
-class Item:
-    """An object, and what becomes of it.
-
-    Attributes:
-        id: its name.
-        source: the history or the backup that has it.
-        state: as in the report.
-        reason: as in the report.
-        body: what creates it, without its owners. A planned item without one exists, and only needs its owners.
-        owners: the references to those that exist or come back. They get their present UIDs later.
-        volume: the released volume whose claimRef is changed first, as it was read.
-        stage: objects of a lower one are created before it.
-        remedy: as in the report.
-        differences: as in the report.
-    """
-
-    id: ObjectId
-    source: str
-    state: ObjectState
-    reason: str = ""
-    body: Body = field(default_factory=dict, repr=False)
-    owners: Mapping[ObjectId, Body] = field(default_factory=dict, repr=False)
-    volume: Body = field(default_factory=dict, repr=False)
-    stage: tuple[int, int] = (0, 0)
-    remedy: str = ""
-    differences: tuple[str, ...] = ()
-
-    def noting(self, reason: str) -> "Item":
-        """Return it with a further reason."""
-        return replace(self, reason="; ".join(filter(None, (self.reason, reason))))
-
-
-def owners_of(body: Body, namespace: str, catalogue: Catalogue) -> list[tuple[ObjectId | None, Body]]:
-    """Return each owner of an object with its reference, also those that an interrupted run has only noted."""
-    try:
-        noted = json.loads((metadata(body).get("annotations") or {}).get(PENDING_OWNERS, "[]"))
-    except ValueError:
-        noted = []
-    references = [*owner_references(body), *(noted if isinstance(noted, list) else ())]
-    return [(catalogue.owner(entry, namespace), entry) for entry in references if isinstance(entry, dict)]
+__all__ = ["CLAIMS", "VOLUMES", "Item", "Present", "choose"]
 
 
 def choose(objects: Iterable[Stored], present: Present, *, creates: bool = True) -> list[Item]:
     """Return what becomes of each object, in the order in which they are created.
 
     Args:
-        objects: those that were found. One that exists has a body if it is wanted anyway, or still lacks its owners.
+        objects: those that were found. The body of one that exists is its former state.
         present: what the cluster has.
         creates: whether they are created, and not written to files. A file cannot name an owner that is not there yet.
     """
     by_id = {stored.id: stored for stored in objects}
-    items = {name: _alone(stored, by_id, creates=creates) for name, stored in by_id.items()}
-    owners = {name: owners_of(stored.body, name.namespace, present.catalogue) for name, stored in by_id.items()}
+    pods = pods_to_keep(by_id)
+    items = {name: _alone(stored, by_id, present, pods, creates=creates) for name, stored in by_id.items()}
+    bodies = {name: item.body for name, item in items.items() if item.state == "planned"} | dict(present.objects)
+    for name, item in items.items():
+        if item.is_begun and not by_id[name].body:
+            by_id[name] = replace(by_id[name], body=present.objects[name])
+        elif item.state == "planned" and not item.is_begun:
+            items[name] = _in_accepted_form(item, by_id[name], bodies, creates=creates)
+    items = _following_owners(items, by_id, present, creates=creates)
+    for name, item in items.items():
+        if item.state == "exists" and item.differences:
+            items[name] = with_remedy(item, by_id[name].body, items, present)
+        elif item.state == "planned" and not item.is_begun:
+            items[name] = with_volume(item, items, present, creates=creates)
+    return sorted(_with_needs(items), key=lambda item: (item.stage, item.id))
+
+
+def _alone(
+    stored: Stored, others: Mapping[ObjectId, Stored], present: Present, pods: set[ObjectId], *, creates: bool
+) -> Item:
+    """Return what becomes of an object, whatever becomes of its owners. `pods` are those that a rollout needs."""
+    name = stored.id
+    item = Item(name, stored.source, "planned", stage=(stage_of(name.resource), 0), managers=managers_of(stored.body))
+    if stored.skipped:
+        return item.left_out(stored.skipped)
+    if stored.problem:
+        return replace(item, state="unreadable", reason=stored.problem)
+    is_terminating = bool(field_at(present.objects.get(name), "metadata", "deletionTimestamp"))
+    if stored.exists and not is_terminating:
+        return _existing(item, stored, others, present, creates=creates)
+    reason = why_left_out(stored, others)
+    is_in_rollout = reason == CONTROLLED and (name.resource in REVISIONS or name in pods)
+    if reason and not is_in_rollout and (creates or not stored.is_named):
+        return item.left_out(reason, _to_get_anyway(stored, reason))
+    if is_terminating and (creates or not stored.body):
+        return item.refused(*still_deleted(name, present))
+    item = replace(item, body=as_new(stored), is_early=name.resource in DATA or is_controlled(stored))
+    return item.noting("it keeps its revision") if name in pods else item.noting(*side_effect(stored))
+
+
+def _to_get_anyway(stored: Stored, reason: str) -> str:
+    """Return the remedy for a run that is left out. A name does not start a finished one: it may stand for hundreds."""
+    if reason == UNFINISHED:
+        return f"to start it again, run {undelete_command([stored.id])}"
+    if reason == FINISHED and (stored.is_named or not is_run(stored)):
+        return (
+            f"to get it anyway, run {undelete_command([stored.id], '--to-folder', FOLDER)} and create it with kubectl"
+        )
+    return ""
+
+
+def _existing(
+    item: Item, stored: Stored, others: Mapping[ObjectId, Stored], present: Present, *, creates: bool
+) -> Item:
+    body = present.objects.get(item.id, {})
+    if creates and is_incomplete(body):
+        reason = "an earlier run has created it, and this one completes it"
+        return replace(item, reason=reason, body=as_new(replace(stored, body=body)), is_begun=True, is_early=True)
+    paths = changed_fields(stored, others, present) if body else ()
+    if not creates and stored.body and (paths or stored.is_named):
+        former = as_new(stored)
+        if body and item.id.resource == "services" and "spec.clusterIP" not in paths:
+            former = former if former["spec"].get("clusterIP") == "None" else without_cluster_ip(former)
+        return replace(item, reason="it exists, and its file has the former state", body=former, differences=paths)
+    namespace = present.objects.get(ObjectId(NAMESPACES, "", item.id.namespace), {})
+    if paths and is_blank_account(item.id, body) and is_incomplete(namespace):
+        return replace(item, reason="it gets its former settings", body=as_new(stored))
+    if item.id in present.unread:
+        item = item.noting("it cannot be read, and was not compared", f"when {kubectl('get', item.id)} works, {AGAIN}")
+    return replace(item, state="exists", differences=paths)
+
+
+def _in_accepted_form(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *, creates: bool) -> Item:
+    name = definition_of(item.id)
+    if name not in bodies:
+        return with_rollout(item, stored, bodies, creates=creates)
+    if creates and metadata(bodies[name]).get("deletionTimestamp"):
+        return item.refused("its definition is still being deleted", f"see {undelete_command([name], '--dry-run')}")
+    return in_served_version(item, bodies[name], creates=creates)
+
+
+def _following_owners(
+    items: Mapping[ObjectId, Item], objects: Mapping[ObjectId, Stored], present: Present, *, creates: bool
+) -> dict[ObjectId, Item]:
     decided: dict[ObjectId, Item] = {}
 
     def decide(name: ObjectId, dependents: tuple[ObjectId, ...]) -> Item:
         if name not in decided:
-            ancestors = [owner for owner, _ in owners[name] if owner in items and owner not in (*dependents, name)]
-            fates = {owner: decide(owner, (*dependents, name)) for owner in ancestors}
-            decided[name] = _with_owners(items[name], owners[name], fates, present, creates=creates)
+            stored = objects[name]
+            line = (*dependents, name)
+            names = (owner for owner, _ in owners_of(stored.body, name.namespace, present.catalogue) if owner)
+            owners = {owner: decide(owner, line) for owner in names if owner in items and owner not in line}
+            item = with_controller(items[name], stored, owners, present)
+            decided[name] = with_owners(item, stored, owners, present, creates=creates)
         return decided[name]
 
-    chosen = [_with_volume(decide(name, ()), items, present, creates=creates) for name in items]
-    return sorted(chosen, key=lambda item: (item.stage, item.id))
+    return {name: decide(name, ()) for name in items}
 
 
-def _alone(stored: Stored, others: Mapping[ObjectId, Stored], *, creates: bool) -> Item:
-    """Return what becomes of an object, whatever becomes of its owners."""
-    name = stored.id
-    stage = next((number for number, stage in enumerate(_STAGES) if name.resource in stage), _STAGES.index(()))
-    item = Item(name, stored.source, "planned", stage=(stage, 0))
-    if stored.skipped:
-        return replace(item, state="left-out", reason=stored.skipped)
-    if stored.problem:
-        return replace(item, state="unreadable", reason=stored.problem)
-    if stored.exists and not stored.body:
-        return replace(item, state="exists")
-    if stored.exists and creates and PENDING_OWNERS not in (metadata(stored.body).get("annotations") or {}):
-        return replace(item, state="exists")
-    if stored.exists and creates:
-        return replace(item, reason="an earlier run has created it, and it now gets its owners")
-    if reason := why_left_out(stored, others):
-        return replace(item, state="left-out", reason=reason)
-    body, difference = as_new(stored)
-    (metadata(body).get("annotations") or {}).pop(PENDING_OWNERS, None)
-    return replace(item, body=body, reason=difference)
-
-
-def _with_owners(
-    item: Item,
-    references: Sequence[tuple[ObjectId | None, Body]],
-    fates: Mapping[ObjectId, Item],
-    present: Present,
-    *,
-    creates: bool,
-) -> Item:
-    """Return an item with the owners that it will have. With one that does not exist, it would be deleted at once."""
-    if item.state != "planned":
-        return item
-    kept = {}
-    stage = item.stage
-    for owner, reference in references:
-        fate = fates.get(owner) if owner else None
-        name = f"{reference.get('kind')} {reference.get('name')}"
-        if owner and owner in present.uids:
-            kept[owner] = reference
-        elif owner and fate and fate.state == "planned" and creates:
-            kept[owner] = reference
-            if item.id.resource not in BEFORE_OWNERS:
-                stage = max(stage, (fate.stage[0], fate.stage[1] + 1))
-        elif fate and fate.state == "left-out" and len(references) == 1:
-            return replace(item, state="left-out", reason=f"its owner, {name}, is left out", body={})
-        elif fate and fate.state == "unreadable" and creates:
-            return replace(item, state="unreadable", reason=f"its owner, {name}, is unreadable", body={})
-        else:
-            item = item.noting(f"without its owner, {name}, which does not exist")
-    return replace(item, owners=kept, stage=stage)
-
-
-def _with_volume(item: Item, items: Mapping[ObjectId, Item], present: Present, *, creates: bool) -> Item:
-    """Return a claim with what becomes of its volume. Other items stay as they are."""
-    name = item.body.get("spec", {}).get("volumeName") if item.id.resource == CLAIMS else None
-    if not name:
-        return item
-    volume = present.volumes.get(name)
-    if volume is None:
-        coming = items.get(ObjectId(VOLUMES, "", name))
-        if coming and coming.state == "planned":
-            return item
-        return replace(item, body=without_volume(item.body)).noting(f"its volume {name} is gone: {_NO_DATA}")
-    if obstacle := _obstacle(item.id, volume):
-        return replace(item, body=without_volume(item.body)).noting(f"its volume {name} {obstacle}: {_NO_DATA}")
-    if not volume["spec"].get("claimRef", {}).get("uid"):
-        return item.noting(f"it gets its volume {name} again")
-    changed = replace(item, volume=volume).noting(f"it gets its volume {name} again, whose claimRef is changed")
-    return changed if creates else item.noting(f"to get its volume {name} again, remove uid from that one's claimRef")
-
-
-def _obstacle(claim: ObjectId, volume: Body) -> str:
-    """Return why a claim cannot have its former volume; empty if it can."""
-    reference = volume["spec"].get("claimRef")
-    if reference and (reference.get("namespace"), reference.get("name")) != (claim.namespace, claim.name):
-        return "belongs to another claim now"
-    is_released = bool(reference and reference.get("uid"))
-    is_retained = volume["spec"].get("persistentVolumeReclaimPolicy") == "Retain"
-    return "is being deleted" if metadata(volume).get("deletionTimestamp") or (is_released and not is_retained) else ""
+def _with_needs(items: Mapping[ObjectId, Item]) -> list[Item]:
+    """Return the items, each with the dependents that it would replace by other ones if they were missing."""
+    needs = defaultdict(list)
+    for item in items.values():
+        is_idle = item.id.resource == "replicasets" and not field_at(item.body, "spec", "replicas")
+        if item.is_early and item.state == "planned" and not is_idle:
+            for owner in item.owners:
+                if owner in items and item.stage < items[owner].stage:
+                    needs[owner].append(item.id)
+    return [replace(item, needs=tuple(needs[name])) for name, item in items.items()]

@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 
 from nornir_etcd.model.objects import Body, ObjectId, Stored, metadata, owner_references
+from nornir_etcd.plan.objects.finished import has_finished
+from nornir_etcd.plan.objects.item import REVISIONS
 
 NEVER = frozenset(
     """csinodes csistoragecapacities events ipaddresses leasecandidates leases masterleases peerserverleases ranges
@@ -12,41 +14,41 @@ NEVER = frozenset(
 MOSTLY_REMADE = frozenset(("pods", "replicasets", "controllerrevisions", "endpoints", "endpointslices"))
 """Every rollout deletes some of these. Whether a controller has made one shows only in its content."""
 REMADE = "a controller makes it again"
+CONTROLLED = "its controller decides whether it is needed"
+FINISHED = "it had finished, and does not run again"
+UNFINISHED = "it had not finished, and its CronJob does not repeat that run"
 _SLICE_CONTROLLERS = ("endpointslice-controller.k8s.io", "endpointslicemirroring-controller.k8s.io")
 
 
 def why_left_out(stored: Stored, others: Mapping[ObjectId, Stored]) -> str:
-    """Return why a readable object does not come back; empty if it does."""
-    resource = stored.id.resource
-    body = stored.body
-    status = body.get("status") or {}
+    """Return why a readable object does not come back by itself; empty if it does. Its owner's rollout may need it."""
+    if has_finished(stored):
+        return FINISHED
+    if stored.id.resource == "jobs" and controller_of(stored.body).get("kind") == "CronJob" and not stored.is_named:
+        return UNFINISHED
     if _is_remade(stored, others):
         return REMADE
-    if resource == "jobs" and any(map(_is_end, status.get("conditions") or ())):
-        return "it had finished, and does not run again"
-    if resource == "pods" and status.get("phase") in {"Succeeded", "Failed"}:
-        return "it had finished, and does not run again"
-    return ""
+    return CONTROLLED if is_controlled(stored) else ""
 
 
-def _is_end(condition: Body) -> bool:
-    ends = {"Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"}
-    return condition.get("type") in ends and condition.get("status") == "True"
+def controller_of(body: Body) -> Body:
+    """Return the reference to the controller of an object; empty if it has none."""
+    return next((owner for owner in owner_references(body) if owner.get("controller")), {})
+
+
+def is_controlled(stored: Stored) -> bool:
+    """Whether an object is a Pod or a revision that belongs to a controller."""
+    return stored.id.resource in {"pods", *REVISIONS} and bool(controller_of(stored.body))
 
 
 def _is_remade(stored: Stored, others: Mapping[ObjectId, Stored]) -> bool:
     resource = stored.id.resource
     labels = metadata(stored.body).get("labels") or {}
-    controllers = {owner.get("kind") for owner in owner_references(stored.body) if owner.get("controller")}
     if resource == "endpoints":
         return _follows_selector(stored, others.get(stored.id._replace(resource="services")))
     if resource == "endpointslices":
         return labels.get("endpointslice.kubernetes.io/managed-by") in _SLICE_CONTROLLERS
-    if resource == "jobs":
-        return "CronJob" in controllers
-    if resource == "configmaps":
-        return stored.id.name == "kube-root-ca.crt"
-    return resource in MOSTLY_REMADE and bool(controllers)
+    return (resource, stored.id.name) == ("configmaps", "kube-root-ca.crt")
 
 
 def _follows_selector(endpoints: Stored, service: Stored | None) -> bool:

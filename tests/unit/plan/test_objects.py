@@ -10,12 +10,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.apply.data.objects import file_name
 from nornir_etcd.exceptions import InventoryError, StepFailed
 from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId, Resource, Stored, id_of
 from nornir_etcd.objects.finding import wish_for
 from nornir_etcd.objects.search import Wish
 from nornir_etcd.plan.objects.choice import CLAIMS, VOLUMES, Item, Present, choose
+from nornir_etcd.plan.objects.item import file_name
 from nornir_etcd.plan.objects.rejection import rejection
 from nornir_etcd.plan.objects.request import Target, targets_in
 
@@ -106,7 +106,7 @@ def test_no_word_names_anything_outside_its_folder(word: str, namespace: str) ->
 
 @given(st.lists(st.text(st.characters(exclude_categories=["Cs"]), min_size=1, max_size=253), unique=True))
 def test_each_object_has_a_file_of_its_own_in_the_folder(names: list[str]) -> None:
-    files = {file_name(Item(ObjectId("roles", "shop", name), "", "planned")) for name in names}
+    files = {file_name(ObjectId("roles", "shop", name)) for name in names}
     assert len({file.lower() for file in files}) == len(names)
     assert all("/" not in file and len(file.encode()) < 240 for file in files)
 
@@ -167,13 +167,13 @@ def volume(policy: str = "Retain", **reference: str) -> dict[str, Any]:
         (volume(), True, True, "whose claimRef is changed"),
         (volume(uid=""), True, False, "it gets its volume disk again"),
         (volume(name="other"), False, False, "belongs to another claim now: its data does not come back"),
-        (volume("Delete"), False, False, "is being deleted: its data does not come back"),
+        (volume("Delete"), False, False, "by its reclaim policy: its data does not come back"),
         (None, False, False, "is gone: its data does not come back"),
     ],
 )
 def test_a_claim_only_takes_a_volume_that_still_names_it(present: Any, keeps: bool, changes: bool, reason: str) -> None:
-    volumes = {"disk": present} if present else {}
-    (item,) = chosen(stored(CLAIMS, spec={"volumeName": "disk"}), volumes=volumes).values()
+    volumes = {ObjectId(VOLUMES, "", "disk"): present} if present else {}
+    (item,) = chosen(stored(CLAIMS, spec={"volumeName": "disk"}), objects=volumes).values()
     assert ("volumeName" in item.body["spec"], bool(item.volume)) == (keeps, changes)
     assert reason in item.reason
 

@@ -1,0 +1,1 @@
+"""Brings deleted objects of Kubernetes back: creates and completes each, and explains a refusal."""
