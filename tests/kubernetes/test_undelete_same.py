@@ -73,7 +73,7 @@ class Admin:
 
     def sh(self, script: str, text: str = "") -> str:
         folder = self.plane.workspace.directory
-        done = subprocess.run(
+        done = subprocess.run(  # noqa: S603 - the commands of a test
             ["/bin/sh", "-ec", script],
             input=text,
             text=True,
@@ -257,6 +257,21 @@ def test_a_run_continues_after_any_write(admin: Admin, shop: Shop, api: Api, mon
     assert pods_since(admin, version) == [("db-0", "old")]
     assert "nornir-etcd" not in json.dumps(admin.get(f"{everything},widgets"))
     assert shop.get("ServiceAccount", "default")["imagePullSecrets"] == [{"name": "registry"}]
+
+
+def test_a_set_waits_for_an_older_pod_that_is_still_being_deleted(admin: Admin, shop: Shop) -> None:
+    for image in ("old", "new"):
+        workload(admin, "StatefulSet", "db", image, updateStrategy={"type": "OnDelete"})
+        eventually(lambda: admin.get("pods"), "the Pod")
+    version = shop.must("PATCH", shop.path("Pod", "db-0"), {"metadata": {"finalizers": ["example.com/hold"]}})[
+        "metadata"
+    ]["resourceVersion"]
+    admin.sh("kubectl delete sts/db")
+    eventually(lambda: shop.get("Pod", "db-0")["metadata"].get("deletionTimestamp"), "the garbage collector")
+    run = undelete(admin.plane, "sts/db", "-n", shop.name, code=3)
+    admin.follow(rows(run)["statefulsets/db"])
+    assert attention(undelete(admin.plane, "sts/db", "-n", shop.name)) == {}
+    assert pods_since(admin, version) == [("db-0", "old")]
 
 
 def test_field_managers_return_also_through_files(admin: Admin, shop: Shop) -> None:

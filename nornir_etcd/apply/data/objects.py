@@ -68,9 +68,7 @@ def create_objects(work: Undeletion, tell: Callable[[int, int], None]) -> None:
     for _, phase in groupby(planned, lambda item: max(item.stage[0], stage_of("resourcequotas") - 1)):
         creation.run(list(phase))
     for item in work.with_state("left-out"):
-        if lacking := [
-            owner for owner in item.owners if work.items[owner].state == "refused" and owner not in work.uids
-        ]:
+        if lacking := [owner for owner in item.owners if owner not in work.uids]:
             work.items[item.id] = item.left_out(f"its owner {lacking[0]} did not come back")
     _check_complete(work, work.api.host)
 

@@ -1,5 +1,6 @@
 """Decides for each stored object whether it comes back, in which form and when. Pure: no I/O."""
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -10,6 +11,7 @@ from nornir_etcd.plan.objects.commands import undelete_command
 from nornir_etcd.plan.objects.existing import (
     changed_fields,
     is_blank_account,
+    is_default_account,
     is_incomplete,
     still_deleted,
     with_remedy,
@@ -31,7 +33,7 @@ from nornir_etcd.plan.objects.item import (
 from nornir_etcd.plan.objects.left_out import CONTROLLED, FINISHED, UNFINISHED, is_controlled, why_left_out
 from nornir_etcd.plan.objects.managers import managers_of
 from nornir_etcd.plan.objects.owners import owners_of, with_controller, with_owners
-from nornir_etcd.plan.objects.rollouts import pods_to_keep, with_rollout
+from nornir_etcd.plan.objects.rollouts import is_superseded, pods_to_keep, with_rollout
 from nornir_etcd.plan.objects.versions import definition_of, in_served_version
 from nornir_etcd.plan.objects.volumes import with_volume
 
@@ -61,7 +63,7 @@ def choose(objects: Iterable[Stored], present: Present, *, creates: bool = True)
             items[name] = with_remedy(item, by_id[name].body, items, present)
         elif item.state == "planned" and not item.is_begun:
             items[name] = with_volume(item, items, present, creates=creates)
-    return sorted(_with_needs(items), key=lambda item: (item.stage, item.id))
+    return sorted(_with_needs(items, by_id, present), key=lambda item: (item.stage, item.id))
 
 
 def _alone(
@@ -84,6 +86,8 @@ def _alone(
     if is_terminating and (creates or not stored.body):
         return item.refused(*still_deleted(name, present))
     item = replace(item, body=as_new(stored), is_early=name.resource in DATA or is_controlled(stored))
+    if is_superseded(stored, others):
+        item.body["spec"]["replicas"] = 0
     return item.noting("it keeps its revision") if name in pods else item.noting(*side_effect(stored))
 
 
@@ -106,7 +110,8 @@ def _existing(
         reason = "an earlier run has created it, and this one completes it"
         return replace(item, reason=reason, body=as_new(replace(stored, body=body)), is_begun=True, is_early=True)
     paths = changed_fields(stored, others, present) if body else ()
-    if not creates and stored.body and (paths or stored.is_named):
+    is_named = stored.is_named and item.id.resource != NAMESPACES  # The name of a namespace stands for its content.
+    if not creates and stored.body and (paths or is_named):
         former = as_new(stored)
         if body and item.id.resource == "services" and "spec.clusterIP" not in paths:
             former = former if former["spec"].get("clusterIP") == "None" else without_cluster_ip(former)
@@ -121,6 +126,8 @@ def _existing(
 
 def _in_accepted_form(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *, creates: bool) -> Item:
     name = definition_of(item.id)
+    if not creates and is_default_account(item.id) and not (stored.exists or is_blank_account(item.id, item.body)):
+        return item.noting("Kubernetes creates it first, without its settings", "pass its file to kubectl replace")
     if name not in bodies:
         return with_rollout(item, stored, bodies, creates=creates)
     if creates and metadata(bodies[name]).get("deletionTimestamp"):
@@ -146,13 +153,25 @@ def _following_owners(
     return {name: decide(name, ()) for name in items}
 
 
-def _with_needs(items: Mapping[ObjectId, Item]) -> list[Item]:
-    """Return the items, each with the dependents that it would replace by other ones if they were missing."""
+def _with_needs(items: Mapping[ObjectId, Item], objects: Mapping[ObjectId, Stored], present: Present) -> list[Item]:
+    """Return the items, each with the objects that it would replace by other ones if they were missing."""
+    claimants = {
+        (item.id.namespace, f"{metadata(template).get('name')}-{item.id.name}"): item.id
+        for item in items.values()
+        if item.id.resource == "statefulsets"
+        for template in field_at(item.body, "spec", "volumeClaimTemplates") or ()
+    }
     needs = defaultdict(list)
-    for item in items.values():
-        is_idle = item.id.resource == "replicasets" and not field_at(item.body, "spec", "replicas")
-        if item.is_early and item.state == "planned" and not is_idle:
-            for owner in item.owners:
-                if owner in items and item.stage < items[owner].stage:
-                    needs[owner].append(item.id)
+    for name, item in items.items():
+        stored = objects[name]
+        is_early = item.is_early or name.resource in DATA or is_controlled(stored)
+        is_idle = name.resource == "replicasets" and not field_at(stored.body, "spec", "replicas")
+        if not is_early or is_idle or item.state in {"exists", "left-out"}:
+            continue
+        makers = {owner for owner, _ in owners_of(stored.body, name.namespace, present.catalogue)}
+        if name.resource == CLAIMS:
+            makers.add(claimants.get((name.namespace, re.sub(r"-\d+$", "", name.name))))
+        for maker in filter(None, makers):
+            if maker in items and item.stage < items[maker].stage:
+                needs[maker].append(name)
     return [replace(item, needs=tuple(needs[name])) for name, item in items.items()]

@@ -52,10 +52,14 @@ def is_incomplete(body: Body) -> bool:
     return has_own_manager(body) or PENDING_OWNERS in annotations or PENDING_ROLLOUT in annotations
 
 
+def is_default_account(name: ObjectId) -> bool:
+    """Whether an object is the ServiceAccount that Kubernetes makes in each namespace."""
+    return (name.resource, name.name) == ("serviceaccounts", "default")
+
+
 def is_blank_account(name: ObjectId, body: Body) -> bool:
-    """Whether an object is the ServiceAccount that Kubernetes makes in each namespace, and nobody has changed it."""
-    is_default = (name.resource, name.name) == ("serviceaccounts", "default")
-    return is_default and not differences(name, {"metadata": {}}, body)
+    """Whether an object is that ServiceAccount, and has no settings."""
+    return is_default_account(name) and not differences(name, {"metadata": {}}, body)
 
 
 def changed_fields(stored: Stored, others: Mapping[ObjectId, Stored], present: Present) -> tuple[str, ...]:

@@ -29,7 +29,7 @@ _STAGES = (
     # A quota refuses all that it counts until its status is computed. An autoscaler would disturb a rollout.
     ("resourcequotas", "horizontalpodautoscalers"),
     # These call Services whose Pods do not run yet, or refuse objects that are older than they are.
-    (API_SERVICES,),
+    (API_SERVICES, "validatingadmissionpolicies", "mutatingadmissionpolicies"),
     BINDINGS,
     WEBHOOKS,
 )

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from nornir_etcd.model.objects import Body, ObjectId, Stored, metadata, owner_references
 from nornir_etcd.plan.objects.finished import has_finished
-from nornir_etcd.plan.objects.item import REVISIONS
+from nornir_etcd.plan.objects.item import API_SERVICES, REVISIONS
 
 NEVER = frozenset(
     """csinodes csistoragecapacities events ipaddresses leasecandidates leases masterleases peerserverleases ranges
@@ -27,7 +27,8 @@ def why_left_out(stored: Stored, others: Mapping[ObjectId, Stored]) -> str:
     if stored.id.resource == "jobs" and controller_of(stored.body).get("kind") == "CronJob" and not stored.is_named:
         return UNFINISHED
     if _is_remade(stored, others):
-        return REMADE
+        # These follow a Service or a definition, which may not come back.
+        return CONTROLLED if stored.id.resource in {"endpoints", API_SERVICES} else REMADE
     return CONTROLLED if is_controlled(stored) else ""
 
 
@@ -48,6 +49,8 @@ def _is_remade(stored: Stored, others: Mapping[ObjectId, Stored]) -> bool:
         return _follows_selector(stored, others.get(stored.id._replace(resource="services")))
     if resource == "endpointslices":
         return labels.get("endpointslice.kubernetes.io/managed-by") in _SLICE_CONTROLLERS
+    if resource == API_SERVICES:
+        return labels.get("kube-aggregator.kubernetes.io/automanaged") == "true"
     return (resource, stored.id.name) == ("configmaps", "kube-root-ca.crt")
 
 

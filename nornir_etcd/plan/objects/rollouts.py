@@ -22,6 +22,7 @@ from nornir_etcd.plan.objects.left_out import controller_of, is_controlled
 
 PENDING_ROLLOUT = "nornir-etcd/rollout"
 """The annotation with the spec and status that a workload still has to get, even if the run is interrupted."""
+_NUMBER = "deployment.kubernetes.io/revision"
 _HELD = ("replicas", "template", "updateStrategy")
 
 
@@ -64,6 +65,19 @@ def is_needed_by(revision: Stored, owner: Body) -> bool:
     return bool(field_at(revision.body, "spec", "replicas")) and counts != [replicas, replicas]
 
 
+def is_superseded(stored: Stored, others: Mapping[ObjectId, Stored]) -> bool:
+    """Whether a ReplicaSet is from an older source than its Deployment, which has completed a rollout since."""
+    reference = controller_of(stored.body)
+    if (stored.id.resource, reference.get("kind")) != ("replicasets", "Deployment"):
+        return False
+    owner = others.get(ObjectId("deployments", stored.id.namespace, reference["name"]))
+    if not owner or not owner.body or owner.source == stored.source:
+        return False
+    own, newest = (field_at(state.body, "metadata", "annotations", _NUMBER) for state in (stored, owner))
+    status = owner.body.get("status") or {}
+    return bool(own != newest and status.get("replicas") == status.get("updatedReplicas"))
+
+
 def has_lost_revision(former: Body, present: Body) -> bool:
     """Whether a StatefulSet was made again without the revision at which its partition had held Pods."""
     before, now = (field_at(body, "status", "currentRevision") for body in (former, present))
@@ -83,12 +97,13 @@ def with_rollout(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *,
     partition = _partition(stored.body)
     current = _revisions(stored)[0]
     template = field_at(bodies.get(current), "data", "spec", "template")
-    replicas = max((index + 1 for index, pod in enumerate(pods) if pod in bodies), default=0)
-    can_replay = template and all(pod in bodies for pod in pods[partition:replicas])
+    staying = {pod for pod in pods if pod in bodies and not metadata(bodies[pod]).get("deletionTimestamp")}
+    replicas = max((index + 1 for index, pod in enumerate(pods) if pod in staying), default=0)
+    can_replay = template and staying.issuperset(pods[partition:replicas])
     danger = f"the Pods below its partition would get the newest template instead of revision {current.name}"
     if not creates:
         return item.noting(danger, "let undelete create it, or set the template in its file") if partition else item
-    if not can_replay and any(pod not in bodies for pod in pods[:partition]):
+    if not can_replay and not staying.issuperset(pods[:partition]):
         return item.refused(danger, f"bring back its revisions and Pods with it, or {TO_FOLDER} and set the template")
     status["currentRevision"] = current.name
     if not can_replay:
