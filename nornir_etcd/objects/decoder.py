@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.etcd.urls import TEMPORARY_PEER_URL, url_host
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.model.objects import Body, ObjectId, metadata
+from nornir_etcd.model.objects import Body, ObjectId
 from nornir_etcd.objects.api import READY_PATH, Api, Server
-from nornir_etcd.objects.decoding import Decoder, Unreadable
+from nornir_etcd.objects.decoding import Decoder
 from nornir_etcd.rehearsal import temporary_etcd
 from nornir_etcd.rehearsal.workplace import Workplace
 from nornir_etcd.runtimes.identity import FIND_APISERVER, LAUNCH, LAUNCHED_ROOT
@@ -36,8 +36,6 @@ if TYPE_CHECKING:
 
     from nornir_etcd.model.member_state import MemberState
     from nornir_etcd.objects.control_plane import ControlPlane
-
-__all__ = ["Decoder", "Unreadable", "plain_object", "started_decoder"]
 
 START_SECONDS = 120.0
 LIFE_SECONDS = 4 * 3600
@@ -93,10 +91,10 @@ class _Program(NamedTuple):
 
 
 def plain_object(name: ObjectId, value: bytes) -> Body | None:
-    """Return an object that needs no API server: a custom one in plain text, or one that only shows its deletion."""
+    """Return an object that needs no API server: a custom one in plain text."""
     with suppress(ValueError):
         body = json.loads(value) if value.startswith(b"{") else None
-        if body and (name.is_custom or metadata(body).get("deletionTimestamp")):
+        if body and name.is_custom:
             return dict(body)
     return None
 

@@ -28,13 +28,15 @@ class Findings(NamedTuple):
     """The result of a search.
 
     Attributes:
-        objects: what the targets stand for, what that needs, and what else was replaced at about the same time.
+        objects: what the targets stand for, and what that needs.
         nearby: all that the cluster lacks and that was deleted at about the same time.
+        replaced: what else was deleted then and made again, each with the fields that differ.
         notes: for the operator.
     """
 
     objects: dict[ObjectId, Deleted]
     nearby: list[Missing]
+    replaced: list[tuple[Deleted, tuple[str, ...]]]
     notes: list[str]
 
 
@@ -85,7 +87,7 @@ class _Finder:
         self._pending = list(self._deletions)
         self._accidents: dict[Selection, dict[ObjectId, Deleted]] = {}
         self._needed: dict[ObjectId, Deleted] = {}
-        self._replaced: dict[ObjectId, Deleted] = {}
+        self._replaced: list[tuple[Deleted, tuple[str, ...]]] = []
         self._missing = Listing(reader.check)
 
     @property
@@ -110,9 +112,8 @@ class _Finder:
         needed += filter(_is_retained, search.last_states(self._lacking(_volumes_of(self._returning()))))
         self._needed |= {deleted.stored.id: deleted for deleted in needed}
         self._missing.add(missing_objects(timeline))
-        if self._request.folder is None:
-            replaced = filter(self._differs, search.last_states(self._made_again(source)))
-            self._replaced |= {deleted.stored.id: deleted for deleted in replaced}
+        made_again = search.last_states(self._made_again(source))
+        self._replaced += [(deleted, paths) for deleted in made_again if (paths := self._differences(deleted))]
 
     def failure(self) -> StepFailed | None:
         """Return why the sources so far are not enough for some target."""
@@ -140,7 +141,8 @@ class _Finder:
             notes.append(f"the cluster lacks more than {MOST_LISTED:,} objects, so not every other deletion is named")
         periods = periods_of(objects.values())
         nearby = [missing for missing in self._missing.lacking if missing.times.overlaps(periods)]
-        return Findings(self._replaced | objects, nearby, notes)
+        replaced = [(deleted, paths) for deleted, paths in self._replaced if deleted.stored.id not in objects]
+        return Findings(objects, nearby, replaced, notes)
 
     def _is_found(self, selection: Selection) -> bool:
         """Whether the sources show what has happened to a target. To find no deletion does not prove that."""
@@ -160,7 +162,7 @@ class _Finder:
         if not (present and request.folder and is_chosen) or selection.is_container:
             return None
         for state in search.last_states([selection.name], also_living=True):
-            if state.created == present.created and not state.is_late and self._differs(state):
+            if state.created == present.created and not state.is_late and self._differences(state):
                 self.notes.append(f"{selection} was not deleted: its file has its content from {state.stored.source}")
                 return Deleted(replace(state.stored, is_named=True), times=Times(state.times.content_at))
         return None
@@ -175,13 +177,11 @@ class _Finder:
         )
         return [name for name in nearby if name not in objects][:MOST_NEARBY]
 
-    def _differs(self, deleted: Deleted) -> bool:
-        """Whether the present object of that name has other content, and is not being deleted."""
+    def _differences(self, deleted: Deleted) -> tuple[str, ...]:
+        """Return the fields in which the present object of that name differs; none if one of them is unreadable."""
         former = deleted.stored
         (present,) = self._reader.objects(self._cluster, [(former.id, self._cluster.revision)])
-        if not former.body or not present.body or present.is_terminating:
-            return False
-        return bool(differences(former.id, former.body, present.body))
+        return differences(former.id, former.body, present.body) if former.body and present.body else ()
 
     def _accident(self, selection: Selection) -> dict[ObjectId, Deleted]:
         """Return the objects of a target. A target that is one resource does not stand for its namespace."""

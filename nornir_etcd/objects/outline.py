@@ -39,6 +39,7 @@ class Outline(NamedTuple):
         labels: its labels, as far as they matter here.
         owners: the UIDs of its owners.
         controller: the kind of the owner that controls it.
+        managers: the names of its field managers.
         renewed_at: the renewTime of a Lease.
     """
 
@@ -48,6 +49,7 @@ class Outline(NamedTuple):
     labels: Mapping[str, str] = {}
     owners: tuple[str, ...] = ()
     controller: str = ""
+    managers: tuple[str, ...] = ()
     renewed_at: datetime | None = None
 
     @property
@@ -60,7 +62,9 @@ def is_routine(name: ObjectId, outline: Outline) -> bool:
     """Whether controllers create and delete such objects by themselves, so that a deletion indicates no accident."""
     if name.resource in _MADE_BY_CONTROLLERS:
         return bool(outline.controller) or not outline.uid
-    if name.resource in {"endpoints", "certificatesigningrequests"} or _AUTOMANAGED in outline.labels:
+    if name.resource == "endpoints":
+        return "kube-controller-manager" in outline.managers or not outline.uid
+    if name.resource == "certificatesigningrequests" or _AUTOMANAGED in outline.labels:
         return True
     return outline.controller in {"CronJob", "Pod"} or (name.resource, name.name) in _IN_EACH_NAMESPACE
 
@@ -87,6 +91,7 @@ def outline_of_body(name: ObjectId, body: Body) -> Outline:
             labels={key: value for key, value in (fields.get("labels") or {}).items() if key in _LABELS},
             owners=tuple(str(owner.get("uid")) for owner in owners),
             controller=next((str(owner.get("kind")) for owner in owners if owner.get("controller")), ""),
+            managers=tuple(str(entry.get("manager")) for entry in fields.get("managedFields") or ()),
             renewed_at=time_in(body.get("spec", {}).get("renewTime") or "") if name.resource == LEASES else None,
         )
     return Outline()
@@ -101,6 +106,7 @@ def _outline_of_protobuf(name: ObjectId, raw: bytes) -> Outline:
         labels={label.key: label.value for label in fields.labels if label.key in _LABELS},
         owners=tuple(owner.uid for owner in fields.ownerReferences),
         controller=next((owner.kind for owner in fields.ownerReferences if owner.controller), ""),
+        managers=tuple(entry.manager for entry in fields.managedFields),
         renewed_at=_time(_parse("Lease", raw).spec.renewTime) if name.resource == LEASES else None,
     )
 

@@ -3,15 +3,15 @@
 import hashlib
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from functools import partial
 from typing import TypeVar
 
 from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.encryption import ENCRYPTED
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.model.objects import DEFINITIONS, Body, Catalogue, ObjectId, Stored, defined_by
+from nornir_etcd.model.objects import Body, Catalogue, ObjectId, Stored
 from nornir_etcd.objects.api import THREADS
-from nornir_etcd.objects.decoder import Decoder, Unreadable, plain_object
+from nornir_etcd.objects.decoder import plain_object
+from nornir_etcd.objects.decoding import Decoder, Unreadable
 from nornir_etcd.objects.outline import Outline, outline_of_body, outline_of_value
 from nornir_etcd.objects.source import Source
 from nornir_etcd.report.figures import size
@@ -33,23 +33,14 @@ class Reader:
 
     Args:
         catalogue: the resources of the cluster.
-        history: the cluster itself, for the definitions that a source lacks.
         decoder: returns the temporary API server, which it starts at its first call.
         check: raises an error if the run is interrupted.
     """
 
-    def __init__(
-        self,
-        catalogue: Catalogue,
-        history: Source,
-        decoder: Callable[[], Decoder],
-        check: Callable[[], None],
-    ) -> None:
+    def __init__(self, catalogue: Catalogue, decoder: Callable[[], Decoder], check: Callable[[], None]) -> None:
         self.catalogue = catalogue
-        self._history = history
         self._decoder = decoder
         self.check = check
-        self._stored_versions: dict[str, str] = {}
         self._decoded: dict[tuple[ObjectId, bytes], Stored] = {}
         self._size = 0
 
@@ -80,50 +71,34 @@ class Reader:
 
     def _decode_all(self, source: Source, values: Iterable[tuple[ObjectId, bytes]]) -> list[Stored]:
         keys = []
-        pending: dict[ObjectId, dict[bytes, bytes]] = {}
+        pending = {}
         for name, value in values:
-            digest = hashlib.sha256(value).digest()
-            keys.append((name, digest))
-            if (name, digest) not in self._decoded:
-                self._prepare(source, name, value)
-                pending.setdefault(name, {})[digest] = value
-
-        def decode(name: ObjectId) -> None:
-            # The temporary etcd has one key for a name, so its values take turns.
-            for digest, value in pending[name].items():
-                self._decoded[name, digest] = self._decode(source, name, value)
-
+            key = (name, hashlib.sha256(value).digest())
+            keys.append(key)
+            if key not in self._decoded:
+                self._prepare(name, value)
+                pending[key] = (name, value)
         if pending:
-            each(decode, pending)
+            objects = each(lambda pair: self._decode(source, *pair), pending.values())
+            self._decoded.update(zip(pending, objects, strict=True))
         return [replace(self._decoded[key], source=source.name) for key in keys]
 
-    def _prepare(self, source: Source, name: ObjectId, value: bytes) -> None:
+    def _prepare(self, name: ObjectId, value: bytes) -> None:
         """Count a value, and start what is needed to decode it. This is not done in the threads that decode."""
         self._size += len(value)
         if self._size > MOST_BYTES:
             raise StepFailed(f"the objects have more than {size(MOST_BYTES)}", remedy="name fewer at a time")
         if plain_object(name, value) is None:
             self._decoder()
-            if name.is_custom and not self._stored_versions.get(name.resource):
-                self._stored_versions[name.resource] = self._define(source, name.resource)
-
-    def _define(self, source: Source, resource: str) -> str:
-        """Let the temporary API server serve a custom resource. Return its apiVersion; empty if that has failed."""
-        name = ObjectId(DEFINITIONS, "", resource)
-        for database in (source, self._history):
-            for lifetime in reversed(database.lifetimes_of(name)):
-                revision, _ = database.before_deletion(lifetime, partial(self.outline, database))
-                definition = self._decode(database, name, _value(database, name, revision))
-                if definition.body and not definition.is_terminating:
-                    return defined_by(definition.body).api_version
-        return ""
 
     def _decode(self, source: Source, name: ObjectId, value: bytes) -> Stored:
         self.check()
         if body := plain_object(name, value):
             return _checked(source, name, body)
         resource = self.catalogue.named(name.resource)
-        api_version = self._stored_versions[name.resource] if name.is_custom else resource and resource.api_version
+        api_version = resource.api_version if resource else ""
+        if name.is_custom and not api_version:  # The decoder finds the stored version, whichever it tries first.
+            api_version = f"{name.resource.partition('.')[2]}/v1"
         if not api_version:
             return Stored(name, source.name, problem=f"the API server cannot read {name.resource}")
         try:

@@ -47,6 +47,11 @@ def object_rows(items: Iterable[Item], findings: Findings, options: Sequence[str
     for missing in nearby:
         when = "at about the same time" if missing.times.deleted_at else "after the same backup"
         rows.append(listed_row(missing, f"it was deleted {when}", remedies[missing.name]))
+    for deleted, paths in findings.replaced:
+        stored = deleted.stored
+        reason = "it was deleted at about the same time and made again, and differs"
+        remedy = f"if that was part of the accident, see {undelete_command([stored.id], *options, '--dry-run')}"
+        rows.append(_row(Item(stored.id, stored.source, "exists", reason, differences=paths), deleted, remedy))
     return rows
 
 

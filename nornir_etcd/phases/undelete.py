@@ -20,7 +20,8 @@ from nornir_etcd.model.state import no_quorum
 from nornir_etcd.objects import history, present
 from nornir_etcd.objects.api import Api
 from nornir_etcd.objects.control_plane import DEFAULT_PREFIX, ControlPlane, find_control_plane
-from nornir_etcd.objects.decoder import Decoder, started_decoder
+from nornir_etcd.objects.decoder import started_decoder
+from nornir_etcd.objects.decoding import Decoder
 from nornir_etcd.objects.finding import MOST_BACKUPS, Findings, find_objects
 from nornir_etcd.objects.history import opened_history
 from nornir_etcd.objects.listing import list_deleted
@@ -128,7 +129,7 @@ def _with_objects(session: Session, situation: Situation) -> Situation:
     with ExitStack() as temporary:
         cluster = temporary.enter_context(_history(situation, plane.prefix))
         _check_same_cluster(api, cluster)
-        reader = Reader(catalogue, cluster, cache(partial(_decoder, temporary, situation, plane)), check)
+        reader = Reader(catalogue, cache(partial(_decoder, temporary, situation, plane)), check)
         findings = find_objects(cluster, reader, request, partial(_openers, situation, plane.prefix))
     session.findings = findings._replace(objects=apply_exclusions(findings.objects, request.exclusions, catalogue))
     objects = [deleted.stored for deleted in session.findings.objects.values()]

@@ -113,8 +113,9 @@ def assert_keys_agree(client: MultiEndpointEtcd3Client, content: bytes, folder: 
         contents = Contents(snapshot, ignore)
         sizes = {pair.key: pair.ByteSize() for pair in answer.kvs}
         assert {key: size for key, size, *_ in scan} == sizes
-        assert {key: size for key, size, *_ in contents} == dict.fromkeys(values.deleted_names(b""), 0) | sizes
-        assert set(values.deleted_names(b"")) <= {SECRETS + b"3"}
+        deleted = {key for key, _, created in values.changes(b"") if not created}
+        assert {key: size for key, size, *_ in contents} == dict.fromkeys(deleted, 0) | sizes
+        assert deleted <= {SECRETS + b"3"}
         for source in (scan, contents, values):
             assert (source.revision, source.compact_revision) == (answer.header.revision, compacted)
         for revision in (0, compacted):

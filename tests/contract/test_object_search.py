@@ -96,7 +96,7 @@ class Story:
     def find(self, words: str = "shop", **options: Any) -> Findings:
         request = Request(targets_in(words, "shop"), "shop", **options)
         with self.source("history", database(self.client)) as cluster:
-            reader = Reader(CATALOGUE, cluster, pytest.fail, lambda: None)
+            reader = Reader(CATALOGUE, pytest.fail, lambda: None)
             return find_objects(cluster, reader, request, lambda: self.backups)
 
     def listed(self) -> list[str]:
@@ -212,6 +212,7 @@ def test_other_deletions_of_the_same_moment_are_named_with_their_command(story: 
     story.create("equal", namespace="other")
     findings = story.find()
     assert rows(findings).keys() == {"db", "together", "replaced"}
+    assert rows(findings)["replaced"].differences == ["spec.text"]
     assert f"`nornir-etcd undelete {WIDGETS}/together -n other`" in rows(findings)["together"].remedy
 
 

@@ -104,7 +104,7 @@ def test_a_value_that_is_not_what_its_key_says_is_unreadable(tmp_path: Path) -> 
             client.put(name.key(b"/registry/"), json.dumps(body))
         with stored(database(client), tmp_path) as values:
             source = Source("file", values, b"/registry/")
-            reader = Reader(Catalogue(), source, pytest.fail, lambda: None)
+            reader = Reader(Catalogue(), pytest.fail, lambda: None)
             real, *forged = reader.objects(source, [(name, source.revision) for name in names])
     assert (real.body["metadata"], real.problem) == ({"name": "real"}, "")
     problem = "its name or apiVersion does not match its key in etcd; use another backup"
