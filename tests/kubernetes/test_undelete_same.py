@@ -115,7 +115,13 @@ class Admin:
         self.apply("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", name, webhooks=[webhook])
 
     def undelete(self, *words: str, code: int = 0) -> Run:
-        return undelete(self.plane, self.namespace, *words, code=code)
+        return self.run(self.namespace, *words, code=code)
+
+    def run(self, *words: str, code: int = 0) -> Run:
+        """Run `undelete`, and drop the rows about what other tests have deleted in their namespaces."""
+        run = undelete(self.plane, *words, code=code)
+        run.cluster["objects"] = [row for row in run.cluster["objects"] if row["namespace"] in {"", self.namespace}]
+        return run
 
     def follow(self, row: Any) -> None:
         """Type the commands of a remedy, apart from those for this program."""
@@ -130,12 +136,8 @@ def admin(small: Plane, shop: Shop) -> Admin:
 
 
 def attention(run: Run) -> dict[str, Any]:
-    """Return the rows with a remedy or differences, without what other tests have deleted."""
-    return {
-        name: row
-        for name, row in rows(run).items()
-        if row["state"] != "deleted" and (row["remedy"] or row["differences"])
-    }
+    """Return the rows of the namespace that have a remedy or differences."""
+    return {name: row for name, row in rows(run).items() if row["namespace"] and (row["remedy"] or row["differences"])}
 
 
 def workload(admin: Admin, kind: str, name: str, image: str, **spec: Any) -> None:
@@ -199,7 +201,7 @@ def test_rollouts_stand_where_they_were_and_no_other_pod_starts(admin: Admin, sh
     assert "nornir-etcd" not in json.dumps(admin.get(WORKLOADS))
 
     admin.sh("kubectl delete sts/held deploy/stuck --cascade=orphan")
-    assert attention(undelete(admin.plane, "sts/held", "deploy/stuck", "-n", shop.name)) == {}
+    assert attention(admin.run("sts/held", "deploy/stuck", "-n", shop.name)) == {}
     assert rollout_state(admin) == before
     assert pods_since(admin, version) == before[1]
     admin.sh("kubectl rollout undo deploy/stuck sts/held ds/agent")
@@ -268,9 +270,9 @@ def test_a_set_waits_for_an_older_pod_that_is_still_being_deleted(admin: Admin, 
     ]["resourceVersion"]
     admin.sh("kubectl delete sts/db")
     eventually(lambda: shop.get("Pod", "db-0")["metadata"].get("deletionTimestamp"), "the garbage collector")
-    run = undelete(admin.plane, "sts/db", "-n", shop.name, code=3)
+    run = admin.run("sts/db", "-n", shop.name, code=3)
     admin.follow(rows(run)["statefulsets/db"])
-    assert attention(undelete(admin.plane, "sts/db", "-n", shop.name)) == {}
+    assert attention(admin.run("sts/db", "-n", shop.name)) == {}
     assert pods_since(admin, version) == [("db-0", "old")]
 
 
@@ -297,7 +299,7 @@ def test_field_managers_return_also_through_files(admin: Admin, shop: Shop) -> N
     assert "nornir-etcd" not in json.dumps(admin.get("pv,pvc,ns,cm,pods,jobs"))
     admin.apply("v1", "ConfigMap", "settings", data={"size": "2"})
     admin.sh("kubectl delete cm settings")
-    run = undelete(admin.plane, "cm/settings", "-n", shop.name, "--to-folder", "former")
+    run = admin.run("cm/settings", "-n", shop.name, "--to-folder", "former")
     admin.sh("kubectl create -f former")
     admin.follow(rows(run)["configmaps/settings"])
     admin.apply("v1", "ConfigMap", "settings", data={"size": "3"})
@@ -338,7 +340,7 @@ def test_finished_runs_stay_away_and_old_versions_return(admin: Admin, shop: Sho
         assert states(admin.undelete(), f"{fossils}/a") == ["created"]
         assert admin.get(fossils)["fossils/a"]["spec"] == {"length": 1}
         admin.sh(f"kubectl delete crd {fossils}")
-    undelete(admin.plane, "run/a", "-n", shop.name, "--to-folder", "former")
+    admin.run("run/a", "-n", shop.name, "--to-folder", "former")
     admin.sh("kubectl create -f former/*_runs.*.yaml")
 
 
