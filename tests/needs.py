@@ -11,6 +11,8 @@ import pytest
 from nornir_etcd.lab import LabError, archives
 from nornir_etcd.lab.kubernetes import programs
 
+HELM_RELEASE = "4.2.0"
+
 
 def cannot_run(reason: str) -> NoReturn:
     """Skip a test. In CI fail it, so that nobody takes a skipped suite for a passed one."""
@@ -30,6 +32,17 @@ def kubernetes_programs() -> programs.Programs:
         return programs.find_programs(_folder(programs.VARIABLE))
     except LabError as error:
         cannot_run(str(error))
+
+
+def helm_program() -> Path:
+    """Return Helm 4, which applies on the server's side. It is installed when a test first asks for it."""
+    try:
+        folder = programs.install_packages(f"helm-{HELM_RELEASE}", [f"kubernetes-helm={HELM_RELEASE}"])
+    except LabError as error:
+        cannot_run(str(error))
+    if folder is None:
+        cannot_run("Helm is missing: install micromamba or conda")
+    return folder / "helm"
 
 
 def _folder(variable: str) -> Path | None:

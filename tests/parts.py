@@ -43,7 +43,7 @@ FOLDERS = {
     "tests/faults": Folder(3, BY_FILE),
     "tests/matrix": Folder(3, BY_TEST),
     "tests/steps": Folder(9, BY_TEST),
-    "tests/kubernetes": Folder(4, ALONE),
+    "tests/kubernetes": Folder(5, ALONE),
     "tests/versions": Folder(1, ALONE),
 }
 """A part has one folder only: the labs of two folders have the same name, and replace each other in a process."""

@@ -6,6 +6,10 @@ import time
 
 import pytest
 
+from tests.kubernetes.accidents.admin import Admin
+from tests.kubernetes.accidents.application import Application
+from tests.kubernetes.accidents.comparison import differences
+from tests.kubernetes.accidents.rule import output_faults, run_undelete
 from tests.kubernetes.plane import HOSTS, NO_OUTAGE, Plane
 from tests.kubernetes.stand_ins import assert_like_kubeadm
 from tests.lab.test_adopt import wrong
@@ -81,14 +85,21 @@ def repair(plane: Plane) -> None:
 
 
 def undelete(plane: Plane) -> None:
-    plane.kubectl("create secret generic mistake --from-literal=password=kept")
-    plane.run("backup", "create")  # the history may be compacted at any moment
-    plane.kubectl("delete secret mistake")
+    """The quick case of test_accidents.py. The namespace stays, because its deletion alone would take 10 s."""
+    admin = Admin(plane.lab, plane.directory, ignored_namespace="default")  # The writer fills that one.
+    application = Application(admin, "mistake", has_operator=False)
+    application.install()
+    before = admin.settled_objects()
+    plane.run("backup", "create")  # The history may be compacted at any moment.
+    admin.kubectl("delete deployments,statefulsets,secrets,services,pvc --all --namespace mistake")
+    admin.await_gone({name for name in before if (name.resource, name.namespace) == ("pods", "mistake")})
     with plane.step("undelete") as pauses:
-        run = plane.run("undelete", "secret/mistake", "--namespace", "default", "--confirm", "etcd")
+        run = run_undelete(plane.workspace, "mistake")
     assert max(pauses.values()) < NO_OUTAGE
-    assert [(row["name"], row["state"]) for row in run.cluster["objects"]] == [("mistake", "created")]
-    assert plane.kubectl("get secret mistake --output jsonpath={.data.password}") == "a2VwdA=="
+    assert run.code == 0, run.out + run.err
+    after = admin.objects_when(lambda now: not differences(before, now))
+    assert differences(before, after) == {}, run.out
+    assert output_faults(run, before) == []
 
 
 def restore(plane: Plane) -> None:

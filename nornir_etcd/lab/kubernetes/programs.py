@@ -65,7 +65,25 @@ def find_programs(folder: Path | None = None) -> Programs:
 
 
 def _install() -> Path:
-    cached = debian.build_directory().with_name(f"kubernetes-{RELEASE}")
+    packages = [f"kubernetes-server={RELEASE}", f"kubernetes-client={RELEASE}"]
+    folder = install_packages(f"kubernetes-{RELEASE}", packages)
+    if folder is None:
+        raise LabError(
+            "lab: the programs of Kubernetes are missing: install micromamba or conda, "
+            f"or set {VARIABLE} to a folder with {', '.join((*ON_HOSTS, *IN_IMAGES))}"
+        )
+    return folder
+
+
+def install_packages(name: str, packages: list[str]) -> Path | None:
+    """Return the folder with the programs of these packages of conda-forge, which are cached under a name.
+
+    Returns None if they are not cached, and the machine has no installer.
+
+    Raises:
+        LabError: the installation failed.
+    """
+    cached = debian.build_directory().with_name(name)
     cached.parent.mkdir(parents=True, exist_ok=True)
     with cached.with_name("kubernetes.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -73,14 +91,10 @@ def _install() -> Path:
             return cached / "bin"
         installer = next(filter(None, map(shutil.which, INSTALLERS)), None)
         if installer is None:
-            raise LabError(
-                "lab: the programs of Kubernetes are missing: install micromamba or conda, "
-                f"or set {VARIABLE} to a folder with {', '.join((*ON_HOSTS, *IN_IMAGES))}"
-            )
+            return None
         unfinished = cached.with_name(f"{cached.name}.new")
         shutil.rmtree(unfinished, ignore_errors=True)
         options = ["--yes", "--quiet", f"--prefix={unfinished}", "--override-channels", "--channel=conda-forge"]
-        packages = [f"kubernetes-server={RELEASE}", f"kubernetes-client={RELEASE}"]
         run_program(installer, "create", *options, *packages, timeout=INSTALL_TIMEOUT)
         unfinished.rename(cached)
     return cached / "bin"

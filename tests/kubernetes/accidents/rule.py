@@ -1,0 +1,208 @@
+"""The rule of `undelete`: every difference is gone, or the report names it with what to do.
+
+Exit code 0 means that nothing which was asked for is missing, apart from what is skipped by design.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+import re
+import shlex
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+import yaml
+
+from tests.forked import Forked
+from tests.kubernetes.accidents.comparison import MISSING, Name, ancestors, differences, has_finished
+from tests.lab.workspace import PROGRAM
+
+if TYPE_CHECKING:
+    from tests.kubernetes.accidents.admin import Admin
+    from tests.kubernetes.accidents.comparison import Objects
+    from tests.lab.workspace import Run, Workspace
+
+MAX_COLUMNS = 120
+MIN_SECRET_BYTES = 16
+"""A shorter value, such as `true`, may be in any output."""
+MAX_COMMANDS = 12
+"""If there are more remedies than this, nobody would follow them, or they lead in a circle."""
+
+
+def run_undelete(workspace: Workspace, *words: str) -> Run:
+    """Run the command without COLUMNS, which would fold lines of any length."""
+    directory = workspace.directory
+    report = directory / "report.json"
+    report.unlink(missing_ok=True)
+    environment = {name: value for name, value in os.environ.items() if name != "COLUMNS"}
+    command = (str(PROGRAM), "undelete", *words, "--confirm", "etcd", "--output", str(report))
+    run = workspace.finish(Forked(command, directory, environment, directory / "out", directory / "err"), 600)
+    print(f"$ nornir-etcd undelete {shlex.join(words)}\n{run.out}{run.err}[exit {run.code}]")  # noqa: T201 - evidence
+    return run
+
+
+def output_faults(run: Run, *states: Objects) -> list[str]:
+    """Return the Secrets that a run shows, and its widest line if that is too wide."""
+    text = "".join((run.out + run.err + json.dumps(run.report)).split()).encode()
+    faults = []
+    secrets = [(name, body) for objects in states for name, body in objects.items() if name.resource == "secrets"]
+    for name, body in secrets:
+        for encoded in body.get("data", {}).values():
+            value = b"".join(base64.b64decode(encoded).split())
+            if len(value) >= MIN_SECRET_BYTES and (value in text or encoded.encode() in text):
+                faults.append(f"{name}: the output shows its content")
+    widest = max(run.out.splitlines(), key=len, default="")
+    if len(widest) > MAX_COLUMNS:
+        faults.append(f"a line has {len(widest)} columns: {' '.join(widest.split())}")
+    return faults
+
+
+def rows_of(run: Run) -> list[Any]:
+    return run.cluster.get("objects") or [] if run.report else []
+
+
+def row_of(name: Name, run: Run) -> Any:
+    """Return the row of an object, or an empty one."""
+    resources = (name.resource, f"{name.resource}.{name.group}")
+    for row in rows_of(run):
+        if row["resource"] in resources and (row["namespace"], row["name"]) == (name.namespace, name.name):
+            return row
+    return {"state": "", "reason": "", "remedy": "", "differences": [], "other_states": []}
+
+
+def commands_in(run: Run) -> list[str]:
+    """Return the arguments of each `undelete` that a remedy recommends."""
+    remedies = " ".join(row["remedy"] for row in rows_of(run))
+    return list(dict.fromkeys(re.findall(r"`nornir-etcd undelete ([^`]+)`", remedies)))
+
+
+@dataclass
+class Trial:
+    """Undoes one accident as a user would, and collects all that is against the rule.
+
+    Attributes:
+        before: the objects before the accident.
+        requested: those that the first command asks for, with their dependents.
+        remade: the objects that were made again since, whether they still exist or not.
+    """
+
+    admin: Admin
+    workspace: Workspace
+    before: Objects
+    requested: set[Name]
+    remade: Objects = field(default_factory=dict)
+    faults: list[str] = field(default_factory=list)
+    runs: list[Run] = field(default_factory=list)
+    _first_unnamed: dict[Name, list[str]] = field(default_factory=dict, init=False)
+
+    def _run(self, words: str) -> Run:
+        run = run_undelete(self.workspace, *shlex.split(words))
+        self.runs.append(run)
+        self.faults += output_faults(run, self.before, self.remade)
+        return run
+
+    def _causes(self, name: Name, changes: dict[Name, list[str]]) -> set[Name]:
+        """Return the objects whose rows can explain a difference: itself, what it cannot exist without, its claim."""
+        if changes[name] == MISSING:
+            return {parent for parent in ancestors(name, self.before) if changes.get(parent) == MISSING}
+        causes = {name}
+        is_released = all(re.search(r"claimRef|\.status", path) for path in changes[name])
+        if name.resource == "persistentvolumes" and is_released:
+            claim = self.before[name]["spec"]["claimRef"]
+            causes.add(Name("persistentvolumeclaims", "", claim["namespace"], claim["name"]))
+        return causes
+
+    def changes(self, after: Objects) -> dict[Name, list[str]]:
+        """Return the differences, without what had finished and is reported as left out."""
+        changes = differences(self.before, after)
+        for name, body in self.before.items():
+            if has_finished(body) and name in after and after[name]["metadata"]["uid"] != body["metadata"]["uid"]:
+                changes[name] = ["(it had finished, and was created again)"]
+            elif has_finished(body) and any(row_of(name, run)["state"] == "left-out" for run in self.runs):
+                changes = {
+                    other: fields
+                    for other, fields in changes.items()
+                    if fields != MISSING or name not in ancestors(other, self.before)
+                }
+        return changes
+
+    def unnamed(self, after: Objects) -> dict[Name, list[str]]:
+        """Return the differences for which no report has a remedy."""
+        changes = self.changes(after)
+        return {
+            name: fields
+            for name, fields in changes.items()
+            if not any(row_of(cause, run)["remedy"] for cause in self._causes(name, changes) for run in self.runs)
+        }
+
+    def _missing(self, after: Objects) -> list[Name]:
+        return [name for name, fields in self.changes(after).items() if fields == MISSING and name in self.requested]
+
+    def undelete(self, words: str) -> Objects:
+        """Run the first command, and return the objects afterwards."""
+        run = self._run(words)
+        self.admin.objects_when(lambda now: not self.unnamed(now) and (run.code != 0 or not self._missing(now)))
+        after = self.admin.settled_objects()
+        self._first_unnamed = self.unnamed(after)
+        self.faults += [f"{name}: not named: {', '.join(fields)}" for name, fields in self._first_unnamed.items()]
+        missing = self._missing(after)
+        if (run.code == 0) == bool(missing):
+            self.faults.append(f"exit code {run.code}, and missing: {', '.join(map(str, missing)) or 'nothing'}")
+        changes = self.changes(after)
+        for name, body in self.before.items():
+            row = row_of(name, run)
+            if row["differences"] and name not in changes:
+                self.faults.append(f"{name}: equal, but reported to differ in {row['differences']}")
+            if name.resource == "persistentvolumeclaims" and row["state"] == "exists" and name in changes:
+                volume = body["spec"].get("volumeName", "")
+                if volume not in row["reason"] + row["remedy"]:
+                    self.faults.append(f"{name}: the report does not say that its data is on {volume}")
+        return after
+
+    def repeat(self, words: str, after: Objects) -> None:
+        """Run the first command again, which must change nothing."""
+        run = self._run(words)
+        self.runs.pop()  # The user has seen only the first report.
+        if run.code != self.runs[0].code or any(row["state"] == "created" for row in rows_of(run)):
+            self.faults.append(f"the second run is {run.cluster['outcome']}, with exit code {run.code}")
+        for name, fields in differences(after, self.admin.objects()).items():
+            self.faults.append(f"{name}: changed by the second run: {', '.join(fields)}")
+
+    def follow_remedies(self) -> Objects:
+        """Run every recommended `undelete`. Afterwards only what was made again may differ."""
+        commands = commands_in(self.runs[0])
+        for words in commands:
+            assert len(commands) <= MAX_COMMANDS, commands
+            run = self._run(words)
+            if run.code != 0:
+                self.faults.append(f"the remedy `{words}` has exit code {run.code}")
+            elif folder := re.search(r"--to-folder (\S+)", words):
+                self._check_files(folder[1], words, run)
+            else:
+                commands += [further for further in commands_in(run) if further not in commands]
+        after = self.admin.objects_when(lambda now: self._lasting(now).keys() <= self._first_unnamed.keys())
+        for name, fields in self._lasting(after).items():
+            if fields != self._first_unnamed.get(name):
+                self.faults.append(f"{name}: still differs after the remedies: {', '.join(fields)}")
+        return after
+
+    def _lasting(self, after: Objects) -> dict[Name, list[str]]:
+        changes = self.changes(after)
+        unnamed = self.unnamed(after)
+        return {
+            name: fields
+            for name, fields in changes.items()
+            if fields == MISSING or name in unnamed or self._causes(name, changes).isdisjoint(self.remade)
+        }
+
+    def _check_files(self, folder: str, words: str, run: Run) -> None:
+        """Check that a remedy has written the Secrets from before the accident, and not the present ones."""
+        files = [yaml.safe_load(path.read_text()) for path in (self.workspace.directory / folder).glob("*.yaml")]
+        if not any(row["state"] == "written" for row in rows_of(run)):
+            self.faults.append(f"the remedy `{words}` writes nothing")
+        for name, body in self.before.items():
+            is_written = name.resource == "secrets" and row_of(name, run)["state"] == "written"
+            if is_written and body.get("data") not in [file.get("data") for file in files]:
+                self.faults.append(f"{name}: the remedy `{words}` does not write its former content")
