@@ -134,8 +134,13 @@ class Trial:
         return {
             name: fields
             for name, fields in changes.items()
-            if not any(row_of(cause, run)["remedy"] for cause in self._causes(name, changes) for run in self.runs)
+            if not any(self._has_remedy(cause, after) for cause in self._causes(name, changes))
         }
+
+    def _has_remedy(self, name: Name, after: Objects) -> bool:
+        """A row only counts if it is right about whether the object exists."""
+        rows = (row_of(name, run) for run in self.runs)
+        return any(row["remedy"] and (row["state"] in {"created", "exists"}) == (name in after) for row in rows)
 
     def _missing(self, after: Objects) -> list[Name]:
         return [name for name, fields in self.changes(after).items() if fields == MISSING and name in self.requested]
