@@ -151,6 +151,9 @@ def owners(name: Name, objects: Objects) -> set[Name]:
     if name.resource == "ipaddresses":
         service = body["spec"]["parentRef"]
         return {Name("services", "", service["namespace"], service["name"])}
+    if name.resource == "apiservices":  # The server registers one for the definitions of each group.
+        definitions = (other for other in objects if other == definition_named(other.name))
+        return {other for other in definitions if objects[other]["spec"]["group"] == body["spec"].get("group")}
     uids = {owner["uid"] for owner in body["metadata"].get("ownerReferences", ())}
     if not uids:
         return set()
