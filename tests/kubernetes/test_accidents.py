@@ -168,7 +168,7 @@ def test_every_difference_is_gone_or_has_a_remedy_that_works(  # noqa: PLR0913 -
 
     after = trial.undelete(damage.words)
     trial.repeat(damage.words, after)
-    trial.follow_remedies()
+    trial.follow_remedies(damage.words)
     if trial.faults:
         pytest.fail("\n".join([f"FAULT_SEED={SEED}", *dict.fromkeys(trial.faults)]), pytrace=False)
     assert trial.runs[0].code == 0

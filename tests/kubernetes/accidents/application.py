@@ -193,7 +193,7 @@ class Application:
                 api_object("batch/v1", "Job", self.name, "migration", spec=job),
             ]
         )
-        status = {"conditions": [{"type": "Succeeded", "status": "True"}]}
+        status = {"conditions": [{"type": "Succeeded", "status": "True"}], "completionTime": "2025-01-01T00:00:00Z"}
         self._patch("import", {"status": status}, "--subresource status")
         eventually(
             lambda: absent not in self._get(f"{self.databases}/import")["metadata"]["ownerReferences"],

@@ -60,7 +60,8 @@ def output_faults(run: Run, *states: Objects) -> list[str]:
 
 
 def rows_of(run: Run) -> list[Any]:
-    return run.cluster.get("objects") or [] if run.report else []
+    assert run.report, run.out + run.err
+    return run.cluster["objects"]
 
 
 def row_of(name: Name, run: Run) -> Any:
@@ -72,10 +73,18 @@ def row_of(name: Name, run: Run) -> Any:
     return {"state": "", "reason": "", "remedy": "", "differences": [], "other_states": []}
 
 
-def commands_in(run: Run) -> list[str]:
-    """Return the arguments of each `undelete` that a remedy recommends."""
-    remedies = " ".join(row["remedy"] for row in rows_of(run))
-    return list(dict.fromkeys(re.findall(r"`nornir-etcd undelete ([^`]+)`", remedies)))
+def commands_in(run: Run, words: str) -> list[str]:
+    """Return the arguments of each `undelete` that a remedy recommends: a whole command, or options for this one."""
+    commands = []
+    for row in rows_of(run):
+        remedy = row["remedy"]
+        if whole := re.findall(r"`nornir-etcd undelete ([^`]+)`", remedy):
+            commands += whole
+        elif time := re.search(r"--at [0-9][0-9T:.+-]+Z?", remedy):
+            commands.append(f"{words} {time[0]} --to-folder earlier")  # The newest state exists by now.
+        elif options := re.search(r"`(--[^`]+)`", remedy):
+            commands.append(f"{words} {options[1]}")
+    return list(dict.fromkeys(commands))
 
 
 @dataclass
@@ -175,22 +184,29 @@ class Trial:
         for name, fields in differences(after, self.admin.objects()).items():
             self.faults.append(f"{name}: changed by the second run: {', '.join(fields)}")
 
-    def follow_remedies(self) -> Objects:
-        """Run every recommended `undelete`. Afterwards only what was made again may differ."""
-        commands = commands_in(self.runs[0])
+    def follow_remedies(self, first: str) -> Objects:
+        """Run every `undelete` that the first one leads to. Afterwards only what was made again may differ."""
+        commands = commands_in(self.runs[0], first)
+        files = []
         for words in commands:
             assert len(commands) <= MAX_COMMANDS, commands
             run = self._run(words)
             if run.code != 0:
                 self.faults.append(f"the remedy `{words}` has exit code {run.code}")
             elif folder := re.search(r"--to-folder (\S+)", words):
-                self._check_files(folder[1], words, run)
+                files += self._written(folder[1], words, run)
             else:
-                commands += [further for further in commands_in(run) if further not in commands]
+                if not any(row["state"] in {"created", "exists", "planned"} for row in rows_of(run)):
+                    self.faults.append(f"the remedy `{words}` brings nothing back")
+                commands += [further for further in commands_in(run, words) if further not in commands]
         after = self.admin.objects_when(lambda now: self._lasting(now).keys() <= self._first_unnamed.keys())
         for name, fields in self._lasting(after).items():
             if fields != self._first_unnamed.get(name):
                 self.faults.append(f"{name}: still differs after the remedies: {', '.join(fields)}")
+        for name in self.remade.keys() & self.before.keys() & after.keys():
+            reachable = [body.get("data") for body in (after[name], *files)]
+            if name.resource == "secrets" and self.before[name]["data"] not in reachable:
+                self.faults.append(f"{name}: no remedy leads to its former content")
         return after
 
     def _lasting(self, after: Objects) -> dict[Name, list[str]]:
@@ -202,12 +218,8 @@ class Trial:
             if fields == MISSING or name in unnamed or self._causes(name, changes).isdisjoint(self.remade)
         }
 
-    def _check_files(self, folder: str, words: str, run: Run) -> None:
-        """Check that a remedy has written the Secrets from before the accident, and not the present ones."""
-        files = [yaml.safe_load(path.read_text()) for path in (self.workspace.directory / folder).glob("*.yaml")]
+    def _written(self, folder: str, words: str, run: Run) -> list[Any]:
+        """Return the objects in the files that a remedy has written."""
         if not any(row["state"] == "written" for row in rows_of(run)):
             self.faults.append(f"the remedy `{words}` writes nothing")
-        for name, body in self.before.items():
-            is_written = name.resource == "secrets" and row_of(name, run)["state"] == "written"
-            if is_written and body.get("data") not in [file.get("data") for file in files]:
-                self.faults.append(f"{name}: the remedy `{words}` does not write its former content")
+        return [yaml.safe_load(path.read_text()) for path in (self.workspace.directory / folder).glob("*.yaml")]
