@@ -178,7 +178,7 @@ class Application:
     def _operate(self) -> None:
         database, namespace = self._get(f"{self.databases}/main namespace/{self.name}")["items"]
         job = {"completions": 0, "template": {"spec": _pod("migration:1") | {"restartPolicy": "Never"}}}
-        finished = self._database(self.name, "import")
+        finished = self._database(self.name, "import") | {"spec": {"importFrom": "dump"}}
         # The garbage collector looks for new definitions every 30 s. It shows that it knows this one by removing the
         # reference to an owner that does not exist.
         absent = reference(namespace) | {"name": "absent", "uid": "absent"}
@@ -193,7 +193,7 @@ class Application:
                 api_object("batch/v1", "Job", self.name, "migration", spec=job),
             ]
         )
-        status = {"conditions": [{"type": "Succeeded", "status": "True"}], "completionTime": "2025-01-01T00:00:00Z"}
+        status = {"conditions": [{"type": "Succeeded", "status": "True"}]}
         self._patch("import", {"status": status}, "--subresource status")
         eventually(
             lambda: absent not in self._get(f"{self.databases}/import")["metadata"]["ownerReferences"],
