@@ -11,6 +11,7 @@ import os
 import re
 import shlex
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 import yaml
@@ -188,8 +189,7 @@ class Trial:
         """Run every `undelete` that the first one leads to. Afterwards only what was made again may differ."""
         commands = commands_in(self.runs[0], first)
         files = []
-        for words in commands:
-            assert len(commands) <= MAX_COMMANDS, commands
+        for words in islice(commands, MAX_COMMANDS):
             run = self._run(words)
             if run.code != 0:
                 self.faults.append(f"the remedy `{words}` has exit code {run.code}")
@@ -199,6 +199,8 @@ class Trial:
                 if not any(row["state"] in {"created", "exists", "planned"} for row in rows_of(run)):
                     self.faults.append(f"the remedy `{words}` brings nothing back")
                 commands += [further for further in commands_in(run, words) if further not in commands]
+        if len(commands) > MAX_COMMANDS:
+            self.faults.append(f"the remedies have {len(commands)} commands; not run: {commands[MAX_COMMANDS:]}")
         after = self.admin.objects_when(lambda now: self._lasting(now).keys() <= self._first_unnamed.keys())
         for name, fields in self._lasting(after).items():
             if fields != self._first_unnamed.get(name):
