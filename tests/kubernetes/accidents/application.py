@@ -147,6 +147,8 @@ class Application:
         """Create all objects. The definition must be served already."""
         # A claim that comes before its volume is available waits for the controller's next round.
         volumes = [self._volume("data")] if self.has_operator else []
+        if not self.uses_helm:
+            volumes.append(self._volume("uploads"))
         self.admin.kubectl(APPLY, [self.namespace(), *volumes])
         self.deploy(self.manifest(1))
         if self.has_operator:
