@@ -14,8 +14,8 @@ from nornir_etcd.objects.search import Search
 from nornir_etcd.objects.source import Source
 from nornir_etcd.objects.timeline import Coverage, Opener
 from nornir_etcd.plan.objects.accident import Deleted, Times, accident_in, needs_older_source, periods_of
-from nornir_etcd.plan.objects.choice import CLAIMS, VOLUMES
 from nornir_etcd.plan.objects.differences import differences
+from nornir_etcd.plan.objects.item import CLAIMS, VOLUMES
 from nornir_etcd.plan.objects.request import Request, Selection, selection_for
 
 MOST_BACKUPS = 10

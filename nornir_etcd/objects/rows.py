@@ -9,8 +9,8 @@ from nornir_etcd.notation.times import exact_time
 from nornir_etcd.objects.finding import MOST_NEARBY, Findings
 from nornir_etcd.objects.listing import Missing
 from nornir_etcd.plan.objects.accident import BEFORE_CONTAINER, LONG_BEFORE, Deleted
-from nornir_etcd.plan.objects.choice import Item
 from nornir_etcd.plan.objects.commands import undelete_command
+from nornir_etcd.plan.objects.item import Item
 from nornir_etcd.report.data.objects import FormerState, ObjectReport
 from nornir_etcd.report.figures import plural
 
@@ -26,31 +26,25 @@ def listed_row(missing: Missing, reason: str = "", remedy: str = "") -> ObjectRe
     return ObjectReport(**fields, state="deleted", source=missing.source, reason=reason, remedy=remedy)
 
 
-def object_rows(items: Iterable[Item], findings: Findings, options: Sequence[str]) -> list[ObjectReport]:
-    """Return a row for each object that was asked for, and for each that was deleted at the same time.
-
-    Args:
-        items: what becomes of the objects, or has become of them.
-        findings: the result of the search.
-        options: what another command needs to reach the same cluster and sources.
-    """
+def object_rows(items: Iterable[Item], findings: Findings) -> list[ObjectReport]:
+    """Return a row for each object that was asked for, and for each that was deleted at the same time."""
     objects = findings.objects
     earlier = [deleted.stored for deleted in objects.values() if deleted.stored.skipped in _DELETED_EARLIER]
-    remedies = _remedies(_top_owners(earlier), options)
+    remedies = _remedies(_top_owners(earlier))
     rows = [_row(item, objects.get(item.id), remedies.get(item.id, "")) for item in items]
     nearby = _nearby(findings)[:MOST_NEARBY]
     lacking = {missing.name for missing in findings.nearby}
     # If a namespace comes back only for one of its objects, its name stands for all the others.
     targets = {missing.name: missing.name for missing in nearby}
     targets |= {name: container for name in targets for container in name.containers if container in lacking}
-    remedies = _remedies(targets, options)
+    remedies = _remedies(targets)
     for missing in nearby:
         when = "at about the same time" if missing.times.deleted_at else "after the same backup"
         rows.append(listed_row(missing, f"it was deleted {when}", remedies[missing.name]))
     for deleted, paths in findings.replaced:
         stored = deleted.stored
         reason = "it was deleted at about the same time and made again, and differs"
-        remedy = f"if that was part of the accident, see {undelete_command([stored.id], *options, '--dry-run')}"
+        remedy = f"if that was part of the accident, see {undelete_command([stored.id], '--dry-run')}"
         rows.append(_row(Item(stored.id, stored.source, "exists", reason, differences=paths), deleted, remedy))
     return rows
 
@@ -132,7 +126,7 @@ def _top_owners(objects: Sequence[Stored]) -> dict[ObjectId, ObjectId]:
     return tops
 
 
-def _remedies(targets: Mapping[ObjectId, ObjectId], options: Sequence[str]) -> dict[ObjectId, str]:
+def _remedies(targets: Mapping[ObjectId, ObjectId]) -> dict[ObjectId, str]:
     """Return for each object a command that names its target. Targets of one namespace share a command."""
     names = set(targets.values())
     remedies: dict[ObjectId, str] = {}
@@ -140,5 +134,5 @@ def _remedies(targets: Mapping[ObjectId, ObjectId], options: Sequence[str]) -> d
         neighbours = list(group)
         for start in range(0, len(neighbours), _NAMES_IN_COMMAND):
             part = neighbours[start : start + _NAMES_IN_COMMAND]
-            remedies |= dict.fromkeys(part, f"if that was part of the accident, run {undelete_command(part, *options)}")
+            remedies |= dict.fromkeys(part, f"if that was part of the accident, run {undelete_command(part)}")
     return {name: remedies[target] for name, target in targets.items()}

@@ -8,11 +8,10 @@ from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, 
 from nornir_etcd.objects.api import METADATA, Answer, Api
 from nornir_etcd.objects.present import living
 from nornir_etcd.objects.reader import each
-from nornir_etcd.plan.objects.choice import CLAIMS, VOLUMES
 from nornir_etcd.plan.objects.holds import API_SERVICES, Terminating
-from nornir_etcd.plan.objects.webhook_rules import CONFIGURATIONS
+from nornir_etcd.plan.objects.item import CLAIMS, VOLUMES, WEBHOOKS
 
-_NEEDED_WHOLE = ("pods", CLAIMS, API_SERVICES, *CONFIGURATIONS)
+_NEEDED_WHOLE = ("pods", CLAIMS, API_SERVICES, *WEBHOOKS)
 
 
 def terminating_namespaces(api: Api, catalogue: Catalogue, namespaces: Iterable[str]) -> list[Terminating]:

@@ -9,7 +9,7 @@ from pathlib import Path
 from nornir.core import Nornir
 from nornir.core.inventory import Host, Inventory
 
-from nornir_etcd.apply.data.objects import Undeletion
+from nornir_etcd.apply.objects.undeletion import Undeletion
 from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd_client.rpc import linearizable_read
 from nornir_etcd.exceptions import NornirEtcdError, StepFailed, argument
@@ -37,6 +37,7 @@ from nornir_etcd.phases.usage import PAGE_TIMEOUT_FACTOR, progress_callback, rea
 from nornir_etcd.plan.objects.exclusion import apply_exclusions
 from nornir_etcd.plan.objects.planner import Choice
 from nornir_etcd.plan.objects.request import Request
+from nornir_etcd.report.advised_commands import UNDELETE_COMMAND, with_options
 from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.model import ClusterReport
 from nornir_etcd.run.command import Command
@@ -56,7 +57,6 @@ class Session:
 
     Attributes:
         opened: closes the connections when the run ends.
-        options: what a recommended command needs to reach the same cluster and sources.
         via: the host of the API server, if the operator has named one.
         listed: the objects of a run without targets.
         findings: what a run with targets has found.
@@ -64,7 +64,6 @@ class Session:
     """
 
     opened: ExitStack
-    options: Sequence[str]
     via: Host | None = None
     listed: list[ObjectReport] = field(default_factory=list, repr=False)
     findings: Findings | None = field(default=None, repr=False)
@@ -73,7 +72,7 @@ class Session:
     def rows(self) -> list[ObjectReport]:
         """Return each object for the report, with what has become of it so far."""
         if self.undeletion and self.findings:
-            return object_rows(self.undeletion.items.values(), self.findings, self.options)
+            return object_rows(self.undeletion.items.values(), self.findings)
         return self.listed
 
 
@@ -87,17 +86,19 @@ def run_undelete(
     if request.via and request.via not in inventory.hosts:
         raise StepFailed(argument("via"), expected="a host of the inventory", found=repr(request.via))
     with ExitStack() as opened:
-        session = Session(opened, _options(request, inventory, cluster))
+        session = Session(opened)
         if request.via and request.via not in {member.name for member in cluster.members}:
             others = opened.enter_context(isolated(nr, [inventory.hosts[request.via]], dry_run=run.dry_run))
             session.via = others.inventory.hosts[request.via]
         command, run = with_plan_in_question(command, run, session.rows)
         reads = (partial(_read, session),)
         report = run_alone(command._replace(inputs=(request,), reads=reads), nr, inventory, cluster, run)
-    return report.model_copy(update={"objects": session.rows()})
+    report = report.model_copy(update={"objects": session.rows()})
+    return with_options(report, UNDELETE_COMMAND, _options(request, inventory, cluster))
 
 
 def _options(request: Request, inventory: Inventory, cluster: Cluster) -> list[str]:
+    """Return what an advised command needs to reach the same cluster and the same source."""
     members = [member.name for member in cluster.members]
     has_other_hosts = inventory.hosts.keys() - {*members, request.via}
     options = {"--hosts": has_other_hosts and ",".join(members), "--via": request.via, "--from": request.source}

@@ -23,8 +23,9 @@ from nornir_etcd.objects.listing import list_deleted
 from nornir_etcd.objects.reader import Reader
 from nornir_etcd.objects.rows import object_rows, search_notes
 from nornir_etcd.objects.source import Source
-from nornir_etcd.plan.objects.choice import Item, Present, choose
+from nornir_etcd.plan.objects.choice import choose
 from nornir_etcd.plan.objects.exclusion import apply_exclusions
+from nornir_etcd.plan.objects.item import Item, Present
 from nornir_etcd.plan.objects.request import Request, exclusions_in, targets_in
 from tests.contract.backups import TIMEOUT, database
 from tests.contract.etcd_cluster import EtcdCluster
@@ -126,7 +127,7 @@ def items(findings: Findings) -> list[Item]:
 
 
 def rows(findings: Findings) -> dict[str, Any]:
-    return {row.name: row for row in object_rows(items(findings), findings, [])}
+    return {row.name: row for row in object_rows(items(findings), findings)}
 
 
 @pytest.mark.parametrize("words", ["shop", "widgets", "widget/db"])

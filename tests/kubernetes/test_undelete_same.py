@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.apply.data.objects import Undeletion, create_objects
+from nornir_etcd.apply.objects.stages import create_objects
+from nornir_etcd.apply.objects.undeletion import Undeletion
 from nornir_etcd.model.objects import ObjectId, Stored
 from nornir_etcd.objects.present import living, read_items
 from tests.kubernetes.plane import Plane, eventually

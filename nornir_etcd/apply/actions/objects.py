@@ -3,7 +3,9 @@
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.actions.work import Work, carries_out
-from nornir_etcd.apply.data.objects import Undeletion, create_objects, write_objects
+from nornir_etcd.apply.objects.files import write_objects
+from nornir_etcd.apply.objects.stages import create_objects
+from nornir_etcd.apply.objects.undeletion import Undeletion
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.objects.request import Request

@@ -8,10 +8,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId, metadata
+from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId
 from nornir_etcd.plan.objects.commands import undelete_command
 from nornir_etcd.plan.objects.item import AGAIN, BINDINGS, WEBHOOKS, Item, field_at, kubectl
 from nornir_etcd.plan.objects.versions import definition_of
+from nornir_etcd.plan.objects.webhook_rules import is_asked, selects
 
 _Bodies = Mapping[ObjectId, Body]
 
@@ -49,7 +50,7 @@ class Webhook(NamedTuple):
         pods = (field_at(body, "spec", "template") or {} for body in workloads)
         name = service._replace(resource="pods")
         return any(
-            _selects({"matchLabels": selector}, pod) and _matches(self.fields, {"CREATE"}, name, pod, bodies)
+            selects({"matchLabels": selector}, pod) and is_asked(self.fields, {"CREATE"}, name, pod, bodies)
             for pod in pods
         )
 
@@ -95,7 +96,7 @@ def with_warnings(items: Sequence[Item], webhooks: Sequence[Webhook], existing: 
                 item = item.noting(reason, hook.bypass("wait for these Pods"))
         accepted = item
         for hook in down:
-            if _matches(hook.fields, {"CREATE"}, item.id, item.body, bodies):
+            if is_asked(hook.fields, {"CREATE"}, item.id, item.body, bodies):
                 item = item.noting(f"it needs the webhook {hook.fields['name']}, whose Service is gone", hook.way_out())
         definition = bodies.get(definition_of(item.id), {})
         service = conversion_service(definition)
@@ -118,7 +119,7 @@ def would_block(guard: Item, missing: Item, bodies: _Bodies) -> bool:
         matcher = {**constraints, **(guard.body["spec"].get("matchResources") or {})}
         anything = [{"operations": ["*"], "apiGroups": ["*"], "resources": ["*"]}]
         matchers = [{**matcher, "rules": matcher.get("resourceRules") or anything}]
-    return any(_matches(matcher, {"CREATE", "UPDATE"}, missing.id, missing.body, bodies) for matcher in matchers)
+    return any(is_asked(matcher, {"CREATE", "UPDATE"}, missing.id, missing.body, bodies) for matcher in matchers)
 
 
 def _is_converted(item: Item, definition: Body) -> bool:
@@ -129,31 +130,3 @@ def _is_converted(item: Item, definition: Body) -> bool:
 def _service(webhook: Body) -> ObjectId | None:
     service = field_at(webhook, "clientConfig", "service")
     return ObjectId("services", service["namespace"], service["name"]) if service else None
-
-
-def _matches(webhook: Body, operations: set[str], name: ObjectId, body: Body, bodies: _Bodies) -> bool:
-    plural = name.resource.partition(".")[0]
-    request = {
-        "operations": {"*", *operations},
-        "apiGroups": {"*", body.get("apiVersion", "").rpartition("/")[0]},
-        "resources": {"*", "*/*", plural, f"{plural}/*"},
-    }
-    scopes = {"*", "Namespaced" if name.namespace else "Cluster"}
-    rules = (rule for rule in webhook.get("rules") or () if rule.get("scope", "*") in scopes)
-    namespace = body if name.resource == NAMESPACES else bodies.get(ObjectId(NAMESPACES, "", name.namespace))
-    return (
-        name.resource not in {*WEBHOOKS, *BINDINGS}
-        and any(all(values.intersection(rule.get(key) or ()) for key, values in request.items()) for rule in rules)
-        and _selects(webhook.get("objectSelector") or {}, body)
-        and (not namespace or _selects(webhook.get("namespaceSelector") or {}, namespace))
-    )
-
-
-def _selects(selector: Body, body: Body) -> bool:
-    labels = metadata(body).get("labels") or {}
-    for expression in selector.get("matchExpressions") or ():
-        key = expression["key"]
-        is_there = labels.get(key) in expression["values"] if expression.get("values") else key in labels
-        if is_there != (expression["operator"] in {"In", "Exists"}):
-            return False
-    return all(labels.get(key) == value for key, value in (selector.get("matchLabels") or {}).items())

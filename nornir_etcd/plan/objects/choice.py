@@ -23,7 +23,6 @@ from nornir_etcd.plan.objects.item import (
     DATA,
     FOLDER,
     REVISIONS,
-    VOLUMES,
     Item,
     Present,
     field_at,
@@ -36,8 +35,6 @@ from nornir_etcd.plan.objects.owners import owners_of, with_controller, with_own
 from nornir_etcd.plan.objects.rollouts import is_superseded, pods_to_keep, with_rollout
 from nornir_etcd.plan.objects.versions import definition_of, in_served_version
 from nornir_etcd.plan.objects.volumes import with_volume
-
-__all__ = ["CLAIMS", "VOLUMES", "Item", "Present", "choose"]
 
 
 def choose(objects: Iterable[Stored], present: Present, *, creates: bool = True) -> list[Item]:

@@ -13,9 +13,9 @@ from typing import NamedTuple
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.commands import quoted
 from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, ObjectId, metadata
-from nornir_etcd.plan.objects.choice import VOLUMES
 from nornir_etcd.plan.objects.commands import undelete_command
-from nornir_etcd.plan.objects.webhook_rules import CONFIGURATIONS, checks_update
+from nornir_etcd.plan.objects.item import VOLUMES, WEBHOOKS
+from nornir_etcd.plan.objects.webhook_rules import is_asked
 
 API_SERVICES = "apiservices.apiregistration.k8s.io"
 OVERDUE_SECONDS = 300
@@ -138,7 +138,7 @@ def _conversions(namespace: Terminating) -> Iterator[Hold]:
 
 def _webhooks(namespace: Terminating) -> Iterator[Hold]:
     error = namespace.error(_CONTENT_FAILURE)
-    for name, body in namespace.of(*CONFIGURATIONS):
+    for name, body in namespace.of(*WEBHOOKS):
         for webhook in body.get("webhooks") or ():
             subject = f"the webhook {webhook['name']}"
             if f'admission webhook "{webhook["name"]}" denied' in error:
@@ -159,8 +159,9 @@ def _webhooks(namespace: Terminating) -> Iterator[Hold]:
 
 def _blocks_patch(namespace: Terminating, webhook: Body) -> bool:
     """Whether a webhook is asked when a finalizer is removed."""
+    itself = {ObjectId(NAMESPACES, "", namespace.name): namespace.body}
     return any(
-        checks_update(webhook, resource, body, namespace.body)
+        is_asked(webhook, {"UPDATE"}, name, {**body, "apiVersion": resource.api_version}, itself)
         for name, body in namespace.remaining.items()
         if metadata(body).get("finalizers") and (resource := namespace.catalogue.named(name.resource))
     )

@@ -11,8 +11,6 @@ NEVER = frozenset(
     resourceslices volumeattachments""".split()  # noqa: SIM905 - a long list
 )
 """The resources that only describe what runs now. They are neither read nor listed."""
-MOSTLY_REMADE = frozenset(("pods", "replicasets", "controllerrevisions", "endpoints", "endpointslices"))
-"""Every rollout deletes some of these. Whether a controller has made one shows only in its content."""
 REMADE = "a controller makes it again"
 CONTROLLED = "its controller decides whether it is needed"
 FINISHED = "it had finished, and does not run again"

@@ -7,8 +7,8 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.desired import Desired
-from nornir_etcd.plan.objects.choice import Item
 from nornir_etcd.plan.objects.holds import Terminating, holds
+from nornir_etcd.plan.objects.item import Item
 from nornir_etcd.plan.objects.request import Request
 from nornir_etcd.plan.step import Consent, Plan, Step
 from nornir_etcd.signers.content import StoreContent

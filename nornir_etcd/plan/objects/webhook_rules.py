@@ -1,33 +1,35 @@
-"""Which updates an admission webhook gets. Pure: no I/O.
+"""Which requests an admission webhook gets. Pure: no I/O.
 
 https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/
 """
 
-from nornir_etcd.model.objects import Body, Resource, metadata
+from collections.abc import Mapping
 
-CONFIGURATIONS = ("mutatingwebhookconfigurations", "validatingwebhookconfigurations")
+from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId, metadata
+from nornir_etcd.plan.objects.item import BINDINGS, WEBHOOKS
 
 
-def checks_update(webhook: Body, resource: Resource, body: Body, namespace: Body) -> bool:
-    """Whether a webhook's rules and selectors match an update of an object. Its matchConditions are not evaluated."""
+def is_asked(webhook: Body, operations: set[str], name: ObjectId, body: Body, bodies: Mapping[ObjectId, Body]) -> bool:
+    """Whether a webhook gets a request for an object, whose namespace is in `bodies`. matchConditions are ignored."""
+    plural = name.resource.partition(".")[0]
+    request = {
+        "operations": {"*", *operations},
+        "apiGroups": {"*", body.get("apiVersion", "").rpartition("/")[0]},
+        "resources": {"*", "*/*", plural, f"{plural}/*"},
+    }
+    scopes = {"*", "Namespaced" if name.namespace else "Cluster"}
+    rules = (rule for rule in webhook.get("rules") or () if rule.get("scope", "*") in scopes)
+    namespace = body if name.resource == NAMESPACES else bodies.get(ObjectId(NAMESPACES, "", name.namespace))
     return (
-        any(_covers(rule, resource) for rule in webhook.get("rules") or ())
-        and _selects(webhook.get("objectSelector") or {}, body)
-        and _selects(webhook.get("namespaceSelector") or {}, namespace)
+        name.resource not in {*WEBHOOKS, *BINDINGS}
+        and any(all(values.intersection(rule.get(key) or ()) for key, values in request.items()) for rule in rules)
+        and selects(webhook.get("objectSelector") or {}, body)
+        and (not namespace or selects(webhook.get("namespaceSelector") or {}, namespace))
     )
 
 
-def _covers(rule: Body, resource: Resource) -> bool:
-    matching = {
-        "operations": {"*", "UPDATE"},
-        "apiGroups": {"*", resource.group},
-        "resources": {"*", "*/*", resource.plural, f"{resource.plural}/*"},
-    }
-    has_scope = rule.get("scope", "*") in {"*", "Namespaced" if resource.is_namespaced else "Cluster"}
-    return has_scope and all(values.intersection(rule.get(field) or ()) for field, values in matching.items())
-
-
-def _selects(selector: Body, body: Body) -> bool:
+def selects(selector: Body, body: Body) -> bool:
+    """Whether a label selector matches an object."""
     labels = metadata(body).get("labels") or {}
     for expression in selector.get("matchExpressions") or ():
         key = expression["key"]

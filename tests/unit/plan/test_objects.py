@@ -14,8 +14,8 @@ from nornir_etcd.exceptions import InventoryError, StepFailed
 from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId, Resource, Stored, id_of
 from nornir_etcd.objects.finding import wish_for
 from nornir_etcd.objects.search import Wish
-from nornir_etcd.plan.objects.choice import CLAIMS, VOLUMES, Item, Present, choose
-from nornir_etcd.plan.objects.item import file_name
+from nornir_etcd.plan.objects.choice import choose
+from nornir_etcd.plan.objects.item import CLAIMS, VOLUMES, Item, Present, file_name
 from nornir_etcd.plan.objects.rejection import rejection
 from nornir_etcd.plan.objects.request import Target, targets_in
 

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from nornir_etcd.model.objects import Body, Catalogue, ObjectId
-from nornir_etcd.plan.objects.choice import Item
 from nornir_etcd.plan.objects.holds import Terminating, holds
+from nornir_etcd.plan.objects.item import Item
 from nornir_etcd.plan.objects.planner import Choice, failure, plan_undelete
 from nornir_etcd.plan.objects.request import Request
 from nornir_etcd.plan.step import Plan

@@ -1,31 +1,22 @@
-"""Creates deleted objects through the API in their order, or writes them to files."""
+"""Creates deleted objects through the API in their order."""
 
 import json
-import shlex
 import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
-from copy import deepcopy
-from dataclasses import replace
 from itertools import groupby
-from pathlib import Path
 from urllib.parse import quote
-
-import yaml
 
 from nornir_etcd.apply.objects.completion import complete, continue_rollout, is_observed
 from nornir_etcd.apply.objects.creation import create
 from nornir_etcd.apply.objects.undeletion import Undeletion
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId, metadata
+from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId
 from nornir_etcd.objects.reader import each
 from nornir_etcd.plan.objects.admission import required_webhooks, would_block
 from nornir_etcd.plan.objects.commands import undelete_command
-from nornir_etcd.plan.objects.item import BINDINGS, REVISIONS, WEBHOOKS, Item, file_name, stage_of
+from nornir_etcd.plan.objects.item import BINDINGS, REVISIONS, WEBHOOKS, Item, stage_of
 from nornir_etcd.plan.objects.planner import failure
-from nornir_etcd.signers.private_files import ignore, make_private_folder, write_private_files
-
-__all__ = ["Undeletion", "create_objects", "write_objects"]
 
 ROUNDS = 3
 """A refused object is tried again: a controller may still have to create its account, or serve its definition."""
@@ -70,7 +61,7 @@ def create_objects(work: Undeletion, tell: Callable[[int, int], None]) -> None:
     for item in work.with_state("left-out"):
         if lacking := [owner for owner in item.owners if owner not in work.uids]:
             work.items[item.id] = item.left_out(f"its owner {lacking[0]} did not come back")
-    _check_complete(work, work.api.host)
+    check_complete(work, work.api.host)
 
 
 class _Creation:
@@ -147,44 +138,7 @@ class _Creation:
         return True
 
 
-def write_objects(work: Undeletion, folder: Path) -> None:
-    """Write each planned object to a file that only this user can read. kubectl takes them in the order of their names.
-
-    Raises:
-        PkiError: a file cannot be written.
-        StepFailed: the folder cannot be created, or an object is unreadable.
-    """
-    planned = work.with_state("planned")
-    try:
-        if not folder.is_dir():
-            make_private_folder(folder.parent)
-            folder.mkdir(mode=0o700)
-            ignore(folder)
-    except OSError as error:
-        raise StepFailed(f"{folder} cannot be created", found=error.strerror or str(error)) from error
-    files = {}
-    written = {}
-    for item in planned:
-        body = deepcopy(item.body)
-        if item.owners:
-            metadata(body)["ownerReferences"] = work.references(item)
-        files[folder / file_name(item.id)] = yaml.safe_dump(body, allow_unicode=True).encode()
-        written[item.id] = replace(item, state="written")
-        # A manifest cannot set field managers, and kubectl skips files with this ending in a folder.
-        if any(entry.get("operation") == "Apply" and not entry.get("subresource") for entry in item.managers):
-            patch = {"metadata": {"managedFields": work.managers(item, {})}}
-            files[folder / f"{file_name(item.id)}.managers"] = json.dumps(patch).encode()
-            written[item.id] = written[item.id].noting("kubectl takes over its fields", _managers_remedy(folder))
-    write_private_files(*files.items())
-    work.items.update(written)
-    _check_complete(work)
-
-
-def _managers_remedy(folder: Path) -> str:
-    patch = 'kubectl patch -f "${f%.managers}" --type=merge --patch-file "$f"'
-    return f"afterwards, give them back with `for f in {shlex.quote(str(folder))}/*.managers; do {patch}; done`"
-
-
-def _check_complete(work: Undeletion, host: str = "") -> None:
+def check_complete(work: Undeletion, host: str = "") -> None:
+    """Raise StepFailed if an object that was asked for is still missing."""
     if failed := work.with_state("refused", "unreadable"):
         raise StepFailed(failure(failed), host=host, remedy="" if any(item.remedy for item in failed) else _AGAIN)
