@@ -12,12 +12,10 @@ from hypothesis import strategies as st
 
 from nornir_etcd.exceptions import InventoryError, StepFailed
 from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId, Resource, Stored, id_of
-from nornir_etcd.objects.finding import wish_for
-from nornir_etcd.objects.search import Wish
 from nornir_etcd.plan.objects.choice import choose
 from nornir_etcd.plan.objects.item import CLAIMS, VOLUMES, Item, Present, file_name
 from nornir_etcd.plan.objects.rejection import rejection
-from nornir_etcd.plan.objects.request import Target, targets_in
+from nornir_etcd.plan.objects.request import Selection, Target, selection_for, targets_in
 
 CATALOGUE = Catalogue(
     (
@@ -65,21 +63,21 @@ def test_a_key_and_its_object_name_each_other(key: bytes, name: ObjectId) -> Non
 
 
 @pytest.mark.parametrize(
-    ("word", "namespace", "wish"),
+    ("word", "namespace", "selection"),
     [
-        ("shop", "", Wish(ObjectId("namespaces", "", "shop"))),
-        ("shop", "shop", Wish(ObjectId("namespaces", "", "shop"))),
-        ("ns/shop", "other", Wish(ObjectId("namespaces", "", "shop"))),
-        ("Deployment.apps/web", "shop", Wish(ObjectId("deployments", "shop", "web"))),
-        ("services/web", "shop", Wish(ObjectId("services", "shop", "web"))),
-        ("ksvc/web", "shop", Wish(ObjectId("services.serving.knative.dev", "shop", "web"))),
-        ("gone.example.com/a", "shop", Wish(ObjectId("gone.example.com", "shop", "a"))),
-        ("svc", "shop", Wish(ObjectId("namespaces", "", "shop"), "services")),
+        ("shop", "", Selection(ObjectId("namespaces", "", "shop"))),
+        ("shop", "shop", Selection(ObjectId("namespaces", "", "shop"))),
+        ("ns/shop", "other", Selection(ObjectId("namespaces", "", "shop"))),
+        ("Deployment.apps/web", "shop", Selection(ObjectId("deployments", "shop", "web"))),
+        ("services/web", "shop", Selection(ObjectId("services", "shop", "web"))),
+        ("ksvc/web", "shop", Selection(ObjectId("services.serving.knative.dev", "shop", "web"))),
+        ("gone.example.com/a", "shop", Selection(ObjectId("gone.example.com", "shop", "a"))),
+        ("svc", "shop", Selection(ObjectId("namespaces", "", "shop"), "services")),
     ],
 )
-def test_objects_are_named_as_for_kubectl(word: str, namespace: str, wish: Wish) -> None:
+def test_objects_are_named_as_for_kubectl(word: str, namespace: str, selection: Selection) -> None:
     (target,) = targets_in(word, namespace)
-    assert wish_for(target, namespace, CATALOGUE) == wish
+    assert selection_for(target, namespace, CATALOGUE) == selection
 
 
 @pytest.mark.parametrize(
@@ -92,7 +90,7 @@ def test_objects_are_named_as_for_kubectl(word: str, namespace: str, wish: Wish)
 )
 def test_an_unclear_target_is_refused(target: Target, namespace: str, message: str) -> None:
     with pytest.raises(StepFailed, match=message):
-        wish_for(target, namespace, CATALOGUE)
+        selection_for(target, namespace, CATALOGUE)
 
 
 @given(st.text() | st.from_regex(r"[a-z]{1,3}/[./%a]{0,3}", fullmatch=True), st.sampled_from(["", "shop"]))
