@@ -28,7 +28,7 @@ QUICK = Budgeted(budget=120, seconds={LIFE: 80})
 CONTROL_PLANE = Budgeted(
     budget=570,
     seconds={
-        "tests/kubernetes/test_life.py::test_a_control_plane_is_adopted_upgraded_repaired_and_restored_under_writes": 498,
+        "tests/kubernetes/test_life.py::test_a_control_plane_is_adopted_upgraded_repaired_and_restored_under_writes": 509,
     },
 )
 """CI runs these one after the other, and no other test on hosts beside them."""
