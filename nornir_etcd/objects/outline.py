@@ -10,11 +10,13 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from google.protobuf.json_format import MessageToDict
 from google.protobuf.message import DecodeError
 
 from nornir_etcd.etcd.protobuf import message_class
-from nornir_etcd.model.objects import Body, ObjectId, metadata, owner_references
+from nornir_etcd.model.objects import Body, ObjectId, Stored, metadata, owner_references
 from nornir_etcd.notation.times import time_in
+from nornir_etcd.plan.objects.finished import has_finished, is_run
 
 LEASES = "leases"
 _PROTO = Path(__file__).with_suffix(".proto")
@@ -26,6 +28,7 @@ _AUTOMANAGED = "kube-aggregator.kubernetes.io/automanaged"
 _LABELS = {*_UNINSTALLING, _AUTOMANAGED}
 _MALFORMED = (DecodeError, ValueError, TypeError, AttributeError, OverflowError, OSError, RecursionError)
 _MADE_BY_CONTROLLERS = ("pods", "replicasets", "controllerrevisions", "endpointslices")
+_RUNS = {"jobs": "Job", "pods": "Pod"}
 _IN_EACH_NAMESPACE = (("serviceaccounts", "default"), ("configmaps", "kube-root-ca.crt"))
 
 
@@ -40,6 +43,7 @@ class Outline(NamedTuple):
         owners: the UIDs of its owners.
         controller: the kind of the owner that controls it.
         managers: the names of its field managers.
+        is_finished_run: whether it is a Job, a Pod or the like that has ended.
         renewed_at: the renewTime of a Lease.
     """
 
@@ -50,6 +54,7 @@ class Outline(NamedTuple):
     owners: tuple[str, ...] = ()
     controller: str = ""
     managers: tuple[str, ...] = ()
+    is_finished_run: bool = False
     renewed_at: datetime | None = None
 
     @property
@@ -60,6 +65,8 @@ class Outline(NamedTuple):
 
 def is_routine(name: ObjectId, outline: Outline) -> bool:
     """Whether controllers create and delete such objects by themselves, so that a deletion indicates no accident."""
+    if outline.is_finished_run:
+        return True
     if name.resource in _MADE_BY_CONTROLLERS:
         return bool(outline.controller) or not outline.uid
     if name.resource == "endpoints":
@@ -92,6 +99,7 @@ def outline_of_body(name: ObjectId, body: Body) -> Outline:
             owners=tuple(str(owner.get("uid")) for owner in owners),
             controller=next((str(owner.get("kind")) for owner in owners if owner.get("controller")), ""),
             managers=tuple(str(entry.get("manager")) for entry in fields.get("managedFields") or ()),
+            is_finished_run=_is_finished_run(name, body),
             renewed_at=time_in(body.get("spec", {}).get("renewTime") or "") if name.resource == LEASES else None,
         )
     return Outline()
@@ -107,8 +115,15 @@ def _outline_of_protobuf(name: ObjectId, raw: bytes) -> Outline:
         owners=tuple(owner.uid for owner in fields.ownerReferences),
         controller=next((owner.kind for owner in fields.ownerReferences if owner.controller), ""),
         managers=tuple(entry.manager for entry in fields.managedFields),
+        is_finished_run=name.resource in _RUNS
+        and _is_finished_run(name, MessageToDict(_parse(_RUNS[name.resource], raw))),
         renewed_at=_time(_parse("Lease", raw).spec.renewTime) if name.resource == LEASES else None,
     )
+
+
+def _is_finished_run(name: ObjectId, body: Body) -> bool:
+    stored = Stored(name, "", body)
+    return is_run(stored) and has_finished(stored)
 
 
 def _parse(message: str, content: bytes) -> Any:

@@ -1,6 +1,7 @@
 """Turns what a search has found into the rows and notes of a report. Pure: no I/O."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime
 from itertools import groupby
 
 from nornir_etcd.exceptions import argument
@@ -8,7 +9,7 @@ from nornir_etcd.model.objects import ObjectId, Stored, metadata, owner_referenc
 from nornir_etcd.notation.times import exact_time
 from nornir_etcd.objects.finding import MOST_NEARBY, Findings
 from nornir_etcd.objects.listing import Missing
-from nornir_etcd.plan.objects.accident import BEFORE_CONTAINER, LONG_BEFORE, Deleted
+from nornir_etcd.plan.objects.accident import BEFORE_CONTAINER, GRANTS, LONG_BEFORE, Deleted, shared_times
 from nornir_etcd.plan.objects.commands import undelete_command
 from nornir_etcd.plan.objects.item import Item
 from nornir_etcd.report.data.objects import FormerState, ObjectReport
@@ -17,7 +18,6 @@ from nornir_etcd.report.figures import plural
 _NAMES_IN_COMMAND = 20
 _NAMES_IN_NOTE = 10
 _DELETED_EARLIER = (BEFORE_CONTAINER, LONG_BEFORE)
-_GRANTS = ("rolebindings", "clusterrolebindings")
 
 
 def listed_row(missing: Missing, reason: str = "", remedy: str = "") -> ObjectReport:
@@ -31,7 +31,8 @@ def object_rows(items: Iterable[Item], findings: Findings) -> list[ObjectReport]
     objects = findings.objects
     earlier = [deleted.stored for deleted in objects.values() if deleted.stored.skipped in _DELETED_EARLIER]
     remedies = _remedies(_top_owners(earlier))
-    rows = [_row(item, objects.get(item.id), remedies.get(item.id, "")) for item in items]
+    times = shared_times(deleted.others[0] for deleted in objects.values() if deleted.others)
+    rows = [_row(item, objects.get(item.id), remedies.get(item.id, ""), times.get(item.id)) for item in items]
     nearby = _nearby(findings)[:MOST_NEARBY]
     lacking = {missing.name for missing in findings.nearby}
     # If a namespace comes back only for one of its objects, its name stands for all the others.
@@ -60,7 +61,7 @@ def search_notes(items: Iterable[Item], findings: Findings) -> list[str]:
             "or changed since is lost, and what was revoked or deleted on purpose since returns too; skip such "
             f"objects with {argument('exclude')}"
         )
-    if grants := [str(stored.id) for stored in stale if stored.id.resource in _GRANTS]:
+    if grants := [str(stored.id) for stored in stale if stored.id.resource in GRANTS]:
         more = f" and {len(grants) - _NAMES_IN_NOTE} more" if len(grants) > _NAMES_IN_NOTE else ""
         notes.append(f"check that this access is still wanted: {', '.join(grants[:_NAMES_IN_NOTE])}{more}")
     if len(_nearby(findings)) > MOST_NEARBY:
@@ -68,12 +69,12 @@ def search_notes(items: Iterable[Item], findings: Findings) -> list[str]:
     return notes
 
 
-def _row(item: Item, deleted: Deleted | None, command: str) -> ObjectReport:
+def _row(item: Item, deleted: Deleted | None, command: str, state_before: datetime | None = None) -> ObjectReport:
     others = deleted.others if deleted and item.state != "left-out" else ()
     remedies = [item.remedy, command]
     if others:
         item = item.noting(f"it has {len(others) + 1} former states, and this is the newest")
-        remedies.append(_choose_state(others[0]))
+        remedies.append(_choose_state(state_before))
     return ObjectReport(
         **item.id._asdict(),
         **(deleted.times._asdict() if deleted else {}),
@@ -91,8 +92,7 @@ def _row(item: Item, deleted: Deleted | None, command: str) -> ObjectReport:
     )
 
 
-def _choose_state(state: Deleted) -> str:
-    time = state.times.content_at
+def _choose_state(time: datetime | None) -> str:
     option = f"{argument('at')} {exact_time(time)}" if time else f"an older backup with {argument('source')}"
     return f"for the state before, pass {option}; if the object exists by then, add {argument('to_folder')}"
 

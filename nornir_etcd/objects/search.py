@@ -15,7 +15,7 @@ from nornir_etcd.objects.outline import Outline, is_routine
 from nornir_etcd.objects.reader import Reader
 from nornir_etcd.objects.source import Lifetime
 from nornir_etcd.objects.timeline import Timeline
-from nornir_etcd.plan.objects.accident import BEFORE_CONTAINER, Deleted
+from nornir_etcd.plan.objects.accident import BEFORE_CONTAINER, GRANTS, Deleted, command_start
 from nornir_etcd.plan.objects.request import Selection
 
 MOST_OBJECTS = 50_000
@@ -38,6 +38,10 @@ class _State(NamedTuple):
     intact: int
     revision: int
     outline: Outline
+
+    @property
+    def is_routine(self) -> bool:
+        return is_routine(self.lifetime.name, self.outline)
 
 
 class Search:
@@ -84,7 +88,9 @@ class Search:
             states += self._before_deletion(self._gone(within))
         family = self._with_family(states, selection)
         earlier = self._before_deletion(self._gone([inner for inner in content if inner not in family]))
-        earlier = [state for state in earlier if not is_routine(state.lifetime.name, state.outline)]
+        for container in (state for state in states if state.lifetime.name == selection.name):
+            family |= self._with_family(self._deleted_with(container, earlier), selection)
+        earlier = [state for state in earlier if state.lifetime not in family and not state.is_routine]
         deletions = self._read(list(family.values()), selection)
         deletions += [deleted.skip(BEFORE_CONTAINER) for deleted in self._read(earlier, selection)]
         return sorted(deletions, key=lambda deleted: -deleted.created)
@@ -102,6 +108,20 @@ class Search:
         if selection.name.resource == DEFINITIONS:
             return _limited(self._source.lifetimes(selection.name.name))
         return []
+
+    def _deleted_with(self, container: _State, earlier: list[_State]) -> list[_State]:
+        """Return what the command that deleted a namespace or a definition seems to have deleted in it first.
+
+        Without it, a StatefulSet could come back and make an empty claim. But no access is granted on such evidence.
+        """
+        time_of = self._timeline.clock.time_of
+        end = time_of(container.intact)
+        if end is None or container.revision < container.intact or container.intact == self._source.revision:
+            return []
+        within = (state for state in earlier if container.lifetime.created <= state.intact < container.intact)
+        timed = [(state, time) for state in within if (time := time_of(state.intact))]
+        start = command_start(end, (time for state, time in timed if not state.is_routine))
+        return [state for state, time in timed if time >= start and state.lifetime.name.resource not in GRANTS]
 
     def _gone(self, lifetimes: list[Lifetime]) -> list[Lifetime]:
         """Return the lifetimes that have ended, or whose object only waits for its finalizers."""
@@ -165,7 +185,7 @@ class Search:
             return True
         (present,) = self._reader.outlines(self._cluster, [(child.lifetime.name, self._cluster.revision)])
         # A controller adopts its orphaned Pods and ReplicaSets by itself.
-        is_orphan = owner not in present.owners and not is_routine(child.lifetime.name, child.outline)
+        is_orphan = owner not in present.owners and not child.is_routine
         return present.is_terminating or is_orphan
 
     def _owned_by(self, owner: _State) -> list[Lifetime]:
@@ -208,8 +228,9 @@ class Search:
                 ),
                 state.lifetime.created,
                 self._timeline.times(state.intact, state.revision),
+                revision=state.revision,
                 created_at=state.outline.created_at,
-                is_routine=is_routine(stored.id, state.outline),
+                is_routine=state.is_routine,
                 is_stale=self._source is not self._cluster and state.revision == self._source.revision,
                 is_terminating=state.outline.has_deletion_begun,
                 is_late=self._is_late,

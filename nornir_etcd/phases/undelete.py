@@ -48,7 +48,7 @@ from nornir_etcd.run.situation import Situation
 from nornir_etcd.ssh.tunnel import Tunnel
 
 KEEP_HISTORY = "API servers compact etcd's history every 5 minutes; `nornir-etcd backup create` keeps it"
-LISTED = "Pods, ReplicaSets and other objects that controllers make are not listed"
+LISTED = "finished Jobs, and Pods and other objects that controllers make, are not listed"
 
 
 @dataclass

@@ -169,6 +169,16 @@ def test_the_time_in_a_report_selects_an_earlier_state_even_within_one_second(st
     assert [specs(story.find(at=time_in(time)))["db"] for time in times] == ["second", "first"]
 
 
+def test_one_time_selects_the_earlier_states_of_a_whole_accident(story: Story) -> None:
+    for spec in ("first", "second"):
+        story.create("db", spec)
+        story.create("web", spec)
+        story.delete("db", "web")
+    (remedy,) = {row.remedy for row in rows(story.find()).values()}
+    at = time_in(remedy.partition(";")[0].split()[-1])
+    assert specs(story.find(at=at)) == {"db": "first", "web": "first"}
+
+
 def test_a_time_between_two_sources_gets_what_existed_then(story: Story) -> None:
     story.create("old")
     story.save()

@@ -18,6 +18,7 @@ from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.lab.kubernetes import control_plane
 from nornir_etcd.objects.api import Api
 from nornir_etcd.objects.control_plane import find_control_plane
+from nornir_etcd.plan.objects.accident import SAME_COMMAND
 from nornir_etcd.ssh.transfer import FOLDER
 from nornir_etcd.ssh.tunnel import Tunnel
 from tests.contract.etcd_cluster import EtcdCluster
@@ -146,6 +147,7 @@ def password(shop: Shop, name: str = "db") -> str:
 def test_jobs_pods_and_claims_are_treated_by_their_state(small: Plane, shop: Shop) -> None:
     template = {"spec": POD | {"restartPolicy": "Never"}}
     shop.create("ConfigMap", "obsolete")
+    shop.create("RoleBinding", "guest", roleRef={"kind": "ClusterRole", "name": "view"})
     shop.create("Job", "done", spec={"template": template, "completions": 0})
     shop.create("Job", "waiting", spec={"template": template, "suspend": True})
     shop.create("ResourceQuota", "quota", spec={"hard": {"count/configmaps": "5", "pods": "5"}})
@@ -159,6 +161,9 @@ def test_jobs_pods_and_claims_are_treated_by_their_state(small: Plane, shop: Sho
     service = shop.create("Service", "web", spec={"ports": [{"port": 80}]})
     eventually(lambda: shop.get("Job", "done")["status"].get("completionTime"), "the Job's end")
     shop.must("DELETE", shop.path("ConfigMap", "obsolete"))
+    time.sleep(2 * SAME_COMMAND.total_seconds())
+    shop.must("DELETE", shop.path("Service", "web"))
+    shop.must("DELETE", shop.path("RoleBinding", "guest"))
     shop.delete()
     for name in ("lost", "both"):
         shop.must("DELETE", f"{VOLUMES}/{shop.name}-{name}")
@@ -167,7 +172,7 @@ def test_jobs_pods_and_claims_are_treated_by_their_state(small: Plane, shop: Sho
 
     run = undelete(small, shop.name, "--exclude", f"pv/{shop.name}-lost")
     shop.await_bound("both")
-    assert states(run, "jobs/done", "configmaps/obsolete") == ["left-out"] * 2
+    assert states(run, "jobs/done", "configmaps/obsolete", "rolebindings/guest") == ["left-out"] * 3
     assert states(run, "jobs/waiting", "pods/bare", "resourcequotas/quota", "services/web") == ["created"] * 4
     assert shop.ask("GET", shop.path("Job", "done"))[0] == 404
     assert "its data does not come back" in rows(run)["persistentvolumeclaims/lost"]["reason"]

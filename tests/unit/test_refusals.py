@@ -12,7 +12,7 @@ from nornir_etcd.exceptions import HostUnreachable, InventoryError, LocksRefused
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.gate.dangers import DANGERS
-from nornir_etcd.report.advised_commands import _with_option
+from nornir_etcd.report.advised_commands import COMMAND, with_options
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.parts import combined
 from nornir_etcd.report.refusal import refusal_fields
@@ -79,6 +79,6 @@ def test_combined_parts_keep_lines_and_data_in_the_same_order() -> None:
 
 
 def test_the_remedy_advises_the_same_command_as_the_line() -> None:
-    report = _with_option(refused(LOST), " --config a.yaml")
+    report = with_options(refused(LOST), COMMAND, ["--config", "a.yaml"])
     assert report.refused[0].remedy == "see `nornir-etcd verify --config a.yaml`"
     assert report.refusals[0].endswith(report.refused[0].remedy)

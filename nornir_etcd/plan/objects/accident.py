@@ -22,6 +22,9 @@ LOOK_BACK = timedelta(days=1)
 """Backups are searched until they cover this time before the last deletion."""
 SAME_MOMENT = timedelta(minutes=1)
 """Other deletions that are this close to those of the accident are named."""
+SAME_COMMAND = timedelta(seconds=5)
+"""Deletions that follow each other this quickly are taken for the work of one command, such as `kubectl delete -f`."""
+GRANTS = ("rolebindings", "clusterrolebindings")
 _CLOCK_ERROR = timedelta(seconds=3)
 BEFORE_CONTAINER = "it was deleted before its namespace or definition"
 LONG_BEFORE = "it was deleted more than an hour before the others"
@@ -63,6 +66,7 @@ class Deleted:
         stored: the object.
         created: the revision that created it, which tells objects of the same name apart.
         times: when it was deleted.
+        revision: that of its content.
         created_at: its creationTimestamp.
         is_routine: whether controllers delete such objects by themselves.
         is_stale: whether the source is a backup from before the deletion, which lacks later changes.
@@ -74,6 +78,7 @@ class Deleted:
     stored: Stored
     created: int = 0
     times: Times = Times()  # noqa: RUF009 - a tuple cannot be changed
+    revision: int = 0
     created_at: datetime | None = None
     is_routine: bool = False
     is_stale: bool = False
@@ -136,6 +141,34 @@ def _newest(states: Sequence[Deleted]) -> Deleted:
         if not earlier.body or not later.body or differences(earlier.id, earlier.body, later.body):
             distinct.append(state)
     return replace(states[0], others=tuple(distinct[1:]))
+
+
+def command_start(end: datetime, earlier: Iterable[datetime]) -> datetime:
+    """Return the earliest time at which the command may have begun that has deleted something at the time `end`.
+
+    A manifest may name its namespace after other objects, and these are then deleted first.
+    """
+    start = end
+    for time in sorted(earlier, reverse=True):
+        if start - SAME_COMMAND <= time < start:
+            start = time
+    return start - SAME_COMMAND
+
+
+def shared_times(states: Iterable[Deleted]) -> dict[ObjectId, datetime]:
+    """Return for some states of objects a time at which each existed. Those of one accident get the same time."""
+    times = {}
+    first_time = None
+    first_revision = 0
+    for state in sorted(states, key=lambda state: state.revision):
+        time = state.times.content_at
+        if time is None:
+            continue
+        if first_time is None or state.created > first_revision or abs(time - first_time) > SAME_COMMAND:
+            first_time = time
+            first_revision = state.revision
+        times[state.stored.id] = first_time
+    return times
 
 
 def telling(deletions: Iterable[Deleted]) -> list[Deleted]:

@@ -47,11 +47,20 @@ def side_effect(stored: Stored) -> tuple[str, str]:
     """Return in what an object differs because it is created again, and what to do about that."""
     resource = stored.id.resource
     body = stored.body
-    is_active = not field_at(body, "spec", "suspend")
     if resource == "secrets" and body.get("type") == TOKEN:
         return "it gets a new token", "give the new token to those who used the former one"
     if resource == "persistentvolumes" and field_at(body, "spec", "persistentVolumeReclaimPolicy") != "Retain":
         return "its reclaim policy was not Retain", "check that its storage still exists"
+    if resource == "services" and field_at(body, "status", "loadBalancer", "ingress"):
+        return "its load balancer may get another address", "check the address, and the DNS names that point to it"
+    return _effect_on_runs(stored)
+
+
+def _effect_on_runs(stored: Stored) -> tuple[str, str]:
+    """Return what a controller does again, or skips, because an object comes back without its status."""
+    resource = stored.id.resource
+    body = stored.body
+    is_active = not field_at(body, "spec", "suspend")
     if has_finished(stored):
         return "it had finished", "create it only if it may run again"
     if resource == "cronjobs" and is_active:

@@ -29,7 +29,14 @@ from nornir_etcd.plan.objects.item import (
     kubectl,
     stage_of,
 )
-from nornir_etcd.plan.objects.left_out import CONTROLLED, FINISHED, UNFINISHED, is_controlled, why_left_out
+from nornir_etcd.plan.objects.left_out import (
+    CONTROLLED,
+    FINISHED,
+    UNFINISHED,
+    is_controlled,
+    snapshot_content,
+    why_left_out,
+)
 from nornir_etcd.plan.objects.managers import managers_of
 from nornir_etcd.plan.objects.owners import owners_of, with_controller, with_owners
 from nornir_etcd.plan.objects.rollouts import is_superseded, pods_to_keep, with_rollout
@@ -90,6 +97,10 @@ def _alone(
 
 def _to_get_anyway(stored: Stored, reason: str) -> str:
     """Return the remedy for a run that is left out. A name does not start a finished one: it may stand for hundreds."""
+    if content := snapshot_content(stored):
+        return (
+            f"if the VolumeSnapshotContent {content} was retained, import its snapshotHandle as a pre-provisioned one"
+        )
     if reason == UNFINISHED:
         return f"to start it again, run {undelete_command([stored.id])}"
     if reason == FINISHED and (stored.is_named or not is_run(stored)):

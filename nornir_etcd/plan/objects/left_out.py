@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from nornir_etcd.model.objects import Body, ObjectId, Stored, metadata, owner_references
 from nornir_etcd.plan.objects.finished import has_finished
-from nornir_etcd.plan.objects.item import API_SERVICES, REVISIONS
+from nornir_etcd.plan.objects.item import API_SERVICES, REVISIONS, field_at
 
 NEVER = frozenset(
     """csinodes csistoragecapacities events ipaddresses leasecandidates leases masterleases peerserverleases ranges
@@ -15,6 +15,8 @@ REMADE = "a controller makes it again"
 CONTROLLED = "its controller decides whether it is needed"
 FINISHED = "it had finished, and does not run again"
 UNFINISHED = "it had not finished, and its CronJob does not repeat that run"
+TAKEN = "it would take a new snapshot of its claim, and not have the former data"
+_SNAPSHOTS = "volumesnapshots.snapshot.storage.k8s.io"
 _SLICE_CONTROLLERS = ("endpointslice-controller.k8s.io", "endpointslicemirroring-controller.k8s.io")
 
 
@@ -24,10 +26,19 @@ def why_left_out(stored: Stored, others: Mapping[ObjectId, Stored]) -> str:
         return FINISHED
     if stored.id.resource == "jobs" and controller_of(stored.body).get("kind") == "CronJob" and not stored.is_named:
         return UNFINISHED
+    if snapshot_content(stored):
+        return TAKEN
     if _is_remade(stored, others):
         # These follow a Service or a definition, which may not come back.
         return CONTROLLED if stored.id.resource in {"endpoints", API_SERVICES} else REMADE
     return CONTROLLED if is_controlled(stored) else ""
+
+
+def snapshot_content(stored: Stored) -> str:
+    """Return the VolumeSnapshotContent of a snapshot that was taken of a claim; empty for any other object."""
+    if stored.id.resource != _SNAPSHOTS or not field_at(stored.body, "spec", "source", "persistentVolumeClaimName"):
+        return ""
+    return str(field_at(stored.body, "status", "boundVolumeSnapshotContentName") or "")
 
 
 def controller_of(body: Body) -> Body:

@@ -40,8 +40,8 @@ def with_controller(item: Item, stored: Stored, owners: Mapping[ObjectId, Item],
         return replace(item, reason=REMADE, owners={owner.id: reference}) if is_remade else item
     if is_planned and stored.is_named:
         return item
-    # An owner with a row of its own has the remedy there.
-    remedy = f"to get that, run {undelete_command([name])}" if name and not owner else ""
+    # An owner with a row of its own has the remedy there. Any other was removed in an ordinary rollout.
+    remedy = f"to get that, run {undelete_command([name])}" if name and not owner and stored.is_named else ""
     return item.left_out(f"its owner, {_title(reference)}, does not come back", remedy)
 
 

@@ -199,3 +199,18 @@ def test_a_rejection_never_quotes_a_secret(text: str) -> None:
 def test_a_rejection_keeps_the_field_and_the_rule() -> None:
     message = 'Widget "a" is invalid: spec.pin: Invalid value: 123: must be at least 1000'
     assert rejection(message, {"spec": {"pin": 123}}) == message.replace("123", "(hidden)")
+
+
+def test_a_volume_snapshot_is_not_taken_again_under_its_former_name() -> None:
+    spec = {"source": {"persistentVolumeClaimName": "data"}}
+    status = {"boundVolumeSnapshotContentName": "content-1"}
+    (item,) = chosen(stored("volumesnapshots.snapshot.storage.k8s.io", spec=spec, status=status)).values()
+    assert item.state == "left-out"
+    assert "content-1" in item.remedy
+
+
+def test_a_load_balancer_that_had_an_address_needs_attention() -> None:
+    status = {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}
+    (item,) = chosen(stored("services", spec={"type": "LoadBalancer"}, status=status)).values()
+    assert item.state == "planned"
+    assert "address" in item.remedy
