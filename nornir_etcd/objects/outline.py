@@ -43,7 +43,8 @@ class Outline(NamedTuple):
         owners: the UIDs of its owners.
         controller: the kind of the owner that controls it.
         managers: the names of its field managers.
-        is_finished_run: whether it is a Job, a Pod or the like that has ended.
+        is_run: whether its kind shows that it runs once.
+        has_finished: whether its status shows that it has run to its end.
         renewed_at: the renewTime of a Lease.
     """
 
@@ -54,7 +55,8 @@ class Outline(NamedTuple):
     owners: tuple[str, ...] = ()
     controller: str = ""
     managers: tuple[str, ...] = ()
-    is_finished_run: bool = False
+    is_run: bool = False
+    has_finished: bool = False
     renewed_at: datetime | None = None
 
     @property
@@ -65,7 +67,7 @@ class Outline(NamedTuple):
 
 def is_routine(name: ObjectId, outline: Outline) -> bool:
     """Whether controllers create and delete such objects by themselves, so that a deletion indicates no accident."""
-    if outline.is_finished_run:
+    if outline.is_run and outline.has_finished:
         return True
     if name.resource in _MADE_BY_CONTROLLERS:
         return bool(outline.controller) or not outline.uid
@@ -99,7 +101,8 @@ def outline_of_body(name: ObjectId, body: Body) -> Outline:
             owners=tuple(str(owner.get("uid")) for owner in owners),
             controller=next((str(owner.get("kind")) for owner in owners if owner.get("controller")), ""),
             managers=tuple(str(entry.get("manager")) for entry in fields.get("managedFields") or ()),
-            is_finished_run=_is_finished_run(name, body),
+            is_run=is_run(Stored(name, "", body)),
+            has_finished=has_finished(Stored(name, "", body)),
             renewed_at=time_in(body.get("spec", {}).get("renewTime") or "") if name.resource == LEASES else None,
         )
     return Outline()
@@ -107,6 +110,7 @@ def outline_of_body(name: ObjectId, body: Body) -> Outline:
 
 def _outline_of_protobuf(name: ObjectId, raw: bytes) -> Outline:
     fields = _parse("Object", raw).metadata
+    run = MessageToDict(_parse(_RUNS[name.resource], raw)) if name.resource in _RUNS else {}
     return Outline(
         uid=fields.uid,
         created_at=_time(fields.creationTimestamp),
@@ -115,15 +119,10 @@ def _outline_of_protobuf(name: ObjectId, raw: bytes) -> Outline:
         owners=tuple(owner.uid for owner in fields.ownerReferences),
         controller=next((owner.kind for owner in fields.ownerReferences if owner.controller), ""),
         managers=tuple(entry.manager for entry in fields.managedFields),
-        is_finished_run=name.resource in _RUNS
-        and _is_finished_run(name, MessageToDict(_parse(_RUNS[name.resource], raw))),
+        is_run=name.resource in _RUNS,
+        has_finished=has_finished(Stored(name, "", run)),
         renewed_at=_time(_parse("Lease", raw).spec.renewTime) if name.resource == LEASES else None,
     )
-
-
-def _is_finished_run(name: ObjectId, body: Body) -> bool:
-    stored = Stored(name, "", body)
-    return is_run(stored) and has_finished(stored)
 
 
 def _parse(message: str, content: bytes) -> Any:

@@ -10,6 +10,7 @@ from nornir_etcd.notation.times import exact_time
 from nornir_etcd.objects.finding import MOST_NEARBY, Findings
 from nornir_etcd.objects.listing import Missing
 from nornir_etcd.plan.objects.accident import BEFORE_CONTAINER, GRANTS, LONG_BEFORE, Deleted, shared_times
+from nornir_etcd.plan.objects.choice import file_remedy
 from nornir_etcd.plan.objects.commands import undelete_command
 from nornir_etcd.plan.objects.item import Item
 from nornir_etcd.report.data.objects import FormerState, ObjectReport
@@ -36,12 +37,15 @@ def object_rows(items: Iterable[Item], findings: Findings) -> list[ObjectReport]
     nearby = _nearby(findings)[:MOST_NEARBY]
     lacking = {missing.name for missing in findings.nearby}
     # If a namespace comes back only for one of its objects, its name stands for all the others.
-    targets = {missing.name: missing.name for missing in nearby}
+    targets = {missing.name: missing.name for missing in nearby if not missing.outline.has_finished}
     targets |= {name: container for name in targets for container in name.containers if container in lacking}
     remedies = _remedies(targets)
     for missing in nearby:
         when = "at about the same time" if missing.times.deleted_at else "after the same backup"
-        rows.append(listed_row(missing, f"it was deleted {when}", remedies[missing.name]))
+        if missing.outline.has_finished:
+            rows.append(listed_row(missing, f"it had finished, and was deleted {when}", file_remedy(missing.name)))
+        else:
+            rows.append(listed_row(missing, f"it was deleted {when}", remedies[missing.name]))
     for deleted, paths in findings.replaced:
         stored = deleted.stored
         reason = "it was deleted at about the same time and made again, and differs"

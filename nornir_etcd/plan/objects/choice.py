@@ -104,10 +104,13 @@ def _to_get_anyway(stored: Stored, reason: str) -> str:
     if reason == UNFINISHED:
         return f"to start it again, run {undelete_command([stored.id])}"
     if reason == FINISHED and (stored.is_named or not is_run(stored)):
-        return (
-            f"to get it anyway, run {undelete_command([stored.id], '--to-folder', FOLDER)} and create it with kubectl"
-        )
+        return file_remedy(stored.id)
     return ""
+
+
+def file_remedy(name: ObjectId) -> str:
+    """Return how the operator gets an object that `undelete` does not create."""
+    return f"to get it anyway, run {undelete_command([name], '--to-folder', FOLDER)} and create it with kubectl"
 
 
 def _existing(

@@ -90,8 +90,10 @@ def test_a_set_waits_for_the_claim_that_it_would_make_empty() -> None:
 
 
 def test_a_pod_without_its_owner_is_not_said_to_be_made_again() -> None:
-    (item,) = chosen(stored("pods", owners=("Widget/a",))).values()
-    assert item.reason == "its owner, Widget a, does not come back"
+    pod = stored("pods", owners=("Widget/a",))
+    (item,) = chosen(pod).values()
+    assert (item.reason, item.remedy) == ("its owner, Widget a, does not come back", "")
+    (item,) = chosen(replace(pod, is_named=True)).values()
     assert f"`nornir-etcd undelete {WIDGETS}/a -n shop`" in item.remedy
 
 
