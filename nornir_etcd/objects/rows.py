@@ -12,7 +12,7 @@ from nornir_etcd.objects.listing import Missing
 from nornir_etcd.plan.objects.accident import BEFORE_CONTAINER, GRANTS, LONG_BEFORE, Deleted, shared_times
 from nornir_etcd.plan.objects.choice import file_remedy
 from nornir_etcd.plan.objects.commands import undelete_command
-from nornir_etcd.plan.objects.item import Item
+from nornir_etcd.plan.objects.item import FOLDER, Item
 from nornir_etcd.report.data.objects import FormerState, ObjectReport
 from nornir_etcd.report.figures import plural
 
@@ -49,7 +49,7 @@ def object_rows(items: Iterable[Item], findings: Findings) -> list[ObjectReport]
     for deleted, paths in findings.replaced:
         stored = deleted.stored
         reason = "it was deleted at about the same time and made again, and differs"
-        remedy = f"if that was part of the accident, see {undelete_command([stored.id], '--dry-run')}"
+        remedy = f"to get the former one, run {undelete_command([stored.id], '--to-folder', FOLDER)}"
         rows.append(_row(Item(stored.id, stored.source, "exists", reason, differences=paths), deleted, remedy))
     return rows
 
