@@ -152,7 +152,8 @@ def test_custom_objects_are_read_as_stored_between_any_states_of_their_definitio
         body = decoder.read(WIDGET, sealed(WIDGET, value), "example.k8s.io/v1")
         assert (body["apiVersion"], body["kind"], body["spec"]) == (version, "Widget", {"n": number, "none": None})
 
-    each(read, range(15), in_threads=False)
+    for number in range(15):
+        read(number)
     each(read, range(40))
 
 

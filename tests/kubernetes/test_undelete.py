@@ -124,7 +124,11 @@ def undelete(plane: Plane, *words: str, code: int = 0) -> Run:
 
 
 def rows(run: Run) -> dict[str, Any]:
-    return {f"{row['resource']}/{row['name']}": row for row in run.cluster["objects"]}
+    """Return the first row of each name. Later ones are of other namespaces, in which earlier tests have deleted."""
+    by_name: dict[str, Any] = {}
+    for row in run.cluster["objects"]:
+        by_name.setdefault(f"{row['resource']}/{row['name']}", row)
+    return by_name
 
 
 def states(run: Run, *names: str) -> list[str]:

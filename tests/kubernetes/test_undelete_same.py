@@ -6,7 +6,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
 import subprocess
 import threading
 from contextlib import contextmanager, suppress
@@ -21,7 +20,7 @@ from nornir_etcd.objects.present import living, read_items
 from tests.kubernetes.plane import Plane, eventually
 from tests.kubernetes.shop import PASSWORD, POD, VOLUMES, Shop
 from tests.kubernetes.test_undelete import api, password, rows, secret, shop, small, states, undelete  # noqa: F401
-from tests.needs import kubernetes_programs
+from tests.needs import helm_program, kubernetes_programs
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -68,7 +67,7 @@ class Admin:
         text = plane.lab.run("node-1", "cat /etc/kubernetes/admin.conf").stdout
         address = plane.lab.node("node-1").address
         config.write_text(re.sub("server: .*", f"server: https://{address}:6443", text))
-        path = f"{kubernetes_programs().folder}:{os.environ['PATH']}"
+        path = f"{kubernetes_programs().folder}:{helm_program().parent}:{os.environ['PATH']}"
         self._environment = {"PATH": path, "KUBECONFIG": str(config), "HOME": str(plane.directory)}
         self.sh(f"rm -rf former; kubectl config set-context --current --namespace {shop.name}")
 
@@ -445,7 +444,6 @@ def test_webhooks_and_node_ports_are_no_dead_end(admin: Admin, shop: Shop) -> No
     admin.sh("kubectl delete validatingwebhookconfigurations hook door; kubectl delete service taker -n default")
 
 
-@pytest.mark.skipif(not shutil.which("helm"), reason="it needs helm")
 def test_helm_upgrades_a_release_that_came_back(admin: Admin, shop: Shop) -> None:
     admin.sh("mkdir -p chart/templates; cat > chart/Chart.yaml", "{apiVersion: v2, name: tiny, version: 1.0.0}")
     template = 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: tiny}\ndata: {v: "{{ .Values.v }}"}\n'

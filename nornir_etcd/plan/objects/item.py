@@ -35,7 +35,7 @@ _STAGES = (
 )
 AGAIN = "run this command again"
 FOLDER = "former"
-TO_FOLDER = f"run this command with `--to-folder {FOLDER}`"
+TO_FOLDER = f"run this command with `--to-folder {FOLDER}` (not as a dry run)"
 """Only the same command is sure to find the same state: it may name a backup or a time."""
 
 
