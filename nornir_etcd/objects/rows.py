@@ -13,6 +13,7 @@ from nornir_etcd.plan.objects.accident import BEFORE_CONTAINER, GRANTS, LONG_BEF
 from nornir_etcd.plan.objects.choice import file_remedy
 from nornir_etcd.plan.objects.commands import undelete_command
 from nornir_etcd.plan.objects.item import FOLDER, Item
+from nornir_etcd.plan.objects.volumes import volume_of
 from nornir_etcd.report.data.objects import FormerState, ObjectReport
 from nornir_etcd.report.figures import plural
 
@@ -30,8 +31,9 @@ def listed_row(missing: Missing, reason: str = "", remedy: str = "") -> ObjectRe
 def object_rows(items: Iterable[Item], findings: Findings) -> list[ObjectReport]:
     """Return a row for each object that was asked for, and for each that was deleted at the same time."""
     objects = findings.objects
-    earlier = [deleted.stored for deleted in objects.values() if deleted.stored.skipped in _DELETED_EARLIER]
-    remedies = _remedies(_top_owners(earlier))
+    remedies = _earlier_remedies(
+        [deleted for deleted in objects.values() if deleted.stored.skipped in _DELETED_EARLIER]
+    )
     times = shared_times(deleted.others[0] for deleted in objects.values() if deleted.others)
     rows = [_row(item, objects.get(item.id), remedies.get(item.id, ""), times.get(item.id)) for item in items]
     nearby = _nearby(findings)[:MOST_NEARBY]
@@ -78,6 +80,9 @@ def _row(item: Item, deleted: Deleted | None, command: str, state_before: dateti
     remedies = [item.remedy, command]
     if others:
         item = item.noting(f"it has {len(others) + 1} former states, and this is the newest")
+        volume = volume_of(item.id, others[0].stored.body)
+        if deleted and volume and volume != volume_of(item.id, deleted.stored.body):
+            item = item.noting(f"the state before had its data on the volume {volume.name}")
         remedies.append(_choose_state(state_before))
     return ObjectReport(
         **item.id._asdict(),
@@ -114,6 +119,23 @@ def _nearby(findings: Findings) -> list[Missing]:
     return sorted(roots, key=lambda missing: (missing.name.namespace, missing.name))
 
 
+def _earlier_remedies(deletions: Sequence[Deleted]) -> dict[ObjectId, str]:
+    """Return the commands for objects that were deleted before the accident, as it seems.
+
+    If their names do not fit one command, a time selects them. Several commands would create them in the wrong order.
+    """
+    remedies = _remedies(_top_owners([deleted.stored for deleted in deletions]))
+    if len(deletions) > _NAMES_IN_COMMAND:
+        for name, time in shared_times(deletions).items():
+            if name.containers:
+                remedies[name] = _if_accident(undelete_command(name.containers[-1:], "--at", exact_time(time)))
+    return remedies
+
+
+def _if_accident(command: str) -> str:
+    return f"if that was part of the accident, run {command}"
+
+
 def _top_owners(objects: Sequence[Stored]) -> dict[ObjectId, ObjectId]:
     """Return for each object its highest owner among these, or itself. Alone, it would come back without that owner."""
     by_uid = {metadata(stored.body).get("uid"): stored for stored in objects if stored.body}
@@ -138,5 +160,5 @@ def _remedies(targets: Mapping[ObjectId, ObjectId]) -> dict[ObjectId, str]:
         neighbours = list(group)
         for start in range(0, len(neighbours), _NAMES_IN_COMMAND):
             part = neighbours[start : start + _NAMES_IN_COMMAND]
-            remedies |= dict.fromkeys(part, f"if that was part of the accident, run {undelete_command(part)}")
+            remedies |= dict.fromkeys(part, _if_accident(undelete_command(part)))
     return {name: remedies[target] for name, target in targets.items()}

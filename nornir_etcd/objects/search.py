@@ -11,6 +11,7 @@ from typing import NamedTuple
 from nornir_etcd.etcd.encryption import ENCRYPTED
 from nornir_etcd.exceptions import StepFailed, argument
 from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, ObjectId
+from nornir_etcd.objects.listing import missing_objects
 from nornir_etcd.objects.outline import Outline, is_routine
 from nornir_etcd.objects.reader import Reader
 from nornir_etcd.objects.source import Lifetime
@@ -112,16 +113,25 @@ class Search:
     def _deleted_with(self, container: _State, earlier: list[_State]) -> list[_State]:
         """Return what the command that deleted a namespace or a definition seems to have deleted in it first.
 
-        Without it, a StatefulSet could come back and make an empty claim. But no access is granted on such evidence.
+        Without it, a StatefulSet could come back and make an empty claim. A RoleBinding may have been revoked on
+        purpose, so it only counts if other objects were deleted both before and after it.
         """
         time_of = self._timeline.clock.time_of
         end = time_of(container.intact)
-        if end is None or container.revision < container.intact or container.intact == self._source.revision:
+        if (
+            end is None
+            or not earlier
+            or container.revision < container.intact
+            or container.intact == self._source.revision
+        ):
             return []
         within = (state for state in earlier if container.lifetime.created <= state.intact < container.intact)
-        timed = [(state, time) for state in within if (time := time_of(state.intact))]
-        start = command_start(end, (time for state, time in timed if not state.is_routine))
-        return [state for state, time in timed if time >= start and state.lifetime.name.resource not in GRANTS]
+        start = command_start(end, filter(None, (other.times.deleted_at for other in missing_objects(self._timeline))))
+        states = [state for state in within if (time := time_of(state.intact)) and time >= start]
+        grants = [state for state in states if state.lifetime.name.resource in GRANTS]
+        others = [state for state in states if state.lifetime.name.resource not in GRANTS]
+        revisions = sorted(state.intact for state in others if not state.is_routine)
+        return others + [grant for grant in grants if revisions and revisions[0] < grant.intact < revisions[-1]]
 
     def _gone(self, lifetimes: list[Lifetime]) -> list[Lifetime]:
         """Return the lifetimes that have ended, or whose object only waits for its finalizers."""

@@ -212,6 +212,18 @@ def test_older_deletions_are_named_and_a_day_of_backups_is_enough(story: Story) 
     assert specs(story.find()) == {"today": "first"}, "a second run must not reach further back"
 
 
+def test_one_command_brings_back_many_older_deletions(story: Story) -> None:
+    names = [f"part-{number}" for number in range(25)]
+    for name in (*names, "db"):
+        story.create(name)
+    story.delete(*names)
+    story.wait(hours=2)
+    story.delete("db")
+    (remedy,) = {row.remedy for row in rows(story.find()).values() if row.remedy}
+    target, _, time = remedy.strip("`").split()[-3:]
+    assert specs(story.find(target, at=time_in(time))).keys() == {*names, "db"}
+
+
 def test_other_deletions_of_the_same_moment_are_named_with_their_command(story: Story) -> None:
     for name in ("earlier", "together", "replaced", "equal"):
         story.create(name, namespace="other")

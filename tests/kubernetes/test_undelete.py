@@ -165,7 +165,7 @@ def test_jobs_pods_and_claims_are_treated_by_their_state(small: Plane, shop: Sho
     service = shop.create("Service", "web", spec={"ports": [{"port": 80}]})
     eventually(lambda: shop.get("Job", "done")["status"].get("completionTime"), "the Job's end")
     shop.must("DELETE", shop.path("ConfigMap", "obsolete"))
-    time.sleep(2 * SAME_COMMAND.total_seconds())
+    time.sleep(SAME_COMMAND.total_seconds() + 5)
     shop.must("DELETE", shop.path("Service", "web"))
     shop.must("DELETE", shop.path("RoleBinding", "guest"))
     shop.delete()

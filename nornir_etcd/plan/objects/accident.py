@@ -22,7 +22,7 @@ LOOK_BACK = timedelta(days=1)
 """Backups are searched until they cover this time before the last deletion."""
 SAME_MOMENT = timedelta(minutes=1)
 """Other deletions that are this close to those of the accident are named."""
-SAME_COMMAND = timedelta(seconds=5)
+SAME_COMMAND = timedelta(seconds=10)
 """Deletions that follow each other this quickly are taken for the work of one command, such as `kubectl delete -f`."""
 GRANTS = ("rolebindings", "clusterrolebindings")
 _CLOCK_ERROR = timedelta(seconds=3)
@@ -146,7 +146,8 @@ def _newest(states: Sequence[Deleted]) -> Deleted:
 def command_start(end: datetime, earlier: Iterable[datetime]) -> datetime:
     """Return the earliest time at which the command may have begun that has deleted something at the time `end`.
 
-    A manifest may name its namespace after other objects, and these are then deleted first.
+    A manifest may name its namespace after other objects, and these are then deleted first. `earlier` has the
+    deletions in the whole cluster: kube-prometheus deletes its definitions between its workloads and its namespace.
     """
     start = end
     for time in sorted(earlier, reverse=True):
@@ -164,7 +165,7 @@ def shared_times(states: Iterable[Deleted]) -> dict[ObjectId, datetime]:
         time = state.times.content_at
         if time is None:
             continue
-        if first_time is None or state.created > first_revision or abs(time - first_time) > SAME_COMMAND:
+        if first_time is None or state.created > first_revision or abs(time - first_time) > SAME_MOMENT:
             first_time = time
             first_revision = state.revision
         times[state.stored.id] = first_time

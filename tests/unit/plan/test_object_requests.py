@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.objects import ObjectId
 from nornir_etcd.objects.outline import outline_of_value
+from nornir_etcd.plan.objects.accident import SAME_COMMAND, command_start
 from nornir_etcd.plan.objects.commands import undelete_command
 from nornir_etcd.plan.objects.request import Target, chosen_time, targets_in
 
@@ -44,6 +45,11 @@ def test_a_time_is_read_as_reports_kubectl_and_date_write_it(time: str | datetim
 def test_an_unclear_or_future_time_is_refused(text: str) -> None:
     with pytest.raises(InventoryError, match=r"expected a time|in the future"):
         chosen_time(text, NOW)
+
+
+def test_a_command_reaches_back_through_deletions_that_follow_each_other() -> None:
+    times = [NOW + steps * SAME_COMMAND for steps in (-5, -1.8, -0.9, 1)]
+    assert times[0] < command_start(NOW, times) < times[1]
 
 
 FIELDS = st.sampled_from(["metadata", "labels", "ownerReferences", "creationTimestamp", "spec", "renewTime", "uid"])
