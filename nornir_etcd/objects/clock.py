@@ -11,7 +11,7 @@ from datetime import datetime, timedelta
 from nornir_etcd.model.objects import ObjectId
 from nornir_etcd.notation.times import YEARS
 from nornir_etcd.objects.outline import LEASES, Outline, outline_of_value
-from nornir_etcd.objects.source import Source
+from nornir_etcd.objects.source import Source, Version
 
 _HOLDERS = ("kube-controller-manager", "kube-scheduler", "apiserver-")
 _MAX_MICROSECONDS = 500_000
@@ -37,8 +37,13 @@ class Clock:
     def time_of(self, revision: int) -> datetime | None:
         """Return when a revision was written, usually up to 2 seconds too early; None if no Lease shows that."""
         if revision not in self._times:
-            times = (self._time_by(lease, revision) for lease in self._leases)
-            self._times[revision] = max(filter(None, times), default=None)
+            versions = ((lease, self._source.version(lease, revision)) for lease in self._leases)
+            newest_first = sorted(
+                ((lease, version) for lease, version in versions if version), key=lambda pair: -pair[1].modified
+            )
+            times = [self._time_by(lease, version, revision) for lease, version in newest_first]
+            # If the last renewal is unreadable, the other Leases may have been abandoned long ago.
+            self._times[revision] = max(filter(None, times)) if times and times[0] else None
         return self._times[revision]
 
     def revision_at(self, time: datetime) -> int:
@@ -47,10 +52,7 @@ class Clock:
         count = bisect_right(revisions, time, key=lambda revision: self.time_of(revision) or time)
         return revisions[count - 1] if count else 0
 
-    def _time_by(self, lease: ObjectId, revision: int) -> datetime | None:
-        version = self._source.version(lease, revision)
-        if version is None:
-            return None
+    def _time_by(self, lease: ObjectId, version: Version, revision: int) -> datetime | None:
         renewed_at = self._read_outline(lease, version.value).renewed_at
         if renewed_at is None or renewed_at.year not in YEARS:
             return None

@@ -13,7 +13,14 @@ from nornir_etcd.objects.reader import Reader
 from nornir_etcd.objects.search import Search
 from nornir_etcd.objects.source import Source
 from nornir_etcd.objects.timeline import Coverage, Opener
-from nornir_etcd.plan.objects.accident import Deleted, Times, accident_in, needs_older_source, periods_of
+from nornir_etcd.plan.objects.accident import (
+    Deleted,
+    Times,
+    accident_in,
+    needs_older_source,
+    periods_of,
+    significant_deletions,
+)
 from nornir_etcd.plan.objects.differences import differences
 from nornir_etcd.plan.objects.item import CLAIMS, VOLUMES
 from nornir_etcd.plan.objects.request import Request, Selection, selection_for
@@ -168,14 +175,16 @@ class _Finder:
         return None
 
     def _made_again(self, source: Source) -> list[ObjectId]:
-        """Return the other objects of a source that were deleted at about the same time, and exist again."""
+        """Return the other objects of a source that were deleted at about the same time, and made again since."""
         objects = self._objects()
         periods = periods_of(objects.values())
         existing = (missing for missing in self._missing.objects.values() if missing.exists)
         nearby = (
             missing.name for missing in existing if missing.source == source.name and missing.times.overlaps(periods)
         )
-        return [name for name in nearby if name not in objects][:MOST_NEARBY]
+        start = min((deleted.revision for deleted in significant_deletions(objects.values())), default=0)
+        others = ((name, self._cluster.version(name)) for name in nearby if name not in objects)
+        return [name for name, present in others if present and present.created > start][:MOST_NEARBY]
 
     def _differences(self, deleted: Deleted) -> tuple[str, ...]:
         """Return the fields in which the present object of that name differs; none if one of them is unreadable."""

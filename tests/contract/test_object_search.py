@@ -225,11 +225,13 @@ def test_one_command_brings_back_many_older_deletions(story: Story) -> None:
 
 
 def test_other_deletions_of_the_same_moment_are_named_with_their_command(story: Story) -> None:
-    for name in ("earlier", "together", "replaced", "equal"):
+    for name in ("earlier", "together", "replaced", "equal", "renewed"):
         story.create(name, namespace="other")
     story.create("db")
     story.delete("earlier")
     story.wait(minutes=3)
+    story.delete("renewed")
+    story.create("renewed", "second", namespace="other")
     story.delete("db", "together", "replaced", "equal")
     story.create("replaced", "second", namespace="other")
     story.create("equal", namespace="other")
@@ -261,6 +263,14 @@ def test_an_object_that_waits_for_a_finalizer_or_was_orphaned_is_found(story: St
     story.edit("held", "marked", deletionTimestamp=exact_time(story.now))
     story.edit("orphan", "alone", ownerReferences=[])
     assert specs(story.find("widget/db")) == dict.fromkeys(("db", "held", "orphan"), "first")
+
+
+def test_an_abandoned_lease_does_not_date_a_deletion(story: Story) -> None:
+    story.create("db")
+    story.client.put(ObjectId("leases", "kube-system", "apiserver-1").key(story.prefix), "unreadable")
+    story.delete("db")
+    row = rows(story.find())["db"]
+    assert (row.state, row.deleted_at) == ("planned", None)
 
 
 def test_a_deletion_that_no_source_shows_is_no_success(story: Story) -> None:

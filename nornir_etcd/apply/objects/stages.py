@@ -141,4 +141,4 @@ class _Creation:
 def check_complete(work: Undeletion, host: str = "") -> None:
     """Raise StepFailed if an object that was asked for is still missing."""
     if failed := work.with_state("refused", "unreadable"):
-        raise StepFailed(failure(failed), host=host, remedy="" if any(item.remedy for item in failed) else _AGAIN)
+        raise StepFailed(failure(failed), host=host, remedy=_AGAIN)

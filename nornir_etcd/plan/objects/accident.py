@@ -172,7 +172,7 @@ def shared_times(states: Iterable[Deleted]) -> dict[ObjectId, datetime]:
     return times
 
 
-def telling(deletions: Iterable[Deleted]) -> list[Deleted]:
+def significant_deletions(deletions: Iterable[Deleted]) -> list[Deleted]:
     """Return the deletions that show that there was an accident, and when."""
     wanted = (deleted for deleted in deletions if not deleted.stored.skipped)
     return [deleted for deleted in wanted if deleted.stored.is_named or not deleted.is_routine]
@@ -180,13 +180,17 @@ def telling(deletions: Iterable[Deleted]) -> list[Deleted]:
 
 def last_deletion(deletions: Iterable[Deleted]) -> datetime | None:
     """Return the time of the accident's last deletion."""
-    return max(filter(None, (deleted.times.latest for deleted in telling(deletions))), default=None)
+    return max(filter(None, (deleted.times.latest for deleted in significant_deletions(deletions))), default=None)
 
 
 def needs_older_source(target: ObjectId, accident: dict[ObjectId, Deleted], reach: datetime | None) -> bool:
     """Whether a further backup is searched for a target, if the sources so far reach back to some time."""
     last = last_deletion(accident.values())
-    if last is None or reach is None or any(deleted.is_provisional for deleted in telling(accident.values())):
+    if (
+        last is None
+        or reach is None
+        or any(deleted.is_provisional for deleted in significant_deletions(accident.values()))
+    ):
         return True
     itself = accident.get(target)
     if itself and itself.created_at and not itself.stored.exists:
@@ -201,7 +205,7 @@ def periods_of(accident: Iterable[Deleted]) -> list[tuple[datetime, datetime]]:
     The time between two sources can be a day, with many deletions that were intended. So it only counts if at least
     half of the accident is in it.
     """
-    times = [deleted.times for deleted in telling(accident)]
+    times = [deleted.times for deleted in significant_deletions(accident)]
     exact = [time for time in times if time.deleted_at]
     if 2 * len(exact) > len(times):
         times = exact

@@ -57,9 +57,8 @@ def plan_undelete(desired: Desired, state: ClusterState, _store: StoreContent) -
 
 
 def failure(items: Sequence[Item]) -> str:
-    """Return the first of the objects that did not come back, with its reason and its remedy."""
-    first = _first(items)
-    return "; ".join(filter(None, (f"{_subject(items)} did not come back: {first.reason}", first.remedy)))
+    """Return the first of the objects that did not come back, with its reason. Its row has the remedy."""
+    return f"{_subject(items)} did not come back: {_first(items).reason}"
 
 
 def _nothing_possible(cluster: str, items: Sequence[Item]) -> Refusal:

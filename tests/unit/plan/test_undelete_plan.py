@@ -37,7 +37,7 @@ def advice(objects: dict[ObjectId, Body], minute: int = 1, error: str = "") -> s
 def test_an_object_that_the_plan_refuses_is_a_refusal_with_its_remedy() -> None:
     (refusal,) = planned(REFUSED).refusals
     assert (refusal.code, refusal.remedy) == ("undelete.refused", "free it")
-    assert failure([REFUSED]) == "services/web did not come back: its port is taken; free it"
+    assert failure([REFUSED]) == "services/web did not come back: its port is taken"
 
 
 def test_the_question_names_what_would_happen() -> None:
