@@ -217,14 +217,19 @@ class Search:
 
     def _by_owner(self, lifetimes: Iterator[Lifetime]) -> dict[str, list[Lifetime]]:
         """Return objects by the UIDs of their owners, in their first and their last version."""
-        owned = defaultdict(list)
+        oldest = self._source.oldest
+        owned: dict[str, list[Lifetime]] = defaultdict(list)
         while batch := list(islice(lifetimes, _BATCH)):
-            firsts = [(lifetime.name, max(lifetime.created, self._source.oldest)) for lifetime in batch]
-            lasts = [(lifetime.name, lifetime.last) for lifetime in batch]
-            outlines = (self._reader.outlines(self._source, versions) for versions in (firsts, lasts))
-            for lifetime, first, last in zip(batch, *outlines, strict=True):
-                for owner in {*first.owners, *last.owners}:
-                    owned[owner].append(lifetime)
+            versions = [
+                (lifetime, revision)
+                for lifetime in batch
+                for revision in {max(lifetime.created, oldest), max(lifetime.modified, oldest)}
+            ]
+            outlines = self._reader.outlines(self._source, [(lifetime.name, at) for lifetime, at in versions])
+            for (lifetime, _), outline in zip(versions, outlines, strict=True):
+                for owner in outline.owners:
+                    if owned[owner][-1:] != [lifetime]:
+                        owned[owner].append(lifetime)
         return owned
 
     def _read(self, states: list[_State], selection: Selection | None) -> list[Deleted]:
