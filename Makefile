@@ -19,7 +19,7 @@ help:
 	@echo '                 in parts: PART=list shows them, PART=3,5-7 runs these, AGAIN=failed repeats; MATRIX=all for every cell'
 	@echo 'make bench       measure speed and scale, and write docs/project/performance.md (as root; its parts: BENCH=--help)'
 	@echo 'make docs        build the manual into site/; open site/index.html, which needs no network'
-	@echo 'make check       check format, lint and types, and build the manual'
+	@echo 'make check       check format, lint, types and layers, and build the manual'
 	@echo 'make lock        update requirements.lock, which pins all packages'
 	@echo 'make pythons     run quick tests on the other Python versions that pyproject.toml names'
 	@echo 'make ranges      test the lowest and the newest versions that pyproject.toml allows'
@@ -78,6 +78,7 @@ check: docs
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(BIN)/mypy
+	$(BIN)/lint-imports --no-cache
 	$(BIN)/shellcheck .ci/* schedule/systemd/nornir-etcd-mail $$(find nornir_etcd -name '*.sh' -o -name '*.bash')
 
 format: setup

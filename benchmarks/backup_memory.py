@@ -19,7 +19,7 @@ import pyrage
 
 from nornir_etcd.backups.archive import SourceFile, fetch, save_archive
 from nornir_etcd.backups.folder import FolderStore
-from nornir_etcd.backups.manifest import DATABASE, BackupManifest
+from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest
 from nornir_etcd.settings.backups import S3
 
 MIB = 1024 * 1024

@@ -15,7 +15,7 @@ from benchmarks.cost import SECONDS, retried, sshd_pids
 from benchmarks.figures import FLEET, MEMBERS, OURS, START, WITH_SSH, WITHOUT_SSH, Figures
 from benchmarks.subject import PYTHON, Subject, be_patient, on_new_lab
 from nornir_etcd.lab import Node
-from nornir_etcd.texts import yaml_writer
+from nornir_etcd.util import yaml_writer
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -8,10 +8,10 @@ from nornir_etcd.cli.command import rarely_collect_garbage
 
 rarely_collect_garbage()  # as the program does before it loads the next module
 
+from nornir_etcd.engine import one_cluster  # noqa: E402 - see above
 from nornir_etcd.etcd_client import https  # noqa: E402 - see above
 from nornir_etcd.model import cluster  # noqa: E402 - see above
 from nornir_etcd.pki import certificate  # noqa: E402 - see above
-from nornir_etcd.run import one_cluster  # noqa: E402 - see above
 
 _shared = cluster._shared  # noqa: SLF001 - users must not have an option for this
 

@@ -15,7 +15,7 @@ from benchmarks.cost import PATIENCE, SECONDS, measured, run
 from benchmarks.figures import MEMBERS, Cost
 from nornir_etcd.lab import Lab
 from nornir_etcd.lab.inventory import write_inventory
-from nornir_etcd.texts import yaml_writer
+from nornir_etcd.util import yaml_writer
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -7,7 +7,6 @@ report = deploy(load_workspace("~/etcd"))
 
 from __future__ import annotations
 
-import sys
 from importlib import import_module
 from typing import TYPE_CHECKING
 
@@ -18,6 +17,9 @@ if TYPE_CHECKING:
     from nornir_etcd.adoption.adopt import adopt
     from nornir_etcd.checks.kinds import Check, MemberState
     from nornir_etcd.checks.plugins import check
+    from nornir_etcd.engine.interruption import RunInterrupted, interrupt
+    from nornir_etcd.engine.inventory import WholeInventory, clusters_in
+    from nornir_etcd.engine.nornir_config import load_workspace
     from nornir_etcd.report.model import (
         BackupReport,
         CertificateReport,
@@ -34,17 +36,14 @@ if TYPE_CHECKING:
     from nornir_etcd.report.outputs import output
     from nornir_etcd.report.table import Table
     from nornir_etcd.report.usage.model import UsageReport
-    from nornir_etcd.run.interruption import RunInterrupted, interrupt
-    from nornir_etcd.run.inventory import WholeInventory, clusters_in
-    from nornir_etcd.run.member_log import MemberLog, member_log
-    from nornir_etcd.run.nornir_config import load_workspace
-    from nornir_etcd.run.safe_to_stop import StopAnswer, release_hold, safe_to_stop
     from nornir_etcd.runbooks.apiservers import apiservers
     from nornir_etcd.runbooks.backup import backup
     from nornir_etcd.runbooks.certs import certs
     from nornir_etcd.runbooks.certs_renew import certs_renew
     from nornir_etcd.runbooks.certs_rotate_ca import certs_rotate_ca
     from nornir_etcd.runbooks.certs_status import certs_status
+    from nornir_etcd.runbooks.commands.member_log import MemberLog, member_log
+    from nornir_etcd.runbooks.commands.safe_to_stop import StopAnswer, release_hold, safe_to_stop
     from nornir_etcd.runbooks.custom.decorator import runbook
     from nornir_etcd.runbooks.custom.run import Member, Plan, PlannedMember, Run
     from nornir_etcd.runbooks.deploy import deploy
@@ -138,11 +137,11 @@ _MODULES = {
     "report.outputs": ("output",),
     "report.table": ("Table",),
     "report.usage.model": ("UsageReport",),
-    "run.interruption": ("RunInterrupted", "interrupt"),
-    "run.inventory": ("WholeInventory", "clusters_in"),
-    "run.member_log": ("MemberLog", "member_log"),
-    "run.nornir_config": ("load_workspace",),
-    "run.safe_to_stop": ("StopAnswer", "release_hold", "safe_to_stop"),
+    "engine.interruption": ("RunInterrupted", "interrupt"),
+    "engine.inventory": ("WholeInventory", "clusters_in"),
+    "runbooks.commands.member_log": ("MemberLog", "member_log"),
+    "engine.nornir_config": ("load_workspace",),
+    "runbooks.commands.safe_to_stop": ("StopAnswer", "release_hold", "safe_to_stop"),
     "runbooks.custom.decorator": ("runbook",),
     "runbooks.custom.run": ("Member", "Plan", "PlannedMember", "Run"),
 }
@@ -156,7 +155,7 @@ if not TYPE_CHECKING:  # a type checker uses only the names above
         if name in _HOMES:
             return getattr(import_module(f"{__name__}.{_HOMES[name]}"), name)
         if (earlier := f"{__name__}.{name}") in earlier_names.MODULES or name in earlier_names.TYPES:
-            return sys.modules[earlier]
+            return import_module(earlier)
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 

@@ -9,15 +9,20 @@ import sys
 from collections.abc import Callable
 from functools import wraps
 from importlib import import_module
+from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any, Literal, TypeVar
 
 MODULES = {
     "nornir_etcd.cluster": "nornir_etcd.model.cluster",
+    "nornir_etcd.connect": "nornir_etcd.etcd_client",
+    "nornir_etcd.connect.plugin": "nornir_etcd.etcd_client.plugin",  # The entry point of an editable install names it.
     "nornir_etcd.endpoints": "nornir_etcd.cli.endpoints",
     "nornir_etcd.events": "nornir_etcd.report.events",
+    "nornir_etcd.observe.connect": "nornir_etcd.etcd_client.plugin",
     "nornir_etcd.options": "nornir_etcd.cli.earlier_scripts",
     "nornir_etcd.progress": "nornir_etcd.cli.earlier_scripts",
+    "nornir_etcd.runbooks.inventory": "nornir_etcd.engine.inventory",
     "nornir_etcd.snapshots": "nornir_etcd.apply.data.database",
     "nornir_etcd.workflows": "nornir_etcd.runbooks",
 }
@@ -25,11 +30,25 @@ TYPES: dict[str, dict[str, object]] = {
     "adoption.credentials": {"Credentials": "adoption.reading"},
     "adoption.found": {"Found": "adoption.members:ClusterMember"},
     "adoption.host": {"Host": "adoption.host_facts:HostFacts", "Process": "adoption.host_facts:EtcdProcess"},
-    "apiserver": {"ApiServer": "model.apiserver", "Mount": "texts.pod"},
+    "apiserver": {"ApiServer": "model.apiserver", "Mount": "deployment.files.pod"},
+    "backups.line": {"History": "model.lineage", "Present": "model.lineage", "Start": "model.lineage"},
+    "backups.manifest": {
+        "BackedUpMember": "model.backup_manifest",
+        "Backup": "model.backup_manifest",
+        "BackupManifest": "model.backup_manifest",
+        "Break": "model.backup_manifest",
+        "File": "model.backup_manifest",
+        "KeyMark": "model.backup_manifest",
+        "KeySample": "model.backup_manifest",
+        "Line": "model.backup_manifest",
+        "Proof": "model.backup_manifest",
+    },
     "etcd.writes": {"KeyRange": "etcd.raft_log", "Kind": "etcd.raft_log:WriteKind", "Write": "etcd.raft_log"},
+    "forms": {},
+    "forms.base": {"Form": "deployment.modes.base", "FormFile": "deployment.modes.base"},
     "manifest": {"FirstStart": "model.definition"},
     "model.manifest": {"FirstStart": "model.definition"},
-    "model.pod": {"Mount": "texts.pod"},
+    "model.pod": {"Mount": "deployment.files.pod"},
     "observation": {
         **dict.fromkeys(("Alarm", "HashKv", "MemberInfo", "MemberList", "MemberStatus"), "etcd.answers"),
         **dict.fromkeys(("Metrics", "Probes", "Quantile"), "etcd.answers"),
@@ -37,10 +56,27 @@ TYPES: dict[str, dict[str, object]] = {
         **dict.fromkeys(("ApiServerState", "ClockOffset", "DataDirectory", "FileState"), "model.observation"),
         **dict.fromkeys(("Kubelet", "Listener", "Manifests", "Volume"), "model.observation"),
         **dict.fromkeys(("Maybe", "Unknown"), "unknown"),
-        "Container": "runtimes.container",
+        "Container": "deployment.runtimes.container",
         "Surroundings": "model.observation:HostDetails",
     },
     "plan.certs": {"Renewal": "plan.desired"},
+    "plan.objects": {},
+    "plan.objects.fate": {"ObjectState": "model.objects"},
+    "run": {},
+    "run.backup_ages": {"IdleStores": "engine.backup_ages"},
+    "run.command": {"Command": "engine.command", "Locks": "engine.command"},
+    "run.context": {"RunContext": "engine.context"},
+    "run.interruption": {"RunInterrupted": "engine.interruption"},
+    "run.inventory": {"WholeInventory": "engine.inventory"},
+    "run.member_log": {"MemberLog": "runbooks.commands.member_log"},
+    "run.options": {"Confirmations": "engine.options", "FindingFilter": "engine.options", "Options": "engine.options"},
+    "run.preflight": {"Preflight": "engine.preflight", "Readiness": "engine.preflight"},
+    "run.safe_to_stop": {"StopAnswer": "runbooks.commands.safe_to_stop"},
+    "run.situation": {"Situation": "engine.situation"},
+    "run.tenants": {"ObservedMachine": "engine.tenants", "Tenant": "engine.tenants"},
+    "runtimes": {},
+    "runtimes.base": {"Runtime": "deployment.runtimes.base"},
+    "runtimes.container": {"Container": "deployment.runtimes.container"},
     "settings.model": {
         **dict.fromkeys(("ControllerPath", "Days", "Name", "NodePath", "Preset", "Seconds"), "settings.defaults"),
         "KeyType": "pki.keys",
@@ -49,7 +85,10 @@ TYPES: dict[str, dict[str, object]] = {
         "TlsVersion": Literal["TLS1.2", "TLS1.3"],
         "Via": Literal["direct", "ssh", "auto"],
     },
-    "verify": {},  # Python imports a package before its modules
+    "signers.content": {"Pair": "pki.store_content", "StoreContent": "pki.store_content"},
+    "texts": {},
+    "texts.pod": {"Mount": "deployment.files.pod"},
+    "verify": {},
     "verify.evidence": {"Concern": "checks.facts", "Evidence": "checks.facts:ClusterFacts"},
     "verify.kinds": {
         **dict.fromkeys(("Check", "Checks", "OfCluster", "OfMember"), "checks.kinds"),
@@ -58,11 +97,11 @@ TYPES: dict[str, dict[str, object]] = {
         "Options": "checks.kinds:KindOptions",
     },
     "workflows.apply": {"Pause": Callable[[str], bool]},
-    "workflows.inventory": {"WholeInventory": "run.inventory"},
+    "workflows.inventory": {"WholeInventory": "engine.inventory"},
 }
 """The types that public signatures named, by their module in the package, which no longer exists. Each has today's
 module, with `:NAME` if it was renamed, or is the type itself. A module that still exists needs no row: it imports the
-type, or has an alias."""
+type, or has an alias. A former package has an empty row, because Python imports it before its modules."""
 KEYWORDS = {"wanted": "expected", "keep_former": None}
 """Arguments of functions with `accepts_earlier_keywords`. None: it is ignored, because it no longer makes a
 difference."""
@@ -123,13 +162,29 @@ class _Types(ModuleType):
         return getattr(import_module(f"nornir_etcd.{module}"), new_name or name)
 
 
-def add_modules() -> None:
-    """Make the earlier modules importable.
+class _Importer:
+    """Lets `import` find the earlier modules. It is a finder and a loader in the sense of `importlib`."""
 
-    An import hook would also set each as an attribute of its package, and `verify` would no longer be the runbook.
-    """
-    sys.modules.update({name: _Module(name) for name in MODULES})
-    sys.modules.update({module.__name__: module for module in (_Types(f"nornir_etcd.{name}") for name in TYPES)})
+    def find_spec(self, name: str, _path: object = None, _target: object = None) -> ModuleSpec | None:
+        package, _, inner_name = name.partition(".")
+        if name in MODULES or (package == "nornir_etcd" and inner_name in TYPES):
+            return ModuleSpec(name, self, is_package=True)  # type: ignore[arg-type]  # The stubs ask for a subclass.
+        return None
+
+    def create_module(self, spec: ModuleSpec) -> ModuleType:
+        return _Module(spec.name) if spec.name in MODULES else _Types(spec.name)
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Do nothing, because an earlier module looks up each name when it is used."""
+
+
+def add_modules() -> None:
+    """Make the earlier modules importable."""
+    # The importer comes first. Otherwise, a folder in which only `__pycache__` is left would pass for the package.
+    sys.meta_path.insert(0, _Importer())
+    # Importing a module sets an attribute of its package, but `nornir_etcd.verify` must remain the runbook.
+    import_module("nornir_etcd.verify")
+    vars(sys.modules["nornir_etcd"]).pop("verify", None)
 
 
 def accepts_earlier_keywords(function: _Function) -> _Function:

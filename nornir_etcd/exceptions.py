@@ -26,8 +26,8 @@ NornirEtcdError
 └── StepFailed              a step did not have the expected result
 """
 
-from nornir_etcd.context.spelling import current_options
 from nornir_etcd.earlier_names import accepts_earlier_keywords
+from nornir_etcd.spelling import current_options
 
 
 class NornirEtcdError(Exception):

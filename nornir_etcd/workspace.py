@@ -8,11 +8,11 @@ from pathlib import Path
 from stat import S_IMODE
 from typing import NamedTuple
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.definition import TEMPLATE, UNIT_TEMPLATE
 from nornir_etcd.settings.load import WORKSPACE
 from nornir_etcd.signers.private_files import GIT_IGNORE, IGNORE_ALL
+from nornir_etcd.util import textfile
 
 PARTS = ("config.yaml", "inventory", "notebooks", "runbooks", "schedule", "templates")
 """The parts of a workspace."""

@@ -19,14 +19,14 @@ from typer.main import get_command
 import nornir_etcd
 from nornir_etcd import exceptions, tasks
 from nornir_etcd.cli.main import app
+from nornir_etcd.engine.checks_list import GROUP as CHECKS_GROUP
+from nornir_etcd.engine.checks_list import catalogue
 from nornir_etcd.lab.cli import app as lab
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.report import model, outputs
 from nornir_etcd.report.events import Boundary, Event
 from nornir_etcd.report.prometheus import to_prometheus
 from nornir_etcd.report.usage import model as usage_model
-from nornir_etcd.run.checks_list import GROUP as CHECKS_GROUP
-from nornir_etcd.run.checks_list import catalogue
 from nornir_etcd.settings import Settings
 from tests.signatures import arguments, attributes, fields, is_ours, methods, types_in_signature, types_of_attribute
 from tests.unit.program import ROOT

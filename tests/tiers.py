@@ -80,7 +80,6 @@ FILES = Budgeted(
         "tests/unit/test_refusals.py": 1,
         "tests/unit/test_release_types.py": 4,
         "tests/unit/test_releases.py": 154,
-        "tests/unit/test_rooms.py": 12,
         "tests/unit/test_schedule.py": 21,
         "tests/unit/test_spelling.py": 2,
         "tests/unit/test_tiers.py": 6,

@@ -12,13 +12,13 @@ from docs.generator.settings import default_settings
 from nornir_etcd.apply.data.diversion import TABLE
 from nornir_etcd.apply.locks import host_lock
 from nornir_etcd.apply.locks.etcd import KEY
-from nornir_etcd.backups.manifest import Backup
-from nornir_etcd.forms.systemd import PROGRAM
+from nornir_etcd.apply.temporary_etcd.host_scripts import IN_MEMORY
+from nornir_etcd.deployment.modes.systemd import PROGRAM
+from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX
+from nornir_etcd.deployment.runtimes.systemd import PROGRAMS
 from nornir_etcd.images.programs import KEPT_DAYS
 from nornir_etcd.model import paths
-from nornir_etcd.rehearsal.host_scripts import IN_MEMORY
-from nornir_etcd.runtimes.base import TRIAL_PREFIX
-from nornir_etcd.runtimes.systemd import PROGRAMS
+from nornir_etcd.model.backup_manifest import Backup
 from nornir_etcd.signers.store import BUNDLE, TRUST
 from nornir_etcd.ssh import transfer
 from nornir_etcd.ssh.push import PREFIX

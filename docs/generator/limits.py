@@ -5,26 +5,26 @@ from __future__ import annotations
 from typing import Final
 
 from docs.generator.markdown import blocks, table
-from nornir_etcd import textfile
 from nornir_etcd.ansible import ask, playbook
+from nornir_etcd.apply.undelete.search import all_sources, listing, one_source, reader
 from nornir_etcd.backups import containers, files, snapshot, stream
 from nornir_etcd.backups.containers import _MOST_PADDING, _MOST_ZIP_DIRECTORY
 from nornir_etcd.backups.snapshot import _SPARE_BYTES
+from nornir_etcd.cli import saved_report
+from nornir_etcd.deployment.files import config_file, pod, unit
+from nornir_etcd.deployment.files.pod import _MAX_BRACKETS
+from nornir_etcd.engine import groups
 from nornir_etcd.etcd import database
 from nornir_etcd.images import archive, blob
 from nornir_etcd.model import encryption_config
-from nornir_etcd.notation import quantities
-from nornir_etcd.objects import finding, listing, reader, search
-from nornir_etcd.report import document, saved
-from nornir_etcd.run import groups
+from nornir_etcd.report import document
 from nornir_etcd.settings import inline
 from nornir_etcd.settings.layers import _MAX_REFERENCES
 from nornir_etcd.settings.values import _MAX_PATH
 from nornir_etcd.signers.passphrase import _MAX_BYTES as MAX_PASSPHRASE
 from nornir_etcd.ssh import known_hosts
-from nornir_etcd.texts import config_file, pod, unit, yaml_limits, yaml_text
-from nornir_etcd.texts.pod import _MAX_BRACKETS
-from nornir_etcd.texts.yaml_text import _MOST_NODES
+from nornir_etcd.util import quantities, textfile, yaml_limits, yaml_text
+from nornir_etcd.util.yaml_text import _MOST_NODES
 
 INTRODUCTION: Final = """
 # Limits
@@ -53,7 +53,7 @@ def _sizes() -> dict[str, str]:
         "a configuration, inventory, playbook, template, certificate or key": _size(textfile.MAX_BYTES),
         "the manifest of a backup": _size(files.SMALL),
         "`known_hosts`": _size(known_hosts.MAX_BYTES),
-        "a saved report": _size(saved.MAX_BYTES),
+        "a saved report": _size(saved_report.MAX_BYTES),
         "a YAML file, with all that its aliases stand for": f"{yaml_limits.MAX_VALUES:,} values and "
         f"{yaml_limits.MAX_CHARACTERS:,} characters",
         "the manifest of a static Pod, rendered or on a host": f"{_size(pod.SIZE_LIMIT)}, {_MOST_NODES:,} values, "
@@ -102,10 +102,10 @@ def _archives() -> dict[str, str]:
 
 def _objects() -> dict[str, str]:
     return {
-        "objects of a namespace or a definition": f"{search.MOST_OBJECTS:,}",
+        "objects of a namespace or a definition": f"{one_source.MOST_OBJECTS:,}",
         "all objects that a run reads": _size(reader.MOST_BYTES),
-        "backups that are searched without `--from`": f"the newest {finding.MOST_BACKUPS}",
-        "other deletions of the same time that are named": f"the first {finding.MOST_NEARBY:,}",
+        "backups that are searched without `--from`": f"the newest {all_sources.MOST_BACKUPS}",
+        "other deletions of the same time that are named": f"the first {all_sources.MOST_NEARBY:,}",
         "deleted objects that are listed": f"the first {listing.MOST_LISTED:,}",
     }
 

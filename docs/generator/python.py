@@ -17,8 +17,8 @@ from docs.generator.source import Docstring, argument_rows, argument_table, cove
 from nornir_etcd import exceptions
 from nornir_etcd.adoption.adopt import Adopted
 from nornir_etcd.adoption.session import SshLogin
+from nornir_etcd.engine import checks_list
 from nornir_etcd.report import outputs
-from nornir_etcd.run import checks_list
 from nornir_etcd.runbooks import catalogue
 
 INTRODUCTION: Final = """

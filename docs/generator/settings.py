@@ -16,12 +16,12 @@ from docs.generator.source import Docstring, attribute_docstrings, covering, sen
 from nornir_etcd.ansible_inventory import AnsibleInventory
 from nornir_etcd.backups.files import ABANDONED
 from nornir_etcd.earlier_names import VARIABLES
+from nornir_etcd.engine.workers import WORKSPACE_VARIABLE
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd_client.connection import CONNECT_TIMEOUT, DEFAULT_TIMEOUT, EXTRAS
 from nornir_etcd.lab import archives, debian
 from nornir_etcd.lab.kubernetes import programs
 from nornir_etcd.model.cluster import EQUAL
-from nornir_etcd.run.workers import WORKSPACE_VARIABLE
 from nornir_etcd.settings import HostVariables, Settings, addresses, backups, load_settings, values, waivers
 from nornir_etcd.settings.load import WORKSPACE
 

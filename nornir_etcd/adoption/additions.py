@@ -16,7 +16,6 @@ from nornir.core.inventory import Host
 from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 
-from nornir_etcd import textfile
 from nornir_etcd.adoption.members import ClusterMember, by_host_name, check_urls, name_and_address
 from nornir_etcd.adoption.reading import TIMEOUT
 from nornir_etcd.adoption.search import AnsibleHost, hosts_of, read_hosts
@@ -24,17 +23,17 @@ from nornir_etcd.adoption.session import Sessions, Trust, general_proxy
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import AnsibleMember
 from nornir_etcd.ansible.nornir_inventory import common_items, ssh_config
-from nornir_etcd.connect.route import etcd_client
+from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd_client.membership_rpc import live_members
+from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import EtcdError, InventoryError, NornirEtcdError, RemoteError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.unlisted import is_joining, unlisted_remedy
-from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.ssh.known_hosts import OWN
 from nornir_etcd.ssh.options import OPTIONS_NAME, look_up_destination, merged_options
 from nornir_etcd.ssh.sudo import VARIABLE
-from nornir_etcd.texts import yaml_writer
+from nornir_etcd.util import textfile, yaml_writer
 
 OF_ONE_HOST = {"etcd_address", "etcd_extra_sans", "etcd_member", "etcd_name"}
 """Variables that a new host does not get from the others."""

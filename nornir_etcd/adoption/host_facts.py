@@ -8,15 +8,15 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from nornir_etcd.deployment.files.pod import SIZE_LIMIT
+from nornir_etcd.deployment.files.process import ON_THE_HOST
+from nornir_etcd.deployment.files.service import WRAPPERS, docker_options, release_of
 from nornir_etcd.etcd.transport import listen_urls
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.model.definition import command_flags, hidden_by
 from nornir_etcd.model.host_paths import known_mounts, with_host_paths
 from nornir_etcd.observe.scripts.processes import ANY_ETCD, parse_processes
-from nornir_etcd.ssh.script import load_scripts, shell_call
-from nornir_etcd.texts.pod import SIZE_LIMIT
-from nornir_etcd.texts.process import ON_THE_HOST
-from nornir_etcd.texts.service import WRAPPERS, docker_options, release_of
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 POD = "/etc/kubernetes/manifests/etcd.yaml"
 APISERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
@@ -35,7 +35,7 @@ class EtcdProcess(NamedTuple):
         unit: the path of its unit; empty if it runs in a container, or if something else has started it.
         release: the release of its program; empty if it cannot be run.
         packages: the package of its unit and its program by path, if they belong to one.
-        text: the manifest or the unit that starts it, as `nornir_etcd.forms` reads it; empty if there is none.
+        text: the manifest or the unit that starts it, as `nornir_etcd.deployment.modes` reads it; empty if there is none.
         problem: why its configuration file cannot be read.
         is_chosen: whether choice.sh has found it to be the host's member. Of any other, only the name is kept.
     """

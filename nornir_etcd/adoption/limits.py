@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
 from nornir_etcd.adoption.host_facts import EtcdProcess
-from nornir_etcd.forms import reader_of
+from nornir_etcd.deployment.modes import reader_of
 from nornir_etcd.model.definition import command_flags, image_of
 from nornir_etcd.plan.deployment.edits import READING
 

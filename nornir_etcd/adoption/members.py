@@ -22,7 +22,7 @@ from nornir_etcd.model.in_place import replaced_by_packages
 from nornir_etcd.plan.access import WORKING
 from nornir_etcd.plan.deployment.origin import REPLACE
 from nornir_etcd.settings.addresses import ip, is_loopback, member_address
-from nornir_etcd.settings.problems import Unwanted, printable, shortened
+from nornir_etcd.settings.problems import Unwanted, shortened, shown_name
 from nornir_etcd.settings.values import member_name, simple_name
 
 REPLACED = ("etcd_preset", "etcd_pki_dir", "etcd_general_ca", "etcd_client_certificates")
@@ -101,7 +101,10 @@ def check_urls(members: Iterable[MemberInfo]) -> None:
         text = f"expected a peer URL https://ADDRESS:{PEER_PORT}"
         remedy = "if it is wrong, correct it with `etcdctl member update`"
         raise InventoryError(
-            *(f"member {printable(label)}: {text}, found {printable(url)}; {remedy}" for label, url in invalid.items())
+            *(
+                f"member {shown_name(label)}: {text}, found {shown_name(url)}; {remedy}"
+                for label, url in invalid.items()
+            )
         )
 
 

@@ -6,8 +6,8 @@ from typing import Literal, NamedTuple
 
 from nornir_etcd.adoption.host_facts import APISERVER, KUBELET, POD, UNIT, EtcdProcess, HostFacts
 from nornir_etcd.adoption.tls import tls_variables
+from nornir_etcd.deployment.modes import reader_of
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.forms import reader_of
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.definition import image_of, trusted_ca
 from nornir_etcd.settings.defaults import Preset

@@ -16,7 +16,6 @@ from nornir_etcd.ansible import proxy_command
 from nornir_etcd.ansible.connection import Connection
 from nornir_etcd.ansible.members import GROUP, AnsibleMember, ConvertedInventory
 from nornir_etcd.ansible.nornir_inventory import SSH_KEYS, default_keys, nornir_inventory
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import AuthenticationFailed, HostKeyUnknown, InventoryError, NornirEtcdError, argument
 from nornir_etcd.ssh import known_hosts
 from nornir_etcd.ssh.host_keys import fetch_keys
@@ -25,6 +24,7 @@ from nornir_etcd.ssh.options import Destination, look_up_destination
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.timeout import naming_timeout
+from nornir_etcd.util.threads import ThreadPool
 
 T = TypeVar("T")
 HOST_TIMEOUT = 30

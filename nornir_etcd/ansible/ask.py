@@ -13,8 +13,8 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.util import textfile
 
 SECONDS = 120
 """Time limit for one command. It takes about one second, or longer if an inventory is fetched."""

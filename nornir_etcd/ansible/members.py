@@ -13,7 +13,7 @@ from nornir_etcd.ansible.connection import ARGS, READ, SECRETS, SENSITIVE, Conne
 from nornir_etcd.exceptions import InventoryError, argument
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.settings.load import ROLE_DEFAULTS
-from nornir_etcd.settings.problems import printable
+from nornir_etcd.settings.problems import shown_name
 
 GROUP = "etcd"
 """The default group for etcd members."""
@@ -129,7 +129,7 @@ def other_groups_remedy(inventories: Sequence[Path], group: str = GROUP) -> str:
     """Return which other groups there are, those with etcd in their name first, and how to take one of them."""
     names = [name for name in Ansible(inventories).groups() if name != group]
     names.sort(key=lambda name: GROUP not in name.lower())
-    listed = ", ".join(map(printable, names[:_MOST_GROUPS])) + (", ..." if len(names) > _MOST_GROUPS else "")
+    listed = ", ".join(map(shown_name, names[:_MOST_GROUPS])) + (", ..." if len(names) > _MOST_GROUPS else "")
     has = f"the inventory has the groups {listed}" if names else "the inventory has only the group all"
     return f"{has}; name the one with the members in {argument('group')}"
 

@@ -14,7 +14,7 @@ from nornir.core.inventory import ConnectionOptions, Defaults, Group, Groups, Ho
 
 from nornir_etcd.ansible.members import GROUP, AnsibleMember, ConvertedInventory
 from nornir_etcd.ssh.options import OPTIONS_NAME
-from nornir_etcd.texts import yaml_writer
+from nornir_etcd.util import yaml_writer
 
 SSH_CONFIG = "ssh_config"
 SSH_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")

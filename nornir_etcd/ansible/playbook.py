@@ -6,9 +6,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.texts import yaml_writer
+from nornir_etcd.util import textfile, yaml_writer
 
 ROLE = "etcd"
 _TASKS = ("pre_tasks", "tasks", "post_tasks")

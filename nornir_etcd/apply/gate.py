@@ -7,6 +7,7 @@ from dataclasses import replace
 from nornir_etcd.apply.apiserver.turns import await_turn
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, on_hosts
+from nornir_etcd.apply.trial_start.run import FRESH_SECONDS, try_starts
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
@@ -27,7 +28,6 @@ from nornir_etcd.plan.gate.start import starts_to_try
 from nornir_etcd.plan.gate.steps import answer, wave_questions, wave_refusal
 from nornir_etcd.plan.start.verdict import Trial
 from nornir_etcd.plan.step import Step
-from nornir_etcd.rehearsal.trial.run import FRESH_SECONDS, try_starts
 from nornir_etcd.unknown import Maybe
 
 RESTARTS = (Action.REPLACE_MANIFEST, Action.UPGRADE_MEMBER)

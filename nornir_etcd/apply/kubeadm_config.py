@@ -20,9 +20,9 @@ from nornir_etcd.model.kubeadm_config import (
 )
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import shell_call
 from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.util.shell_scripts import shell_call
 
 _URL = f"/api/v1/namespaces/kube-system/configmaps/{NAME}"
 

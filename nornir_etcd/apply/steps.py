@@ -13,7 +13,7 @@ from nornir.core.task import MultiResult, Result, Task
 from nornir_etcd.apply.actions import CONDITIONS, FUNCTIONS, Work
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.deployment.await_member import container_log
-from nornir_etcd.connect.route import disconnect
+from nornir_etcd.etcd_client.route import disconnect
 from nornir_etcd.exceptions import EtcdError, NornirEtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation

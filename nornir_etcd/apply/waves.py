@@ -19,7 +19,6 @@ from nornir_etcd.apply.gate import (
 )
 from nornir_etcd.apply.steps import Context, on_controller, on_hosts, step_report
 from nornir_etcd.apply.turns import Turn, between, changes_member, finished, whose_turn
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import cluster_state
@@ -34,6 +33,7 @@ from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.rollback import undo_definition
 from nornir_etcd.report.model import StepStatus
 from nornir_etcd.report.refusal import refusal_report
+from nornir_etcd.util.threads import ThreadPool
 
 JOINS = (Action.START_LEARNER, Action.PROMOTE_MEMBER)
 """If one of these steps fails, the learner is removed again."""

@@ -10,9 +10,9 @@ from typing import NamedTuple
 from nornir_etcd.backups import encryption
 from nornir_etcd.backups.catalogue import backups
 from nornir_etcd.backups.checksum import Checksum
-from nornir_etcd.backups.manifest import DATABASE, BackupManifest, File
 from nornir_etcd.backups.unpack import Unpacking, damaged, header, padding
 from nornir_etcd.exceptions import BackupError
+from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest, File
 
 if sys.version_info >= (3, 14):
     from compression.zstd import CompressionParameter, ZstdCompressor

@@ -10,11 +10,11 @@ from typing import NamedTuple
 from pydantic import ValidationError
 
 from nornir_etcd.backups.files import ABANDONED
-from nornir_etcd.backups.line import History, Start, lines_of
-from nornir_etcd.backups.manifest import NEWEST, Backup, BackupManifest, Proof, as_written
 from nornir_etcd.backups.store import Store
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.exceptions import BackupDamaged, BackupError
+from nornir_etcd.model.backup_manifest import NEWEST, Backup, BackupManifest, Proof, as_written
+from nornir_etcd.model.lineage import History, Newest, Start, lines_of
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.settings.problems import shortened
 
@@ -22,24 +22,6 @@ _AHEAD = timedelta(minutes=5)
 """By how much the clock of another controller may be ahead."""
 _START = ".start"
 """The extension of a `Start`, after its cluster ID. Earlier releases leave such files alone."""
-
-
-class Newest(NamedTuple):
-    """The newest backups of a cluster.
-
-    Attributes:
-        begun: when the newest one was begun; None if there is none.
-        proof: of the newest one that was restored successfully; None if there is none.
-        path: path or URL of the newest one's archive; empty if its manifest cannot be read.
-        size: bytes of that archive.
-        history: their line.
-    """
-
-    begun: datetime | None = None
-    proof: Proof | None = None
-    path: str = ""
-    size: int | None = None
-    history: History = History()
 
 
 class Keep(NamedTuple):

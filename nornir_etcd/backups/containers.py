@@ -12,8 +12,9 @@ from typing import Any, BinaryIO, NamedTuple, cast
 from nornir_etcd.backups import encryption
 from nornir_etcd.backups.files import Input
 from nornir_etcd.backups.stream import CHUNK, Stream, over_limit, truncated, unpacking_errors
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import BackupDamaged, BackupError
+from nornir_etcd.util.escape import printable
+from nornir_etcd.util.threads import ThreadPool
 
 if sys.version_info >= (3, 14):
     from compression.zstd import DecompressionParameter, ZstdFile
@@ -115,7 +116,7 @@ def tar_files(stream: Stream) -> Generator[PackedFile]:
             if count >= MOST_FILES:
                 raise too_many_files(stream.name)
             if entry.isreg() and (content := tar.extractfile(entry)):
-                name = f"{printable(entry.name)} in {stream.name}"
+                name = f"{shown_path(entry.name)} in {stream.name}"
                 source.is_in_file = True
                 yield PackedFile(entry.name, entry.size, Stream(content, name, "tar"))
                 source.is_in_file = False
@@ -170,7 +171,7 @@ def zip_files(file: BinaryIO, name: str, tell: Callable[[int], None]) -> Generat
             if not entry.is_dir():
                 _check_readable(entry, name)
                 with archive.open(entry) as content:
-                    stream = Stream(content, f"{printable(entry.filename)} in {name}", "zip")
+                    stream = Stream(content, f"{shown_path(entry.filename)} in {name}", "zip")
                     yield PackedFile(entry.filename, entry.file_size, stream)
 
 
@@ -212,6 +213,6 @@ def too_many_files(name: str) -> BackupError:
     return over_limit(name, f"{MOST_FILES:,} files")
 
 
-def printable(path: str) -> str:
+def shown_path(path: str) -> str:
     """Return the path of a file in an archive or a folder, for a message."""
-    return "".join(letter if letter.isprintable() else "?" for letter in path[-200:])
+    return printable(path[-200:], "?")

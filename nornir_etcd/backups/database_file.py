@@ -10,8 +10,8 @@ from itertools import chain, islice
 from nornir_etcd.backups.checksum import Checksum, checksum_size
 from nornir_etcd.backups.snapshot import Snapshot
 from nornir_etcd.backups.stream import CHUNK, no_room
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import BackupDamaged
+from nornir_etcd.util.threads import ThreadPool
 
 _MOST_VALUES = 999
 """In one statement of SQLite before 3.32."""

@@ -17,7 +17,7 @@ from nornir_etcd.exceptions import BackupDamaged, BackupError, InventoryError, P
 from nornir_etcd.pki import pem
 from nornir_etcd.settings.problems import shortened
 from nornir_etcd.signers import private_files
-from nornir_etcd.textfile import decoded
+from nornir_etcd.util.textfile import decoded
 
 IDENTITY = "etcd_backup_identity"
 UNDECRYPTABLE = "the archive cannot be decrypted"

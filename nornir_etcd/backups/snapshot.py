@@ -13,14 +13,14 @@ from typing import Any, BinaryIO, NamedTuple
 
 from nornir_etcd.backups import containers
 from nornir_etcd.backups.checksum import Checksum, checksum_size
-from nornir_etcd.backups.containers import MOST_FILES, printable, too_many_files
+from nornir_etcd.backups.containers import MOST_FILES, shown_path, too_many_files
 from nornir_etcd.backups.files import Input
 from nornir_etcd.backups.folder import file_errors
 from nornir_etcd.backups.signatures import HEAD_BYTES, container_of, foreign_file
 from nornir_etcd.backups.stream import CHUNK, GIB, Stream, cut_off, over_limit, temporary_copy
 from nornir_etcd.etcd.database import Meta, is_of_etcd, read_meta, reader
 from nornir_etcd.exceptions import BackupDamaged, BackupError
-from nornir_etcd.textfile import nearest
+from nornir_etcd.util.textfile import nearest
 
 MOST_BYTES = 128 * GIB
 """Of a database that is unpacked. etcd suggests at most 8 GiB."""
@@ -160,7 +160,7 @@ class _Search:
             self._files += 1
             if not _is_in_transit(str(path)):
                 with file_errors(path):
-                    self.in_file(path, f"{printable(str(path.relative_to(folder)))} in {self._name}")
+                    self.in_file(path, f"{shown_path(str(path.relative_to(folder)))} in {self._name}")
 
     def in_file(self, path: Path, name: str) -> None:
         with ExitStack() as opened:

@@ -11,8 +11,8 @@ from typing import TypeAlias
 
 from nornir_etcd.backups.checksum import Checksum
 from nornir_etcd.backups.folder import file_errors
-from nornir_etcd.backups.manifest import DATABASE, BackupManifest
 from nornir_etcd.exceptions import BackupDamaged, BackupError
+from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest
 from nornir_etcd.signers import private_files
 
 if sys.version_info >= (3, 14):

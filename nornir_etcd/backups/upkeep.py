@@ -12,7 +12,7 @@ from nornir_etcd.backups.store import Store, backup_store
 from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError
 
 if TYPE_CHECKING:
-    from nornir_etcd.backups.manifest import Backup, BackupManifest, Break, Proof
+    from nornir_etcd.model.backup_manifest import Backup, BackupManifest, Break, Proof
     from nornir_etcd.model.cluster import Cluster
     from nornir_etcd.settings.defaults import Settings
 

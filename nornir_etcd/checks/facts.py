@@ -15,8 +15,8 @@ from nornir_etcd.report.model import AuthorityReport
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
-    from nornir_etcd.backups.catalogue import Newest
     from nornir_etcd.model.encryption import EncryptionState
+    from nornir_etcd.model.lineage import Newest
 
 
 class Concern(NamedTuple):

@@ -14,11 +14,11 @@ import typer
 
 from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
-from nornir_etcd.context.spelling import spelled_as_options
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
-from nornir_etcd.notation.lists import items_in
 from nornir_etcd.report.figures import plural
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.spelling import spelled_as_options
+from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.lists import items_in
 
 if TYPE_CHECKING:
     from rich.console import RenderableType
@@ -120,7 +120,7 @@ def _workspace(directory: Path) -> Path | None:
 def _has_cluster(config: Path, connections: Mapping[str, Connection]) -> bool:
     """Whether a workspace has the cluster of these hosts. Otherwise they get one of their own, as in any project."""
     from nornir_etcd.adoption.additions import has_member
-    from nornir_etcd.run.nornir_config import init_nornir
+    from nornir_etcd.engine.nornir_config import init_nornir
 
     with suppress(NornirEtcdError):
         return has_member(init_nornir(config, prompts.warn), connections)
@@ -137,8 +137,8 @@ def _add(
 ) -> None:
     """Show the members that a workspace lacks, and add them if the user confirms it."""
     from nornir_etcd.adoption.additions import append_hosts, find_additions
-    from nornir_etcd.run.inventory_files import FILES
-    from nornir_etcd.run.nornir_config import init_nornir, workspace_of
+    from nornir_etcd.engine.inventory_files import FILES
+    from nornir_etcd.engine.nornir_config import init_nornir, workspace_of
 
     nr = init_nornir(config, prompts.warn)
     inventory = nr.config.inventory
@@ -220,7 +220,7 @@ def _files(adopted: Adopted) -> Iterator[list[str | Text]]:
 
 
 def _commands(adopted: Adopted) -> Iterator[list[str]]:
-    from nornir_etcd.forms import FORMS
+    from nornir_etcd.deployment.modes import FORMS
 
     yield [f"cd {shlex.quote(str(adopted.directory))}", ""]
     yield ["nornir-etcd verify", "check the cluster"]

@@ -25,8 +25,8 @@ from nornir_etcd.runbooks.usage import names_backup
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.backups.manifest import Backup, BackupManifest, Break, Proof
     from nornir_etcd.backups.upkeep import BeginTransfer, ClusterStore
+    from nornir_etcd.model.backup_manifest import Backup, BackupManifest, Break, Proof
     from nornir_etcd.model.cluster import Cluster
 
 DAMAGED = 1
@@ -77,9 +77,9 @@ def check(
     ] = False,
 ) -> None:
     """Read backups and verify them completely. Encrypted ones need the private key in etcd_backup_identity."""
-    from nornir_etcd.backups.manifest import NEWEST
     from nornir_etcd.backups.upkeep import breaks_before, select_backups
     from nornir_etcd.cli.progress import Transfers
+    from nornir_etcd.model.backup_manifest import NEWEST
 
     if backup_id and not names_backup(backup_id) and (os.path.lexists(backup_id) or {"/", "."} & set(backup_id)):
         raise SystemExit(_check_file(Path(backup_id), config, settings, rehearse=rehearse))
@@ -184,8 +184,8 @@ def _check_file(path: Path, config: Path, settings: list[str] | None, *, rehears
     """Verify the snapshot in a file or folder, print the result, and return the exit code. It needs no workspace."""
     from nornir_etcd.backups.upkeep import verify_snapshot
     from nornir_etcd.cli.progress import Transfers
-    from nornir_etcd.phases.saved_usage import identities_of
     from nornir_etcd.report.figures import plural, size
+    from nornir_etcd.runbooks.commands.saved_usage import identities_of
 
     if rehearse:
         remedy = "pass the ID of a backup, or verify the file without it"
@@ -210,8 +210,8 @@ def _check_file(path: Path, config: Path, settings: list[str] | None, *, rehears
 
 def _rehearse(inventory: _Inventory, stored: ClusterStore, backup: Backup, begin: BeginTransfer) -> str:
     """Restore a backup into a temporary etcd, and return the result as text."""
+    from nornir_etcd.apply.temporary_etcd.restore import proof_line, rehearse
     from nornir_etcd.backups.catalogue import backup_manifest_of
-    from nornir_etcd.rehearsal.prove import proof_line, rehearse
 
     manifest = backup_manifest_of(stored.store, backup)
     progress = begin(manifest.archive.size if manifest.archive else 0)

@@ -31,9 +31,9 @@ from nornir_etcd.cli.options import (
 from nornir_etcd.cli.parameters import offered, option_names, option_values, own_arguments
 from nornir_etcd.cli.streams import outlive_readers
 from nornir_etcd.cli.words import read_words
-from nornir_etcd.context.spelling import spelled_as_options
 from nornir_etcd.exceptions import NornirEtcdError
 from nornir_etcd.report.exit_codes import INTERRUPTED, NOT_CHECKED, USAGE
+from nornir_etcd.spelling import spelled_as_options
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -176,7 +176,7 @@ def _run_and_print(runbook: Callable[..., Report], session: CommonOptions, value
         with locked(session.lock) if session.lock else nullcontext():
             nr = session.nornir(needs_hosts=needs_hosts)
             if _reads_all_hosts_from_here(runbook, session, values):
-                from nornir_etcd.run.early_logins import begin_logins
+                from nornir_etcd.engine.early_logins import begin_logins
 
                 begin_logins(nr, dict(split_pairs("--set", values.get("overrides"))))
             code, interrupted = _run_locked(runbook, session, nr, values, own)
@@ -212,8 +212,8 @@ def _run_locked(
 ) -> tuple[int, bool]:
     """Run and report, before another run may write the same files. Return the exit code, and if it was interrupted."""
     from nornir_etcd.cli.fleet import Lines, executor_for
+    from nornir_etcd.engine.interruption import RunInterrupted
     from nornir_etcd.report.advised_commands import with_config
-    from nornir_etcd.run.interruption import RunInterrupted
     from nornir_etcd.workspace import working_in
 
     is_shipped = runbook.__module__.startswith("nornir_etcd.runbooks") or hasattr(runbook, "steps")
@@ -250,9 +250,9 @@ def _finish(session: CommonOptions, report: Report, unwritten: Mapping[Path, str
     from nornir_etcd.report.exit_codes import exit_code, status_line
     from nornir_etcd.report.model import Severity
     from nornir_etcd.report.news import is_change
-    from nornir_etcd.report.objects.attention import attention_counts
     from nornir_etcd.report.outputs import write_outputs
     from nornir_etcd.report.problems import verdict
+    from nornir_etcd.report.undelete.attention import attention_counts
 
     failures = [f"--output: {path}: {reason}" for path, reason in unwritten.items()]
     failures += write_outputs(session.output or [], report)

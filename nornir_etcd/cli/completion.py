@@ -14,9 +14,9 @@ from shellingham import ShellDetectionFailure, detect_shell
 from typer._click.shell_completion import _resolve_context, _resolve_incomplete
 from typer.main import get_command
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util import textfile
+from nornir_etcd.util.escape import harmless
 
 SHELLS = ("bash", "zsh", "fish")
 FILES = 3
@@ -55,7 +55,7 @@ def _hosts(config: Path, start: str) -> list[str]:
     """Return the lists of hosts that begin like this, from the inventory files. Loading Nornir would take too long."""
     import yaml
 
-    from nornir_etcd.texts.yaml_limits import check_limits
+    from nornir_etcd.util.yaml_limits import check_limits
 
     def content(path: Path) -> Any:
         text = textfile.read(path)

@@ -13,13 +13,13 @@ from nornir.core.plugins.connections import ConnectionPluginRegister
 from nornir.core.state import GlobalState
 from nornir.plugins.runners import ThreadedRunner
 
+from nornir_etcd.engine.inventory import GROUP, EndpointInventory
 from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.etcd.urls import CLIENT_PORT, url_host
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILES, channel_credentials, load_pem_file
 from nornir_etcd.exceptions import InventoryError, PkiError
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys
-from nornir_etcd.run.inventory import GROUP, EndpointInventory
 from nornir_etcd.settings.addresses import endpoint
 from nornir_etcd.settings.problems import Unwanted, shortened
 

@@ -7,11 +7,11 @@ from concurrent.futures import Executor
 from contextlib import contextmanager
 from pathlib import Path
 
-from nornir_etcd import textfile
+from nornir_etcd.engine.checks_list import added_kinds
+from nornir_etcd.engine.interruption import interrupt
 from nornir_etcd.report.model import ClusterReport, Report
 from nornir_etcd.report.outputs import has_shipped_format
-from nornir_etcd.run.checks_list import added_kinds
-from nornir_etcd.run.interruption import interrupt
+from nornir_etcd.util import textfile
 
 
 @contextmanager
@@ -22,7 +22,7 @@ def executor_for(processes: int | None, scheduler: str) -> Iterator[Executor | N
         InventoryError: the scheduler cannot be used.
     """
     if scheduler:
-        from nornir_etcd.run.dask import connected
+        from nornir_etcd.engine.dask import connected
 
         with connected(scheduler) as executor:
             yield executor

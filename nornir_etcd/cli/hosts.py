@@ -14,10 +14,10 @@ import typer
 from nornir_etcd.cli.interrupt import answerable, held
 from nornir_etcd.cli.options import ConfigOption
 from nornir_etcd.cli.prompts import errors_reported, refuse, say, warn
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import HostKeyChanged, InventoryError, NornirEtcdError
-from nornir_etcd.notation.lists import items_in
 from nornir_etcd.report.exit_codes import USAGE
+from nornir_etcd.util.lists import items_in
+from nornir_etcd.util.threads import ThreadPool
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -62,8 +62,8 @@ def trust(
 
 
 def _trust(config: Path, names: Sequence[str], *, confirmed: bool) -> int:
-    from nornir_etcd.run.inventory import clusters_in
-    from nornir_etcd.run.nornir_config import init_nornir, workspace_of
+    from nornir_etcd.engine.inventory import clusters_in
+    from nornir_etcd.engine.nornir_config import init_nornir, workspace_of
     from nornir_etcd.ssh.host_keys import fetch_keys
     from nornir_etcd.ssh.known_hosts import add_host_keys, compare_host_keys, entries_of, read_known_hosts
     from nornir_etcd.ssh.options import merged_options

@@ -18,7 +18,7 @@ from nornir_etcd.cli.interrupt import on_interrupt
 from nornir_etcd.cli.options import ConfigOption, SettingsOption, read_inventory
 from nornir_etcd.exceptions import ImageError, InventoryError, NornirEtcdError, RemoteError
 from nornir_etcd.images.reference import Reference, parse_reference
-from nornir_etcd.notation.lists import items_in
+from nornir_etcd.util.lists import items_in
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -100,7 +100,7 @@ def load(
     ] = False,
 ) -> None:
     """Load images from archives onto the hosts, over SSH. Needs no registry, and resumes interrupted transfers."""
-    from nornir_etcd.run.mistakes import check_access
+    from nornir_etcd.engine.mistakes import check_access
 
     with prompts.errors_reported():
         nr, clusters = read_inventory(config, settings)

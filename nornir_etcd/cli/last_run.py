@@ -5,10 +5,10 @@ from contextlib import contextmanager, suppress
 from datetime import datetime, timezone
 from pathlib import Path
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.model import ClusterReport, Outcome, Report
 from nornir_etcd.report.outputs import check_outputs, save_report
+from nornir_etcd.util import textfile
 
 NO_CLUSTER = "(workspace)"
 """A run that could not begin is kept as the failure of a cluster with this name, which no inventory allows."""
@@ -59,7 +59,7 @@ def is_new_failure(path: Path, runbook: str, lines: Sequence[str]) -> bool:
 
 def read(path: Path) -> Report | None:
     """Return the last report; None if there is none, or it cannot be read. Then every problem is new."""
-    from nornir_etcd.report.saved import read_report
+    from nornir_etcd.cli.saved_report import read_report
 
     with suppress(InventoryError):
         return read_report(path, lambda _: None)  # this run replaces the file

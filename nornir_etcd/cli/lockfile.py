@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
+from nornir_etcd.util import textfile
 
 
 class LockHeld(NornirEtcdError):

@@ -18,9 +18,9 @@ from nornir_etcd.cli import prompts
 from nornir_etcd.cli.command import SETTINGS, command, commands, group, rarely_collect_garbage, run_app
 from nornir_etcd.cli.help import COMMAND_GROUPS, MORE, CommandWithHelp, GroupWithHelp
 from nornir_etcd.cli.interrupt import held
-from nornir_etcd.context.spelling import spelled_as_options
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.runbooks import catalogue
+from nornir_etcd.spelling import spelled_as_options
 
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
@@ -205,8 +205,8 @@ def _offer(directory: Path, *, confirmed: bool) -> None:
 
 
 def _lay_out_to_verify(directory: Path, config: Path) -> None:
-    from nornir_etcd.run import verifier
-    from nornir_etcd.run.nornir_config import init_nornir
+    from nornir_etcd.engine import verifier
+    from nornir_etcd.engine.nornir_config import init_nornir
     from nornir_etcd.workspace import working_in
 
     nr = init_nornir(config, prompts.warn)
@@ -242,8 +242,8 @@ def checks(
     form: Annotated[Literal["table", "markdown", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
     """List the checks of verify, with severities and settings."""
+    from nornir_etcd.engine.checks_list import catalogue
     from nornir_etcd.report.catalogue import FORMS
-    from nornir_etcd.run.checks_list import catalogue
 
     FORMS[form](catalogue())
 

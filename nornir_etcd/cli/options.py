@@ -13,11 +13,11 @@ from nornir_etcd.cli import prompts
 from nornir_etcd.cli.interrupt import UNCHANGED, on_interrupt
 from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.notation.lists import items_in
 from nornir_etcd.report.events import EventFile
 from nornir_etcd.report.exit_codes import ExitStyle
 from nornir_etcd.runbooks.arguments import Option
 from nornir_etcd.runbooks.usage import names_backup
+from nornir_etcd.util.lists import items_in
 
 if TYPE_CHECKING:
     from nornir.core import Nornir
@@ -114,7 +114,7 @@ class CommonOptions(NamedTuple):
             from nornir_etcd.cli.endpoints import nornir_for
 
             return nornir_for(items_in(self.endpoints), cacert=self.cacert, cert=self.cert, key=self.key)
-        from nornir_etcd.run.nornir_config import init_nornir
+        from nornir_etcd.engine.nornir_config import init_nornir
 
         nr = init_nornir(self.config, (lambda _: None) if self.is_quiet else prompts.warn)
         if self.ask_sudo_password:
@@ -127,7 +127,7 @@ class CommonOptions(NamedTuple):
         """Return the folder to which the paths in the inventory are relative."""
         if self.endpoints:
             return Path()
-        from nornir_etcd.run.nornir_config import workspace_of
+        from nornir_etcd.engine.nornir_config import workspace_of
 
         return workspace_of(self.config)
 
@@ -241,7 +241,7 @@ def source_file(values: Mapping[str, Any]) -> Path | None:
 
 def _earlier_report(path: Path, session: CommonOptions) -> "Report | None":
     """Return the report that --since names. It may be missing if this run writes it, as the first of a series does."""
-    from nornir_etcd.report.saved import read_report
+    from nornir_etcd.cli.saved_report import read_report
 
     if path in (session.output or ()) and not path.exists():
         return None
@@ -270,8 +270,8 @@ def read_inventory(config: Path, settings: list[str] | None) -> "tuple[Nornir, t
     Raises:
         InventoryError: with every problem in the inventory.
     """
-    from nornir_etcd.run.inventory import clusters_in
-    from nornir_etcd.run.nornir_config import init_nornir
+    from nornir_etcd.engine.inventory import clusters_in
+    from nornir_etcd.engine.nornir_config import init_nornir
 
     nr = init_nornir(config, prompts.warn)
     return nr, clusters_in(nr.inventory, dict(split_pairs("--set", settings)))[0]

@@ -33,7 +33,7 @@ from nornir_etcd.report.events import Event
 from nornir_etcd.report.figures import plural, size
 from nornir_etcd.report.fleet import Standing
 from nornir_etcd.report.layout import STYLES
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 LABELS = {action.value: action.value for action in Action} | {
     "observe_host": "reading the host",
@@ -169,7 +169,7 @@ class ProgressProcessor:
     def finish(self) -> bool:
         """End a run that has begun to change hosts after its running steps. Return whether there is one."""
         if self._changing:
-            from nornir_etcd.run.interruption import interrupt
+            from nornir_etcd.engine.interruption import interrupt
 
             interrupt()
         return self._changing

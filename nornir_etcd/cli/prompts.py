@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from nornir_etcd.cli.interrupt import answerable
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError
 from nornir_etcd.report.exit_codes import USAGE
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 if TYPE_CHECKING:
     from nornir.core import Nornir

@@ -61,8 +61,8 @@ def schema() -> None:
 
 
 def _read(path: Path) -> Report:
-    from nornir_etcd import textfile
-    from nornir_etcd.report.saved import read_report
+    from nornir_etcd.cli.saved_report import read_report
+    from nornir_etcd.util import textfile
 
     return read_report(textfile.STDIN if str(path) == "-" else path, prompts.warn)
 

@@ -9,8 +9,8 @@ import typer
 from nornir_etcd.cli.help import WITHOUT_INVENTORY, CommandWithHelp
 from nornir_etcd.cli.options import CommonOptions, ConfigOption, SettingsOption, check_command_options, split_pairs
 from nornir_etcd.cli.prompts import errors_reported, say
-from nornir_etcd.context.spelling import spelled_as_options
 from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.spelling import spelled_as_options
 
 app = typer.Typer(add_completion=False, rich_markup_mode=None)
 
@@ -64,7 +64,7 @@ def safe_to_stop(
     Prints one line. Exit code 0: safe. 1: not safe. 2: wrong usage. 4: unknown. Until a hold (--hold) expires or is
     released, no other host is reported as safe, and deploy, upgrade and members do not stop a member.
     """
-    from nornir_etcd.run import safe_to_stop as question
+    from nornir_etcd.runbooks.commands import safe_to_stop as question
     from nornir_etcd.workspace import working_in
 
     options = {"hold": "--hold", "owner": "--owner", "accept_unknown": "--accept-unknown"}

@@ -12,8 +12,8 @@ import typer
 from typer.core import TyperGroup, TyperOption
 from typer.main import get_command
 
-from nornir_etcd.notation.lists import items_in
-from nornir_etcd.notation.paths import is_remote
+from nornir_etcd.util.foreign_paths import is_remote
+from nornir_etcd.util.lists import items_in
 
 _PATHS = ("FILE", "DIR", "PATH", "BACKUP")
 _SELECTIONS = ("NAME,...", "ADDRESS,...", "ID,...", "ID", "CLUSTER", "BACKUP")

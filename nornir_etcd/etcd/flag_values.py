@@ -13,7 +13,7 @@ from nornir_etcd.etcd.flags import BOOLEAN, DURATION, WHOLE_NUMBER, FlagFault, V
 from nornir_etcd.etcd.http_ports import HTTP_URLS, METRICS_URLS
 from nornir_etcd.etcd.urls import WILDCARDS, host_in, port_in, urls_in
 from nornir_etcd.etcd.versions import Version, has_feature
-from nornir_etcd.notation.quantities import HOUR, MILLISECOND, MINUTE, SECOND, seconds_in
+from nornir_etcd.util.quantities import HOUR, MILLISECOND, MINUTE, SECOND, seconds_in
 
 MODE: Final = "auto-compaction-mode"
 RETENTION: Final = "auto-compaction-retention"

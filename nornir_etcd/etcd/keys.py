@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from nornir_etcd.etcd.prefixes import Prefixes
 from nornir_etcd.etcd.resources import OPENSHIFT, RENAMED, RENAMED_IN_OPENSHIFT
+from nornir_etcd.util.escape import printable
 
 HELM = b"sh.helm.release.v1."
 """How the names of the secrets begin in which Helm keeps each revision of a release."""
@@ -60,6 +61,5 @@ def place_of(key: bytes, prefix: bytes | None = None) -> Place:
 def key_text(key: bytes) -> str:
     """Return a key, or a part of it, as one line of printable text of limited length."""
     text = key[:LONGEST].decode(errors="backslashreplace")
-    if not text.isprintable():
-        text = "".join(letter if letter.isprintable() else ascii(letter)[1:-1] for letter in text)
+    text = printable(text)
     return f"{text}..." if len(key) > LONGEST else text

@@ -26,6 +26,7 @@ from nornir_etcd.etcd.wal import (
     identify,
     wal_message,
 )
+from nornir_etcd.util.escape import printable
 
 _DAMAGE = 0  # no type of etcd's
 _CONTENT = {ENTRY: "Entry", STATE: "HardState", SNAPSHOT: "Snapshot"}
@@ -45,7 +46,7 @@ class KeyRange(NamedTuple):
 
     def __str__(self) -> str:
         """Return it as it can be shown: keys of Kubernetes are text, others may be not."""
-        return f"{_printable(self.key)} to {_printable(self.end)}" if self.end else _printable(self.key)
+        return f"{_key_text(self.key)} to {_key_text(self.end)}" if self.end else _key_text(self.key)
 
 
 class Write(NamedTuple):
@@ -268,6 +269,5 @@ def _changed_keys(operation: Any, depth: int = 0) -> Iterator[KeyRange]:
             yield from _changed_keys(nested_operation, depth + 1)
 
 
-def _printable(key: bytes) -> str:
-    text = key.decode(errors="backslashreplace")
-    return text if text.isprintable() else repr(text)[1:-1]
+def _key_text(key: bytes) -> str:
+    return printable(key.decode(errors="backslashreplace"))

@@ -1,6 +1,6 @@
 """Connects to a member with gRPC, with given certificate files and to a given target.
 
-Nornir's connection `etcd` is `nornir_etcd.connect.plugin.EtcdOfHost`, which finds both.
+Nornir's connection `etcd` is `nornir_etcd.etcd_client.plugin.EtcdOfHost`, which finds both.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, Any, TypeVar, get_args
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 
-from nornir_etcd import textfile
-from nornir_etcd.context.memo import remembered
 from nornir_etcd.etcd.transport import WITH_FILES, Tls
 from nornir_etcd.etcd.urls import CLIENT_PORT, url_host
 from nornir_etcd.exceptions import InventoryError, PkiError
-from nornir_etcd.notation.quantities import SECOND, seconds_in
 from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys, pem
+from nornir_etcd.util import textfile
+from nornir_etcd.util.memo import remembered
+from nornir_etcd.util.quantities import SECOND, seconds_in
 
 if TYPE_CHECKING:
     import grpc

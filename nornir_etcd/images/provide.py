@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
+from nornir_etcd.deployment.runtimes import runtime
+from nornir_etcd.deployment.runtimes.systemd import PROGRAMS, Systemd
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import ImageError
 from nornir_etcd.images import programs
 from nornir_etcd.images.blob import local_file
 from nornir_etcd.images.bundle import Bundle
 from nornir_etcd.images.reference import parse_reference
-from nornir_etcd.runtimes import runtime
-from nornir_etcd.runtimes.systemd import PROGRAMS, Systemd
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.ssh.transfer import upload, use_upload
+from nornir_etcd.util.shell_scripts import load_scripts
 
 if TYPE_CHECKING:
     from nornir_etcd.images.choice import ChosenImage

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from nornir_etcd.lab.lab import Lab
-from nornir_etcd.texts import yaml_writer
+from nornir_etcd.util import yaml_writer
 
 
 def write_inventory(

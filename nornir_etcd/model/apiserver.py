@@ -4,9 +4,18 @@ import posixpath
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from nornir_etcd.forms.static_pod import TRUSTED_CA
+from nornir_etcd.deployment.files.pod import (
+    Mount,
+    container,
+    container_mounts,
+    flags_of,
+    on_host,
+    pod,
+    user_of,
+    words_of,
+)
+from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
 from nornir_etcd.model.paths import Layout
-from nornir_etcd.texts.pod import Mount, container, container_mounts, flags_of, on_host, pod, user_of, words_of
 
 CONTAINER = "kube-apiserver"
 """The container's name, as kubeadm gives it."""

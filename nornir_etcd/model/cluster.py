@@ -5,15 +5,15 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TypeVar
 
+from nornir_etcd.deployment.modes import Form, form_of
 from nornir_etcd.etcd.transport import WITH_FILES, Port, Tls, scheme_of
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT, url_host
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.forms import Form, form_of
 from nornir_etcd.settings import HostVariables, Settings
 from nornir_etcd.settings.addresses import initial_cluster_entries, is_loopback
 from nornir_etcd.settings.layers import DEFAULTS
 from nornir_etcd.settings.load import HostSettings, check_hosts, load_settings
-from nornir_etcd.settings.problems import VariableProblem, printable, problem_lines, shortened
+from nornir_etcd.settings.problems import VariableProblem, problem_lines, shortened, shown_name
 
 MAX_MEMBERS = 7
 """More members make writes slower without benefit (https://etcd.io/docs/v3.5/faq/, "What is maximum cluster size")."""
@@ -343,4 +343,4 @@ def _disagreements(cluster: Cluster) -> Iterable[VariableProblem]:
 
 
 def _listed(names: Iterable[str]) -> str:
-    return ", ".join(printable(name) for name in names)
+    return ", ".join(shown_name(name) for name in names)

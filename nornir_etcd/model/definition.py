@@ -13,19 +13,19 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from nornir_etcd.deployment.files.arguments import Hidden
+from nornir_etcd.deployment.modes import reader_of, static_pod, systemd
+from nornir_etcd.deployment.modes.static_pod import StaticPod
+from nornir_etcd.deployment.modes.systemd import Service
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.flags import server_flags
 from nornir_etcd.etcd.urls import CLIENT_PORT, METRICS_PORT, PEER_PORT, host_in, url_host, urls_in
 from nornir_etcd.etcd.versions import live_path, ready_path
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.forms import reader_of, static_pod, systemd
-from nornir_etcd.forms.static_pod import StaticPod
-from nornir_etcd.forms.systemd import Service
 from nornir_etcd.model.metrics_urls import FLAG, LOOPBACK, metrics_address, metrics_urls
 from nornir_etcd.model.paths import layout
 from nornir_etcd.settings.addresses import initial_cluster_entries, ip
-from nornir_etcd.texts import yaml_writer
-from nornir_etcd.texts.arguments import Hidden
+from nornir_etcd.util import yaml_writer
 
 if TYPE_CHECKING:
     from nornir_etcd.model.cluster import Cluster, Member
@@ -121,7 +121,7 @@ def command_flags(definition: str) -> dict[str, str]:
     """Return the flags of etcd in the manifest of its static Pod or in the unit of its service, by name without dashes.
 
     Raises:
-        ValueError: it is neither, or does not show them (`texts.arguments.Hidden`); the message has one line.
+        ValueError: it is neither, or does not show them (`deployment.files.arguments.Hidden`); the message has one line.
     """
     return reader_of(definition).flags(definition)
 

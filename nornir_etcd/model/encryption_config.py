@@ -12,7 +12,7 @@ import yaml
 
 from nornir_etcd.etcd.encryption import ENCRYPTED, IDENTITY, KMS, Encryption, encryption_of
 from nornir_etcd.etcd.keys import key_text
-from nornir_etcd.texts.yaml_text import BROKEN, FewBrackets, OverLimit
+from nornir_etcd.util.yaml_text import BROKEN, FewBrackets, OverLimit
 
 MAX_BYTES = 256 * 1024
 MOST_KEYS = 20_000

@@ -3,9 +3,9 @@
 import posixpath
 from collections.abc import Mapping, Sequence
 
-from nornir_etcd.forms import reader_of
+from nornir_etcd.deployment.files.pod import Mount, on_host
+from nornir_etcd.deployment.modes import reader_of
 from nornir_etcd.model.definition import command_flags
-from nornir_etcd.texts.pod import Mount, on_host
 
 FILES = (
     "cert-file",

@@ -8,10 +8,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
+from nornir_etcd.deployment.files import config_file, config_keys
+from nornir_etcd.deployment.modes import reader_of
 from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, refused_with_tls_min, translate_flags, value_form
 from nornir_etcd.etcd.urls import urls_in, with_hosts
 from nornir_etcd.etcd.versions import parse_version, version_or_none
-from nornir_etcd.forms import reader_of
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.definition import command_flags, image_of
 from nornir_etcd.model.fault import Fault
@@ -21,7 +22,6 @@ from nornir_etcd.model.sibling import exchange
 from nornir_etcd.model.uneditable import Uneditable, by_hand
 from nornir_etcd.settings import Settings
 from nornir_etcd.settings.addresses import image_tag, tag_like
-from nornir_etcd.texts import config_file, config_keys
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.metrics_urls import ALL, FLAG, LOOPBACK, metrics_address, metrics_urls
 from nornir_etcd.settings import Settings
 from nornir_etcd.settings.addresses import is_loopback
-from nornir_etcd.texts import yaml_text
+from nornir_etcd.util import yaml_text
 
 NAME = "kubeadm-config"
 KEY = "ClusterConfiguration"

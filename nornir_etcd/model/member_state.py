@@ -6,6 +6,8 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TypeVar
 
+from nornir_etcd.deployment.files.pod import Mount
+from nornir_etcd.deployment.files.service import release_of
 from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
 from nornir_etcd.etcd.flags import is_on
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
@@ -14,8 +16,6 @@ from nornir_etcd.model.definition import FirstStart, first_start_of, hidden_by, 
 from nornir_etcd.model.host_paths import host_flags, known_mounts, with_host_paths
 from nornir_etcd.model.observation import DataDirectory, EndpointObservation, HostDetails, HostObservation
 from nornir_etcd.model.paths import Layout, layout
-from nornir_etcd.texts.pod import Mount
-from nornir_etcd.texts.service import release_of
 from nornir_etcd.unknown import Maybe, Unknown
 
 KUBELET_DELAY = 60.0

@@ -8,10 +8,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
+from nornir_etcd.deployment.files.service import docker_options
+from nornir_etcd.deployment.modes import reader_of
 from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.urls import METRICS_PORT, has_url, urls_in
 from nornir_etcd.etcd.versions import parse_version
-from nornir_etcd.forms import reader_of
 from nornir_etcd.model.definition import (
     METRICS_URL,
     FirstStart,
@@ -25,7 +26,6 @@ from nornir_etcd.model.metrics_in_place import metrics_flag
 from nornir_etcd.model.own_urls import PEER_URLS, url_flags
 from nornir_etcd.model.sibling import joining_urls, sibling_text
 from nornir_etcd.model.uneditable import Uneditable
-from nornir_etcd.texts.service import docker_options
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 from urllib.parse import quote
 
 from nornir_etcd.etcd.keys import place_of
@@ -22,6 +22,8 @@ _BUILT_IN = frozenset(
     resource.k8s.io scheduling.k8s.io storage.k8s.io storagemigration.k8s.io""".split()  # noqa: SIM905 - a long list
 )
 """The other built-in groups that have a dot."""
+ObjectState = Literal["deleted", "planned", "created", "written", "exists", "left-out", "unreadable", "refused"]
+"""The status of a deleted object, in plans and reports."""
 
 
 class ObjectId(NamedTuple):

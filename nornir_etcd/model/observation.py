@@ -17,14 +17,14 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
 
 if TYPE_CHECKING:
+    from nornir_etcd.deployment.files.pod import Mount
+    from nornir_etcd.deployment.runtimes.container import Container
     from nornir_etcd.etcd.log_entries import LogEntry
     from nornir_etcd.etcd.raft_log import RaftLog
     from nornir_etcd.model.apiserver import ApiServer
     from nornir_etcd.model.exposure import Exposure, Target
     from nornir_etcd.model.machine import Boot, OtherEtcd
     from nornir_etcd.model.start import LastStart
-    from nornir_etcd.runtimes.container import Container
-    from nornir_etcd.texts.pod import Mount
 
 
 CLOCK_LIMIT = 1.0
@@ -165,7 +165,7 @@ class Listener(NamedTuple):
 
 
 class Process(NamedTuple):
-    """The member's etcd, as runtimes/identity.sh has found it."""
+    """The member's etcd, as deployment/runtimes/identity.sh has found it."""
 
     pid: int
     flags: Maybe[Mapping[str, str]]  # from its arguments, its environment or its configuration file; its own paths

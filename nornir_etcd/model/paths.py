@@ -13,7 +13,7 @@ import posixpath
 import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
-from nornir_etcd.forms import Form, form_of, other_form
+from nornir_etcd.deployment.modes import Form, form_of, other_form
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -199,7 +199,7 @@ class Layout(NamedTuple):
 
     @property
     def find_member(self) -> str:
-        """The command that prints the ID of the member's process, or fails. It needs runtimes/identity.sh."""
+        """The command that prints the ID of the member's process, or fails. It needs deployment/runtimes/identity.sh."""
         return shlex.join(["member_etcd", self.database, *self.form.find_process])
 
     @property

@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from nornir_etcd.deployment.files.invocation import Invocation
 from nornir_etcd.model.rows import Rows
-from nornir_etcd.texts.invocation import Invocation
 
 
 class Stamp(NamedTuple):

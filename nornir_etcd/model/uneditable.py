@@ -3,14 +3,14 @@
 import re
 from collections.abc import Mapping
 
+from nornir_etcd.deployment.files import config_file
+from nornir_etcd.deployment.files.arguments import variable_name
+from nornir_etcd.deployment.files.config_edit import config_line
+from nornir_etcd.deployment.files.config_keys import has_key, place
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.commands import quoted
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.texts import config_file
-from nornir_etcd.texts.arguments import variable_name
-from nornir_etcd.texts.config_edit import config_line
-from nornir_etcd.texts.config_keys import has_key, place
 
 
 class Uneditable(InventoryError):

@@ -7,9 +7,9 @@ from http import HTTPStatus
 from nornir.core import Nornir
 from nornir.core.task import Task
 
-from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.urls import url_host
 from nornir_etcd.etcd_client import https
+from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import ConnectionLost, EtcdError, RemoteError
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.observation import ApiServerState, ClusterObservation

@@ -11,7 +11,6 @@ from dataclasses import replace
 from nornir.core.task import Task
 from OpenSSL import SSL
 
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.transport import ATTEMPT_NAME
 from nornir_etcd.etcd_client.tls import without_certificate
 from nornir_etcd.exceptions import NornirEtcdError
@@ -24,6 +23,7 @@ from nornir_etcd.observe.scripts.preflight import PROBE_SECONDS
 from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.tunnel import GONE, Tunnel
 from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.util.threads import ThreadPool
 
 _ALERTS = ("alert certificate required", "alert bad certificate")
 """How OpenSSL names the alerts with which Go refuses a client without a certificate."""

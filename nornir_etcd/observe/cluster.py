@@ -9,12 +9,10 @@ from typing import Any
 
 from nornir.core import Nornir
 
-from nornir_etcd.connect.http import forget_flags, note_flags
-from nornir_etcd.connect.route import KeptSession, reroute
-from nornir_etcd.context.memo import remembering
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import Scrape
 from nornir_etcd.etcd.http_ports import NoHttp
+from nornir_etcd.etcd_client.http_route import forget_flags, note_flags
+from nornir_etcd.etcd_client.route import KeptSession, reroute
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import advertised_address
@@ -27,8 +25,10 @@ from nornir_etcd.observe.examination import observe_deeper, unexamined
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.observe.member import observe_endpoint, silent, wants_tunnel
 from nornir_etcd.observe.metrics import observe_metrics
-from nornir_etcd.observe.swamped import swamped
+from nornir_etcd.observe.overload import swamped
 from nornir_etcd.unknown import NOT_ASKED, Unknown
+from nornir_etcd.util.memo import remembering
+from nornir_etcd.util.threads import ThreadPool
 
 Hosts = dict[str, HostObservation]
 Endpoints = dict[str, EndpointObservation]

@@ -16,9 +16,9 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.ssh.result import Completed, last_lines
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.util.shell_scripts import load_scripts
 
 LINES = 2000
 """Maximum lines to read of a log. An etcd that exits during its start writes far fewer, including the stacks of all its

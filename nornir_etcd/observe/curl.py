@@ -8,12 +8,12 @@ from typing import NamedTuple
 
 from nornir.core.task import Task
 
+from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd_client.https import HttpAnswer
 from nornir_etcd.observe.scripts.processes import EtcdProcess
-from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 SECONDS = 5
 """Time limit for one request."""

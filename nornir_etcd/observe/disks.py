@@ -9,6 +9,7 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 from nornir.core.task import Task
 
+from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.database import last_applied_entry, members_in_database
 from nornir_etcd.etcd.membership import current_members
@@ -21,13 +22,12 @@ from nornir_etcd.model.paths import REPLACED, layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.plan.deployment.releases import running_releases
-from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.ssh.result import Completed, last_lines
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.ssh.transfer import DOWNLOAD_CHUNK, read_part
 from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 PURPOSE = "read the WAL"
 V2_DEADLINE = 120.0

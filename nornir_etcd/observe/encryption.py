@@ -9,11 +9,10 @@ from urllib.parse import quote
 from nornir.core import Nornir
 from nornir.core.task import Task
 
-from nornir_etcd.connect.route import etcd_client
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.encryption import IDENTITY, KMS, Encryption, encryption_of
 from nornir_etcd.etcd.encryption_counts import SECRETS, EncryptionCount
 from nornir_etcd.etcd.urls import url_host
+from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.encryption import EncryptionState, ServerKeys, StoredValue, hosts_lacking
 from nornir_etcd.model.encryption_config import MAX_BYTES, EncryptionConfig, Key, parse_config
@@ -25,9 +24,10 @@ from nornir_etcd.plan.apiserver.reliance import apiserver_on
 from nornir_etcd.plan.apiserver.storage import storing_servers
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.timeout import naming_timeout
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from nornir_etcd.util.threads import ThreadPool
 
 ASK_SECONDS = 3
 """Time limit for one request to an API server."""

@@ -7,16 +7,15 @@ from http import HTTPStatus
 
 from nornir.core.task import Task
 
-from nornir_etcd.connect.http import known_flags, over_http
-from nornir_etcd.connect.route import KeptSession, Route
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import HashKv, Probes, Scrape
 from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
 from nornir_etcd.etcd.metrics import cluster_version_in
 from nornir_etcd.etcd.versions import live_path, parse_version, ready_path
 from nornir_etcd.etcd_client.access import root_refusal
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
+from nornir_etcd.etcd_client.http_route import known_flags, over_http
 from nornir_etcd.etcd_client.https import HttpAnswer, Session, is_not_http, is_not_whitelisted
+from nornir_etcd.etcd_client.route import KeptSession, Route
 from nornir_etcd.exceptions import (
     EtcdError,
     EtcdRefused,
@@ -28,6 +27,7 @@ from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.observe.metrics import METRICS_PATH, measured, scrape
 from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.util.threads import ThreadPool
 
 VERSION_PATH = "/version"
 """Every release answers this path, even without a quorum (server/etcdserver/api/etcdhttp/version.go)."""

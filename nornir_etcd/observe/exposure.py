@@ -6,7 +6,6 @@ from functools import partial
 from nornir.core import Nornir
 from nornir.core.task import Task
 
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.http_ports import WHITELIST, whitelisted_host
 from nornir_etcd.etcd.transport import Port
 from nornir_etcd.etcd_client.anonymous import Reader
@@ -26,6 +25,7 @@ from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.ssh.tunnel import Tunnel
 from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.util.threads import ThreadPool
 
 AT_ONCE = 8
 """Maximum number of a member's sockets to read at the same time."""

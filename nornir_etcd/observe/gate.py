@@ -7,9 +7,9 @@ from itertools import permutations
 from nornir.core import Nornir
 from nornir.core.task import Task
 
-from nornir_etcd.connect.route import Route
 from nornir_etcd.etcd.answers import Metrics
 from nornir_etcd.etcd.metrics import read_metrics
+from nornir_etcd.etcd_client.route import Route
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.model.observation import ClusterObservation

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, NamedTuple
 from nornir.core.task import Task
 from OpenSSL import SSL
 
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd_client.tls import presenting
 from nornir_etcd.exceptions import NornirEtcdError, PkiError
 from nornir_etcd.model.cluster import Cluster, Member
@@ -26,6 +25,7 @@ from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.tunnel import GONE, Tunnel
 from nornir_etcd.unknown import Unknown
+from nornir_etcd.util.threads import ThreadPool
 
 if TYPE_CHECKING:
     import paramiko

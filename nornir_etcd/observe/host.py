@@ -28,8 +28,8 @@ from nornir_etcd.ssh.compressed import run_compressed
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.timeout import naming_timeout
-from nornir_etcd.texts.harmless import harmless
 from nornir_etcd.unknown import Unknown, maybe
+from nornir_etcd.util.escape import harmless
 
 logger = logging.getLogger(__name__)
 

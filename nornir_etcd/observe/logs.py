@@ -10,8 +10,8 @@ from nornir_etcd.model.observation import ClusterObservation, HostObservation
 from nornir_etcd.observe.cluster import run_on_hosts
 from nornir_etcd.observe.containers import LINES, lines_of, run_log_script
 from nornir_etcd.observe.host import observe_host
-from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.util.shell_scripts import load_scripts
 
 SEARCHED = 100_000
 """Lines that the host searches. While a peer is down, a leader writes that many in less than three hours, and a

@@ -13,11 +13,10 @@ from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
-from nornir_etcd.connect.route import DIRECT_SHARE, KeptSession, Route, disconnect, reroute
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.transport import Port
 from nornir_etcd.etcd_client import scheme, tls
 from nornir_etcd.etcd_client.access import refusal_in, root_refusal
+from nornir_etcd.etcd_client.route import DIRECT_SHARE, KeptSession, Route, disconnect, reroute
 from nornir_etcd.exceptions import (
     EtcdError,
     EtcdTlsError,
@@ -31,6 +30,7 @@ from nornir_etcd.model.observation import EndpointObservation
 from nornir_etcd.observe.examination import examine
 from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.util.threads import ThreadPool
 
 NO_PEER_PORT = Unknown("not checked: only client endpoints are known")
 NO_CERTIFICATE = Unknown("the port has no certificate that anybody verifies")

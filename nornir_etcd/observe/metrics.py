@@ -10,11 +10,11 @@ from http import HTTPStatus
 
 from nornir.core.task import Task
 
-from nornir_etcd.connect.http import over_http
-from nornir_etcd.connect.route import KeptSession, Route
 from nornir_etcd.etcd.answers import Metrics, Scrape
 from nornir_etcd.etcd.metrics import BACKEND_COMMIT, WAL_FSYNC, continues, may_be_slow, parse_metrics, read_metrics
+from nornir_etcd.etcd_client.http_route import over_http
 from nornir_etcd.etcd_client.https import HttpAnswer
+from nornir_etcd.etcd_client.route import KeptSession, Route
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown, maybe

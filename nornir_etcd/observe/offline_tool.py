@@ -2,15 +2,15 @@
 
 from nornir.core.task import Task
 
+from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.rows import Rows
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.offline import offline_of
-from nornir_etcd.offline.base import tools_of
-from nornir_etcd.runtimes.identity import IDENTITY
+from nornir_etcd.plan.stop_start import offline_of
+from nornir_etcd.plan.stop_start.base import tools_of
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.util.shell_scripts import load_scripts
 
 CONTAINER_SECONDS = 90.0
 """The time to start two containers, besides that for reading a host."""
@@ -23,7 +23,7 @@ def find_tool(task: Task, state: ClusterState) -> Maybe[Rows]:
         return Unknown("it does not answer")
     release = parse_version(member.status.version)
     values = {"database": member.paths.database, "release": release, "tools": " ".join(tools_of(release))}
-    functions = load_scripts(*IDENTITY, "offline/read.sh", **values)
+    functions = load_scripts(*IDENTITY, "plan/stop_start/read.sh", **values)
     script = "\n".join([functions, offline_of(member).reading(member, release), "read_member"])
     purpose = "find etcd's tool for defragmenting"
     deadline = member.settings.etcd_host_timeout + CONTAINER_SECONDS

@@ -3,12 +3,11 @@
 from nornir.core import Nornir
 from nornir.core.inventory import ConnectionOptions, Host
 
-from nornir_etcd.connect.route import Route
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.transport import is_plain
 from nornir_etcd.etcd.urls import CLIENT_PORT
 from nornir_etcd.etcd_client.connection import CONNECTION_NAME
+from nornir_etcd.etcd_client.route import Route
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
@@ -17,6 +16,7 @@ from nornir_etcd.observe.member import query_member
 from nornir_etcd.settings.addresses import endpoint
 from nornir_etcd.settings.problems import Unwanted
 from nornir_etcd.unknown import Unknown
+from nornir_etcd.util.threads import ThreadPool
 
 AT_ONCE = 20
 """Maximum number of unlisted members to query at the same time."""

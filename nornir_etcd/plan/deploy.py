@@ -5,6 +5,7 @@ from dataclasses import replace
 from nornir_etcd.exceptions import argument
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.apiserver.endpoints import before_restarts, followers
 from nornir_etcd.plan.certificates.ca_rotation import Rotation
 from nornir_etcd.plan.certificates.existing import CertificatePlan
@@ -23,7 +24,6 @@ from nornir_etcd.plan.members.planner import joins, plan_members
 from nornir_etcd.plan.step import Plan, ordered_waves
 from nornir_etcd.plan.unlisted import never_started
 from nornir_etcd.plan.upgrade.policy import release_refusals
-from nornir_etcd.signers.content import StoreContent
 
 
 def plan_deploy(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:

@@ -10,11 +10,11 @@ import re
 import shlex
 from collections.abc import Iterator
 
+from nornir_etcd.deployment.files.pod import on_host
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.host_paths import FILES
 from nornir_etcd.model.machine import FSTAB, Boot, Disks, DiskUnit, Mounted, MountEntry
 from nornir_etcd.model.member_state import MemberState
-from nornir_etcd.texts.pod import on_host
 from nornir_etcd.unknown import Maybe, Unknown
 
 IN_MEMORY = ("tmpfs", "ramfs")

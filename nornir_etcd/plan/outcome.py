@@ -4,8 +4,8 @@ from collections.abc import Hashable, Sequence
 
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
 
 

@@ -6,6 +6,7 @@ from typing import NamedTuple
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, cluster_state
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.deployment.edits import join_refusals
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.gate.steps import gated
@@ -13,7 +14,6 @@ from nornir_etcd.plan.guards import UNCLEAR_CLUSTER, other_data
 from nornir_etcd.plan.members.data_directory import ownership_refusals
 from nornir_etcd.plan.quorum import login_refusal
 from nornir_etcd.plan.step import Plan, rewritten_hosts
-from nornir_etcd.signers.content import StoreContent
 
 MANY_ROUNDS = 100
 """More plans than a cluster with seven members can need: a join takes four, clearing a host takes two."""

@@ -2,6 +2,7 @@
 
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.apiserver.certificates import apiservers
 from nornir_etcd.plan.certificates import ca_rotation
@@ -13,7 +14,6 @@ from nornir_etcd.plan.deployment import (
 )
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, ordered_waves
-from nornir_etcd.signers.content import StoreContent
 
 
 def plan_renewal(desired: Desired, state: ClusterState, store: StoreContent) -> Plan:

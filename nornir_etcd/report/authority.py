@@ -15,7 +15,7 @@ from nornir_etcd.report.data.cluster import AuthorityReport
 if TYPE_CHECKING:
     from nornir_etcd.model.cluster import Cluster
     from nornir_etcd.model.observation import ClusterObservation
-    from nornir_etcd.signers.content import StoreContent
+    from nornir_etcd.pki.store_content import StoreContent
 
 PHASES = {
     "settled": "no rotation is in progress",

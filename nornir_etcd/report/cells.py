@@ -4,7 +4,7 @@ from datetime import datetime
 
 from nornir_etcd.report import figures
 from nornir_etcd.report.task_output import shortened
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 _BYTES = ("db_size", "db_size_in_use", "db_quota", "size", "former_size")
 

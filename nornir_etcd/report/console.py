@@ -22,12 +22,12 @@ from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport
 from nornir_etcd.report.fleet import FLEET, detailed, without_ok, worst_first
 from nornir_etcd.report.layout import STYLES, Indented, TableView
-from nornir_etcd.report.objects.attention import shows_members
-from nornir_etcd.report.objects.console import object_blocks
 from nornir_etcd.report.problems import Problem, headline, main_line, member_names, problems, work_besides_problem
 from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.summary import run_name, summary, wrong
 from nornir_etcd.report.task_output import outputs, plain_lines, shortened
+from nornir_etcd.report.undelete.attention import shows_members
+from nornir_etcd.report.undelete.console import object_blocks
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.text import (
     FIGURES,
@@ -38,7 +38,7 @@ from nornir_etcd.report.usage.text import (
     usage_sentence,
 )
 from nornir_etcd.report.wrapping import PHRASE, Narrow, Wrapped, wrapped
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 DIFF_STYLE = {"+": "green", "-": "red", "@": "cyan"}
 SPARE = (
@@ -166,7 +166,7 @@ def _cluster(report: ReportData, cluster: ClusterData, *, verbose: bool) -> Rend
     if verbose:
         blocks += [_problem(problem, now, verbose=True) for problem in minor]
     else:  # advice can wait for a cluster without problems
-        blocks.append([_one_line(problem) for problem in minor if problem.waiver or not in_heading])
+        blocks.append([_advice_line(problem) for problem in minor if problem.waiver or not in_heading])
     if ok := [[", ".join(problem.codes), problem.text] for problem in remaining if problem.severity is Severity.OK]:
         blocks.append([TableView(["ok", "message"], ok)])
     if verbose and (watchers := member_section([member.usage for member in cluster.members if member.usage])).rows:
@@ -208,7 +208,7 @@ def _problem(problem: Problem, now: datetime, *, verbose: bool) -> list[Renderab
     return [text, *map(Indented, _details(problem, now, verbose=verbose))]
 
 
-def _one_line(problem: Problem) -> RenderableType:
+def _advice_line(problem: Problem) -> RenderableType:
     """Return an advice, or what is waived, as one sentence."""
     text = f"{problem.waiver.words}: {problem.text}" if problem.waiver else f"advice: {'; '.join(problem.remedies)}"
     return Text(f"{text} (check {', '.join(problem.codes)})", style="dim")

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Literal, NamedTuple
 
 from nornir_etcd.report.model import ClusterReport, Finding, MemberReport, Outcome, Report
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 FIGURE = r"\d[\d.]* ([KMG]iB|m?s\b|%)|\bof \d+|^\d+"
 """Figures differ from run to run. One of two reports may be that of an earlier release, which has only sentences."""

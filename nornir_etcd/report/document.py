@@ -10,11 +10,11 @@ from typing import Any, TypeVar
 
 from pydantic import BaseModel, ValidationError
 
-from nornir_etcd.notation.possible import impossible
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.json_text import DERIVED, to_json, to_json_lines
 from nornir_etcd.report.model import SCHEMA_VERSION, ClusterReport, Report
-from nornir_etcd.settings.problems import printable
+from nornir_etcd.settings.problems import shown_name
+from nornir_etcd.util.value_ranges import impossible
 
 __all__ = ["from_json", "report_schema", "to_json", "to_json_lines"]
 
@@ -162,7 +162,7 @@ def _validated(model: type[_Model], document: Any, *place: str | int) -> _Model:
         return model.model_validate(document)
     if any(isinstance(problem["input"], str) and problem["input"].startswith("@{") for problem in differences):
         raise ValueError("one that PowerShell has shortened; pass -Depth 100 to ConvertTo-Json")
-    field = ".".join(printable(str(part)) for part in (*place, *differences[0]["loc"]))
+    field = ".".join(shown_name(str(part)) for part in (*place, *differences[0]["loc"]))
     count = plural(len(differences), "difference")
     raise ValueError(f"{count} from its schema, first {field}: {differences[0]['msg']}")
 

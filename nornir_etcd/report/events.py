@@ -9,8 +9,8 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Literal, NamedTuple
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError, argument
+from nornir_etcd.util import textfile
 
 logger = logging.getLogger(__name__)
 

@@ -30,7 +30,7 @@ def exit_code(report: ReportData, style: ExitStyle = "default") -> int:
     """
     from nornir_etcd.report.data.finding import Severity  # noqa: PLC0415 - `--help` does not need it
     from nornir_etcd.report.data.step import StepStatus  # noqa: PLC0415 - `--help` does not need it
-    from nornir_etcd.report.objects.attention import attention_counts  # noqa: PLC0415 - as above
+    from nornir_etcd.report.undelete.attention import attention_counts  # noqa: PLC0415 - as above
 
     if style == "default":
         return report.exit_code

@@ -9,7 +9,7 @@ from nornir_etcd.report.data.finding import Severity
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.problems import URGENCY, headline
 from nornir_etcd.report.task_output import shortened
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 FLEET = 20
 """A report with more clusters than this prints details only of those that need a look."""

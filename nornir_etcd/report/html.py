@@ -20,11 +20,11 @@ from nornir_etcd.report.data.rows import Rows
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import StepReport
 from nornir_etcd.report.fleet import worst_first
-from nornir_etcd.report.objects import attention, outline
 from nornir_etcd.report.step_diffs import step_diffs
+from nornir_etcd.report.undelete import attention, outline
 from nornir_etcd.report.usage import text as usage_text
 from nornir_etcd.report.usage import treemap
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 SYMBOLS = {
     **dict.fromkeys(("ok", "open"), "✓"),

@@ -7,11 +7,11 @@ from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport, StepStatus
-from nornir_etcd.report.objects.attention import attention_phrase
 from nornir_etcd.report.summary import finding_counts, summary_line
 from nornir_etcd.report.task_output import plain_lines
+from nornir_etcd.report.undelete.attention import attention_phrase
 from nornir_etcd.report.usage.text import usage_sentence
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 _ILLEGAL = "[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"
 """Characters that are not allowed in XML 1.0, not even as references (https://www.w3.org/TR/xml/#charsets)."""

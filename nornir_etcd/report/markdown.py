@@ -14,15 +14,15 @@ from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import REBOOT, TASK, StepReport
 from nornir_etcd.report.exit_codes import EXIT_CODES
 from nornir_etcd.report.figures import duration, since
-from nornir_etcd.report.objects.attention import is_only_objects, shows_members
-from nornir_etcd.report.objects.outline import Batch, Group, attention_groups, other_groups
 from nornir_etcd.report.problems import Problem, headline, main_line, problems, work_besides_problem
 from nornir_etcd.report.step_diffs import step_diffs
 from nornir_etcd.report.summary import run_name, summary_line, wrong
 from nornir_etcd.report.task_output import outputs
+from nornir_etcd.report.undelete.attention import is_only_objects, shows_members
+from nornir_etcd.report.undelete.outline import Batch, Group, attention_groups, other_groups
 from nornir_etcd.report.usage.model import UsageReport
 from nornir_etcd.report.usage.text import usage_facts, usage_sections
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 _SPECIAL = r"[\\`*\[\]|~]|(?<![^\W_])_|_(?![^\W_])"
 """Markdown's special characters within a line. An underscore within a word has no effect."""

@@ -5,9 +5,9 @@ from pathlib import Path
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.prometheus import RUN_INFO, RUN_TIME, WRITER, Owner
+from nornir_etcd.util import textfile
 
 
 def owners_beside(path: Path) -> set[Owner]:

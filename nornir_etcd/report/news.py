@@ -8,7 +8,7 @@ from nornir_etcd.report.diff import FIGURE, differences, to_line
 from nornir_etcd.report.figures import moment
 from nornir_etcd.report.model import TASK, ClusterReport, Report, StepReport, StepStatus
 from nornir_etcd.report.parts import PROOF
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 
 def news(before: Report | None, after: Report) -> list[str]:

@@ -7,9 +7,9 @@ from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
 from typing import Any, TypeVar
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
 from nornir_etcd.report.data.run import ReportData
+from nornir_etcd.util import textfile
 
 logger = logging.getLogger(__name__)
 _Report = TypeVar("_Report", bound=ReportData)

@@ -12,10 +12,10 @@ from nornir_etcd.report.data.cluster import ClusterData, Outcome
 from nornir_etcd.report.data.finding import Cause, Finding, Severity, Waiver
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import StepStatus
-from nornir_etcd.report.deeds import deeds
 from nornir_etcd.report.figures import epoch, plural, size
-from nornir_etcd.report.objects.attention import attention_phrase, is_listing, is_only_objects, shows_members
 from nornir_etcd.report.summary import health, is_stated, urgency, wrong
+from nornir_etcd.report.summary_phrases import deeds
+from nornir_etcd.report.undelete.attention import attention_phrase, is_listing, is_only_objects, shows_members
 from nornir_etcd.report.usage.text import usage_sentence
 
 MARGIN = "cluster.quorum"

@@ -17,7 +17,7 @@ from nornir_etcd.report.data.step import StepReport, StepStatus
 from nornir_etcd.report.problems import headline
 from nornir_etcd.report.summary import run_name, unreached, urgency
 from nornir_etcd.report.task_output import plain_lines
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 LEVELS = {
     Severity.OK: logging.DEBUG,

@@ -9,7 +9,7 @@ from nornir_etcd.report.data.member import MemberReport
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport, StepStatus
 from nornir_etcd.report.figures import plural
-from nornir_etcd.report.objects.attention import LABELS, attention_counts, is_listing, is_only_objects
+from nornir_etcd.report.undelete.attention import LABELS, attention_counts, is_listing, is_only_objects
 from nornir_etcd.unknown import NOT_ASKED
 
 WORST_FIRST = (Severity.CRITICAL, Severity.UNKNOWN, Severity.WARNING, Severity.ADVICE, Severity.OK)

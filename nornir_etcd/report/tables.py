@@ -11,10 +11,10 @@ from nornir_etcd.report.data.member import CertificateReport, MemberReport
 from nornir_etcd.report.data.objects import ObjectReport
 from nornir_etcd.report.data.run import ReportData
 from nornir_etcd.report.data.step import TASK, StepReport
-from nornir_etcd.report.objects.attention import attention_label
-from nornir_etcd.report.objects.times import in_utc
 from nornir_etcd.report.problems import ordered_problems
 from nornir_etcd.report.table import Table
+from nornir_etcd.report.undelete.attention import attention_label
+from nornir_etcd.report.undelete.times import in_utc
 from nornir_etcd.report.usage.model import Share
 
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from nornir_etcd.report.data.cluster import ClusterData
 from nornir_etcd.report.figures import plural
 from nornir_etcd.report.problems import member_names
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 LAST_LINES = 10
 """Lines of a shortened output. It keeps the end, where programs print their result or their error."""

@@ -19,7 +19,7 @@ from nornir_etcd.runbooks.calling import command
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -49,13 +49,13 @@ def apiservers(
     gets its previous manifest back. To continue an interrupted run, run the same command again.
     """
     from nornir_etcd.checks.deployment import apiserver
-    from nornir_etcd.phases.other_tools import backups_of_others, kubeadm_servers
+    from nornir_etcd.engine.command import Command
     from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
     from nornir_etcd.plan.apiserver.planner import KubeadmConfig, plan_apiservers, with_kubeadm_servers
     from nornir_etcd.plan.data.backup import backed_up
     from nornir_etcd.plan.instructions.deployment import change_apiservers
     from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.runbooks.commands.other_tools import backups_of_others, kubeadm_servers
 
     return Command(
         "apiservers",

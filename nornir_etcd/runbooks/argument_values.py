@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from nornir_etcd.exceptions import InventoryError, argument
-from nornir_etcd.notation.lists import items_in
-from nornir_etcd.notation.quantities import DAY, length_remedy, number_in, seconds_in, whole
 from nornir_etcd.settings.problems import Unwanted, shortened
+from nornir_etcd.util.lists import items_in
+from nornir_etcd.util.quantities import DAY, length_remedy, number_in, seconds_in, whole
 
 _SWITCHES = {
     **dict.fromkeys(("true", "yes", "on", "1"), True),

@@ -17,7 +17,7 @@ from nornir_etcd.runbooks.calling import command
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -42,10 +42,10 @@ def backup(
     their keys, manifests and the API servers' encryption configuration. Afterwards, old backups are removed
     (etcd_backup_keep_*).
     """
+    from nornir_etcd.engine.command import Command
+    from nornir_etcd.engine.preflight import Preflight
     from nornir_etcd.plan.data.backup import BackupOptions, plan_backup
     from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.run.command import Command
-    from nornir_etcd.run.preflight import Preflight
 
     return Command(
         "backup create",

@@ -11,8 +11,8 @@ from nornir_etcd.runbooks.arguments import option_of
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
+    from nornir_etcd.engine.command import Command
     from nornir_etcd.report.model import Report
-    from nornir_etcd.run.command import Command
 
 _RESULT = """Returns:
     The report. It includes errors on hosts, which are not raised.
@@ -26,13 +26,13 @@ _Arguments = ParamSpec("_Arguments")
 def command(describe: Callable[_Arguments, "Command"]) -> Callable[_Arguments, "Report"]:
     """Return the function that runs a command, for the function that describes it.
 
-    The run itself takes the arguments that mean the same everywhere, by their names: see `run.options.Options` and
-    `run.fleet.Fleet`. So `describe` only uses the command's own.
+    The run itself takes the arguments that mean the same everywhere, by their names: see `engine.options.Options` and
+    `engine.fleet.Fleet`. So `describe` only uses the command's own.
     """
 
     @wraps(describe)
     def run(*nornir: Any, **arguments: Any) -> "Report":
-        from nornir_etcd.run.all_clusters import run_clusters
+        from nornir_etcd.engine.all_clusters import run_clusters
 
         description = describe(*nornir, **arguments)
         return run_clusters(description, nornir[0] if nornir else arguments["nr"], arguments)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from nornir_etcd.report.model import Report
 
-_NO_COMMANDS = frozenset({"__init__", "argument_values", "arguments", "calling", "catalogue", "inventory"})
+_NO_COMMANDS = frozenset({"__init__", "argument_values", "arguments", "calling", "catalogue"})
 
 
 @cache

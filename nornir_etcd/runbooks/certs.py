@@ -18,7 +18,7 @@ from nornir_etcd.runbooks.calling import command
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -42,15 +42,15 @@ def certs(
     restarted.
     """
     from nornir_etcd.checks.certificates import authorities, served
-    from nornir_etcd.phases.other_tools import backups_of_others
+    from nornir_etcd.engine.command import Command, Locks
+    from nornir_etcd.engine.preflight import Preflight
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.data.backup import backed_up
     from nornir_etcd.plan.desired import Renewal
     from nornir_etcd.plan.instructions.deployment import replace_certificates
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.plan.renewal import plan_renewal
-    from nornir_etcd.run.command import Command, Locks
-    from nornir_etcd.run.preflight import Preflight
+    from nornir_etcd.runbooks.commands.other_tools import backups_of_others
 
     return Command(
         "certs",

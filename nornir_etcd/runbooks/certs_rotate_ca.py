@@ -20,7 +20,7 @@ from nornir_etcd.runbooks.calling import command
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -49,14 +49,14 @@ def certs_rotate_ca(
     rotation, run the same command again. If you pass --hosts, name all members of a cluster.
     """
     from nornir_etcd.checks.certificates import authorities, served
-    from nornir_etcd.phases.other_tools import backups_of_others
+    from nornir_etcd.engine.command import Command
+    from nornir_etcd.engine.preflight import Preflight, ready_to_start
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.certificates.ca_rotation import Rotation
     from nornir_etcd.plan.data.backup import backed_up
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.plan.renewal import plan_rotation
-    from nornir_etcd.run.command import Command
-    from nornir_etcd.run.preflight import Preflight, ready_to_start
+    from nornir_etcd.runbooks.commands.other_tools import backups_of_others
 
     return Command(
         "certs rotate-ca",

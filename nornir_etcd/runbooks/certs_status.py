@@ -8,7 +8,7 @@ from nornir_etcd.runbooks.calling import command
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -23,6 +23,6 @@ def certs_status(
 ) -> "Command":
     """Show all certificates and their problems. Covers the members and this machine. Changes nothing."""
     from nornir_etcd.checks.certificates import authorities, served, transport
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
     return Command("certs status", deep="never", checks=(transport.check, served.check, authorities.check))

@@ -23,7 +23,7 @@ from nornir_etcd.runbooks.calling import command
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -58,8 +58,8 @@ def deploy(
     to remove or replace members (use `members apply`) and to change the version (use `upgrade`).
     """
     from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.phases.apiservers import offer_all_members
-    from nornir_etcd.phases.other_tools import backups_of_others, kubeadm_metrics
+    from nornir_etcd.engine.command import Command, Locks
+    from nornir_etcd.engine.preflight import Preflight, ready_to_start
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.apiserver.endpoints import apiserver_lines
     from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
@@ -68,8 +68,8 @@ def deploy(
     from nornir_etcd.plan.deployment.metrics import with_kubeadm_metrics
     from nornir_etcd.plan.instructions.deployment import change_flags
     from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
-    from nornir_etcd.run.command import Command, Locks
-    from nornir_etcd.run.preflight import Preflight, ready_to_start
+    from nornir_etcd.runbooks.commands.apiservers import offer_all_members
+    from nornir_etcd.runbooks.commands.other_tools import backups_of_others, kubeadm_metrics
 
     return Command(
         "deploy",

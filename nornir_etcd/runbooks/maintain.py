@@ -19,7 +19,7 @@ from nornir_etcd.runbooks.calling import command
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 AcceptPause = Annotated[bool, Option("Allow defragmenting in a cluster of one or two members.")]
 AcceptRestart = Annotated[bool, Option("Allow restarting older etcd releases to defragment them, even if not full.")]
@@ -54,14 +54,19 @@ def maintain(
     """
     from nornir_etcd.checks.data import database
     from nornir_etcd.checks.members import consensus, data, reachability
-    from nornir_etcd.phases.leaders import spread_leaders
-    from nornir_etcd.phases.maintenance import accepts_writes, how_members_start, run_maintenance, who_compacts
-    from nornir_etcd.phases.other_tools import backups_of_others
+    from nornir_etcd.engine.command import Command, Locks
+    from nornir_etcd.engine.preflight import Preflight
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.data.maintenance import Maintenance, plan_maintenance
     from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.run.command import Command, Locks
-    from nornir_etcd.run.preflight import Preflight
+    from nornir_etcd.runbooks.commands.leaders import spread_leaders
+    from nornir_etcd.runbooks.commands.maintenance import (
+        accepts_writes,
+        how_members_start,
+        run_maintenance,
+        who_compacts,
+    )
+    from nornir_etcd.runbooks.commands.other_tools import backups_of_others
 
     return Command(
         "maintain",

@@ -22,7 +22,7 @@ from nornir_etcd.runbooks.calling import command
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -61,7 +61,7 @@ def members_apply(
     command again.
     """
     from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.phases.other_tools import backups_of_others, kubeadm_servers
+    from nornir_etcd.engine.command import Command, Locks
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, apiserver_lines
     from nornir_etcd.plan.apiserver.planner import with_kubeadm_servers
@@ -70,7 +70,7 @@ def members_apply(
     from nornir_etcd.plan.instructions.members import change_members
     from nornir_etcd.plan.members.planner import Removal, plan_members
     from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
-    from nornir_etcd.run.command import Command, Locks
+    from nornir_etcd.runbooks.commands.other_tools import backups_of_others, kubeadm_servers
 
     removal = Removal(frozenset(map(str.lower, remove_joining)), purge)
     return Command(

@@ -9,7 +9,7 @@ from nornir_etcd.runbooks.members_apply import members_apply
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command

@@ -8,7 +8,7 @@ from nornir_etcd.runbooks.calling import command
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -23,9 +23,9 @@ def members_status(
 ) -> "Command":
     """Compare the current members with the inventory. Changes nothing."""
     from nornir_etcd.checks.members import membership
+    from nornir_etcd.engine.command import Command
     from nornir_etcd.plan.apiserver.endpoints import apiserver_lines
     from nornir_etcd.plan.members.planner import member_lines
-    from nornir_etcd.run.command import Command
 
     return Command(
         "members status", hosts="with former", checks=(membership.check,), notes=(apiserver_lines, member_lines)

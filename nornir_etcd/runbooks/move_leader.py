@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from nornir.core import Nornir
     from nornir.core.inventory import Host
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -29,13 +29,13 @@ def move_leader(
 
     Without --to, spreads the leaders of clusters that share hosts over these hosts.
     """
-    from nornir_etcd.phases.leaders import spread_leaders
+    from nornir_etcd.engine.command import Command, Locks
+    from nornir_etcd.engine.inventory import check_selection, host_names, whole_inventory
+    from nornir_etcd.engine.preflight import Preflight
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.members.leaders import Leaders, plan_leader
     from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.run.command import Command, Locks
-    from nornir_etcd.run.inventory import check_selection, host_names, whole_inventory
-    from nornir_etcd.run.preflight import Preflight
+    from nornir_etcd.runbooks.commands.leaders import spread_leaders
 
     spreading = Command(
         "move-leader",

@@ -14,7 +14,7 @@ from nornir_etcd.runbooks.maintain import AcceptPause, AcceptRestart, maintain
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -41,8 +41,8 @@ def nightly(
     database and to renew certificates that are about to expire. A failure in one cluster does not stop the others.
     """
     from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.phases.nightly import Night, parts_without, run_night
-    from nornir_etcd.run.command import Command, Locks
+    from nornir_etcd.engine.command import Command, Locks
+    from nornir_etcd.runbooks.commands.nightly import Night, parts_without, run_night
 
     parts = parts_without(without or ())
     night = Night(

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from nornir.core import Nornir
     from nornir.core.inventory import Host
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -39,15 +39,15 @@ def recover(
     If enough members still have their data, start them instead: then nothing is lost.
     """
     from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.phases.recover import raft_logs
+    from nornir_etcd.engine.command import Command, Locks
+    from nornir_etcd.engine.inventory import host_names
+    from nornir_etcd.engine.preflight import Preflight
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.access import access_refusal
     from nornir_etcd.plan.data.recovery import Recovery, plan_recovery
     from nornir_etcd.plan.instructions.data import recover_quorum
     from nornir_etcd.plan.planner import MANY_ROUNDS, Planner
-    from nornir_etcd.run.command import Command, Locks
-    from nornir_etcd.run.inventory import host_names
-    from nornir_etcd.run.preflight import Preflight
+    from nornir_etcd.runbooks.commands.recover import raft_logs
 
     return Command(
         "recover",

@@ -10,7 +10,7 @@ from nornir_etcd.runbooks.calling import command
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -48,14 +48,14 @@ def restore(
     --hosts.
     """
     from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.phases.restore import RestoreSource, data_to_restore, run_restore
+    from nornir_etcd.engine.command import Command, Locks
+    from nornir_etcd.engine.preflight import Preflight
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.access import access_refusal
     from nornir_etcd.plan.data.restore import plan_restore
     from nornir_etcd.plan.instructions.data import restore_data
     from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.run.command import Command, Locks
-    from nornir_etcd.run.preflight import Preflight
+    from nornir_etcd.runbooks.commands.restore import RestoreSource, data_to_restore, run_restore
 
     return Command(
         "restore",

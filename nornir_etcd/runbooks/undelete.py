@@ -12,7 +12,7 @@ from nornir_etcd.runbooks.usage import names_backup
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -82,14 +82,14 @@ def undelete(
     the API. Overwrites nothing. Names what differs or is still missing afterwards, with what to do. If an object is
     refused, run the same command again to continue. Without objects, only lists what was deleted.
     """
+    from nornir_etcd.engine.command import Command, Locks
+    from nornir_etcd.engine.preflight import Preflight
     from nornir_etcd.exceptions import InventoryError, argument
-    from nornir_etcd.phases.undelete import run_undelete
     from nornir_etcd.plan import guards
-    from nornir_etcd.plan.objects.planner import plan_undelete
-    from nornir_etcd.plan.objects.request import Request, chosen_time, exclusions_in, targets_in
     from nornir_etcd.plan.planner import Planner
-    from nornir_etcd.run.command import Command, Locks
-    from nornir_etcd.run.preflight import Preflight
+    from nornir_etcd.plan.undelete.planner import plan_undelete
+    from nornir_etcd.plan.undelete.request import Request, chosen_time, exclusions_in, targets_in
+    from nornir_etcd.runbooks.commands.undelete import run_undelete
 
     targets = targets_in(objects, namespace or "")
     for name, value in {"to_folder": to_folder, "at": at, "exclude": exclude}.items():

@@ -23,7 +23,7 @@ from nornir_etcd.runbooks.calling import command
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 
 @command
@@ -63,15 +63,8 @@ def upgrade(
     versions takes several runs. To continue an interrupted upgrade, run the same command again.
     """
     from nornir_etcd.checks import SUBJECTS
-    from nornir_etcd.phases.apiservers import offer_all_members
-    from nornir_etcd.phases.upgrade import (
-        kubeadm_version,
-        next_stage,
-        ready_to_upgrade,
-        recent_backups,
-        running_tags,
-        v2_store,
-    )
+    from nornir_etcd.engine.command import Command, Locks
+    from nornir_etcd.engine.preflight import Preflight, ready_to_start
     from nornir_etcd.plan import guards
     from nornir_etcd.plan.apiserver.planner import KubeadmConfig, with_kubeadm_servers
     from nornir_etcd.plan.data.backup import backed_up
@@ -80,8 +73,15 @@ def upgrade(
     from nornir_etcd.plan.planner import Planner
     from nornir_etcd.plan.upgrade.planner import plan_upgrade
     from nornir_etcd.plan.upgrade.rehearsal import Rehearsal
-    from nornir_etcd.run.command import Command, Locks
-    from nornir_etcd.run.preflight import Preflight, ready_to_start
+    from nornir_etcd.runbooks.commands.apiservers import offer_all_members
+    from nornir_etcd.runbooks.commands.upgrade import (
+        kubeadm_version,
+        next_stage,
+        ready_to_upgrade,
+        recent_backups,
+        running_tags,
+        v2_store,
+    )
 
     if rehearse_only and (skip_rehearsal or update_kubeadm_config):
         other = argument("skip_rehearsal" if skip_rehearsal else "update_kubeadm_config")

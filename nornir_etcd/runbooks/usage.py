@@ -55,11 +55,11 @@ def usage(
     Counts resources, namespaces, keys, revisions, leases and watchers. Reads all keys from a follower in small pages,
     or from a backup without contacting any host. Shows the names of keys, never their values.
     """
+    from nornir_etcd.engine.all_clusters import run_clusters
     from nornir_etcd.exceptions import InventoryError
-    from nornir_etcd.phases.saved_usage import counting_backup, file_usage
-    from nornir_etcd.phases.usage import counting_live
     from nornir_etcd.report.usage.growth import with_growth
-    from nornir_etcd.run.all_clusters import run_clusters
+    from nornir_etcd.runbooks.commands.saved_usage import counting_backup, file_usage
+    from nornir_etcd.runbooks.commands.usage import counting_live
 
     if source and not names_backup(source):  # a file needs no cluster
         report = with_growth(file_usage(nr, Path(source), overrides or {}, events), last)

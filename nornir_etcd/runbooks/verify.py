@@ -9,8 +9,8 @@ from nornir_etcd.runbooks.calling import command
 if TYPE_CHECKING:
     from nornir.core import Nornir
 
+    from nornir_etcd.engine.command import Command
     from nornir_etcd.report.model import Report
-    from nornir_etcd.run.command import Command
 
 
 @command
@@ -45,7 +45,7 @@ def verify(
     Always checks whole clusters: --hosts and --filter select the clusters of these hosts.
     """
     from nornir_etcd.checks import SUBJECTS
+    from nornir_etcd.engine.command import Command
     from nornir_etcd.report.disk_counters import scrapes_in
-    from nornir_etcd.run.command import Command
 
     return Command("verify", implies={"scrapes": scrapes_in(last.members)} if last else {}, checks=SUBJECTS)

@@ -3,9 +3,9 @@
 import re
 from urllib.parse import unquote, urlsplit
 
-from nornir_etcd.notation.paths import LOCAL_NAME, is_remote
 from nornir_etcd.settings.problems import Unwanted
 from nornir_etcd.settings.values import checked_items, controller_path, matched, string
+from nornir_etcd.util.foreign_paths import LOCAL_NAME, is_remote
 
 S3 = "s3://"
 # Bucket names: https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html

@@ -12,8 +12,8 @@ from jinja2.exceptions import SecurityError
 from jinja2.runtime import Context
 from jinja2.sandbox import ImmutableSandboxedEnvironment
 
-from nornir_etcd.notation.quantities import bytes_in
-from nornir_etcd.settings.problems import printable, shortened
+from nornir_etcd.settings.problems import shortened, shown_name
+from nornir_etcd.util.quantities import bytes_in
 
 DEFAULTS = "the role's defaults"
 
@@ -126,7 +126,7 @@ class Variables:
             return self._values[key]
         if key in self._chain:
             cycle = [*self._chain[self._chain.index(key) :], key]
-            self._fail(f"refers to itself: {' -> '.join(map(printable, cycle))}", key)
+            self._fail(f"refers to itself: {' -> '.join(map(shown_name, cycle))}", key)
         if key in self._failed:
             raise Unresolvable(key)
         self._chain.append(key)
@@ -189,7 +189,7 @@ class Variables:
 def nearest_hint(name: str, variables: Iterable[str]) -> str:
     """Return a hint with the most similar variable, for the end of a message; empty if there is none."""
     similar = difflib.get_close_matches(name, variables, 1)
-    return f"; nearest is {printable(similar[0])}" if similar else ""
+    return f"; nearest is {shown_name(similar[0])}" if similar else ""
 
 
 @functools.lru_cache(maxsize=4096)

@@ -5,6 +5,8 @@ import reprlib
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from nornir_etcd.util.escape import printable
+
 _MAX_NAME = 100
 
 
@@ -54,7 +56,7 @@ def shortened(value: object) -> str:
         return f"a value of type {type(value).__name__}"
 
 
-def printable(name: object) -> str:
+def shown_name(name: object) -> str:
     """Return the name of a host, variable or layer for a message."""
     plain = isinstance(name, str) and name.isprintable() and name == name.strip() != "" and len(name) <= _MAX_NAME
     return str(name) if plain else shortened(name)
@@ -80,12 +82,12 @@ def problem_lines(problems: Iterable[VariableProblem]) -> tuple[str, ...]:
 
 
 def _line(problem: VariableProblem, hosts: int) -> str:
-    text = f"{printable(problem.key)}: {problem.text}" if problem.key else problem.text
+    text = f"{shown_name(problem.key)}: {problem.text}" if problem.key else problem.text
     if hosts > 1:
-        line = f"{printable(problem.source)} ({hosts} hosts): {text}"
+        line = f"{shown_name(problem.source)} ({hosts} hosts): {text}"
     elif problem.source in {"", f"host {problem.subject}"}:
-        line = f"{printable(problem.subject)}: {text}"
+        line = f"{shown_name(problem.subject)}: {text}"
     else:
-        line = f"{printable(problem.subject)}: {text} (set in {printable(problem.source)})"
+        line = f"{shown_name(problem.subject)}: {text} (set in {shown_name(problem.source)})"
     # It may contain text from a template.
-    return "".join(letter if letter.isprintable() else "?" for letter in " ".join(line.split()))
+    return printable(" ".join(line.split()), "?")

@@ -8,12 +8,12 @@ from fractions import Fraction
 
 from nornir_etcd.etcd import flag_values, versions
 from nornir_etcd.etcd.flags import BOOLEAN, OWN_FLAGS, REFUSED_FLAGS, TEXT, UNKNOWN, WHOLE_NUMBER, value_form
-from nornir_etcd.notation import quantities
-from nornir_etcd.notation.lists import items_in
-from nornir_etcd.notation.paths import LOCAL_NAME, is_remote
-from nornir_etcd.notation.quantities import whole
 from nornir_etcd.settings.inline import parsed
 from nornir_etcd.settings.problems import Unwanted, shortened
+from nornir_etcd.util import quantities
+from nornir_etcd.util.foreign_paths import LOCAL_NAME, is_remote
+from nornir_etcd.util.lists import items_in
+from nornir_etcd.util.quantities import whole
 
 _VERSION = r"v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]{1,64})?"
 _YAML_1_1 = {"yes": "true", "on": "true", "no": "false", "off": "false"}

@@ -3,11 +3,11 @@
 import os
 from pathlib import Path
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import InventoryError, PkiError
 from nornir_etcd.pki import keys
 from nornir_etcd.settings import Settings
 from nornir_etcd.signers import private_files
+from nornir_etcd.util import textfile
 
 _MAX_BYTES = 1023
 """Maximum number of bytes that OpenSSL accepts (PEM_BUFSIZE minus one, which cryptography also uses)."""

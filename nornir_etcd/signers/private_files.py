@@ -9,8 +9,8 @@ from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import PkiError
+from nornir_etcd.util import textfile
 
 GIT_IGNORE = ".gitignore"
 IGNORE_ALL = b"*\n"

@@ -16,9 +16,9 @@ from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import keys, pem
 from nornir_etcd.pki import trust as trusts
 from nornir_etcd.pki.authority import Authority
+from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS, RUN_CERTS, Pair, StoreContent
 from nornir_etcd.pki.trust import CLUSTER, Trust
 from nornir_etcd.signers import private_files
-from nornir_etcd.signers.content import CA_CERTIFICATES, CA_KEYS, RUN_CERTS, Pair, StoreContent
 from nornir_etcd.signers.passphrase import ca_passphrase
 
 if TYPE_CHECKING:

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from nornir_etcd.exceptions import HostUnreachable
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 _EXTENSIONS = ("ext-info-", "kex-strict-")
 """These names stand among the key exchanges, but only announce a feature (RFC 8308, 2.1)."""

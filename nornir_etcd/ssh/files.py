@@ -9,11 +9,11 @@ from typing import Any
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import AuthenticationFailed, InventoryError
 from nornir_etcd.ssh.known_hosts import OWN, damaged_lines, read_known_hosts
 from nornir_etcd.ssh.login_key import load_login_key
 from nornir_etcd.ssh.options import look_up_destination, merged_options
+from nornir_etcd.util import textfile
 
 logger = logging.getLogger(__name__)
 

@@ -18,10 +18,10 @@ from typing import ClassVar, Literal
 
 import paramiko
 
-from nornir_etcd import textfile
-from nornir_etcd.context.memo import remembered
 from nornir_etcd.exceptions import HostKeyChanged, HostKeyUnknown, InventoryError
 from nornir_etcd.pki import keys as private_keys
+from nornir_etcd.util import textfile
+from nornir_etcd.util.memo import remembered
 
 OWN = Path("~/.ssh/known_hosts")
 """The user's own file, which ssh reads by default."""

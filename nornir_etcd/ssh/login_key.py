@@ -11,9 +11,9 @@ from pathlib import Path
 
 import paramiko
 
-from nornir_etcd import textfile
 from nornir_etcd.exceptions import AuthenticationFailed, InventoryError
 from nornir_etcd.ssh.options import OPTIONS_NAME
+from nornir_etcd.util import textfile
 
 _CERTIFICATE = "-cert.pub"
 _PARSING = threading.Lock()  # with lru_cache alone, all threads that miss at the same time would parse

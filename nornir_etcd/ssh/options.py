@@ -25,11 +25,11 @@ from typing import Any, NamedTuple, get_args
 from netmiko.base_connection import BaseConnection
 from nornir.core.inventory import ConnectionOptions, Defaults, Host
 
-from nornir_etcd.context.memo import remembered
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.notation.quantities import seconds_in
 from nornir_etcd.ssh.known_hosts import OWN, HostKeyCheck
 from nornir_etcd.ssh.uniform_config import Version, is_plain_host, uniform_version
+from nornir_etcd.util.memo import remembered
+from nornir_etcd.util.quantities import seconds_in
 
 OPTIONS_NAME = "netmiko"
 DEVICE_TYPES = ("linux", "linux_ssh")

@@ -17,7 +17,7 @@ from nornir.core.inventory import Host
 from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.ssh.obstacles import remedy_for
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 PREFIX = ".nornir-etcd-"
 """Names of staged files and links start with this. The next push removes what an interrupted one has left."""

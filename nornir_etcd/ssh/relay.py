@@ -4,8 +4,8 @@ import paramiko
 
 from nornir_etcd.exceptions import RemoteError
 from nornir_etcd.ssh.run import start_script
-from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.tunnel import Tunnel
+from nornir_etcd.util.shell_scripts import load_scripts
 
 _START_SECONDS = 30.0
 

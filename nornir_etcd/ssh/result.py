@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 
 from nornir_etcd.exceptions import CommandFailed, CommandMissing, RemoteError
+from nornir_etcd.util.escape import printable
 
 NOT_FOUND = 127
 """A shell's exit status for a command that it cannot find (POSIX, Shell Command Language 2.8.2)."""
@@ -45,7 +46,7 @@ def last_lines(stderr: bytes) -> str:
     Returns:
         The lines joined by ` | `, without control characters, each cut at 300 characters.
     """
-    text = "".join(c if c.isprintable() or c == "\n" else " " for c in stderr.decode(errors="replace"))
+    text = "\n".join(printable(line, " ") for line in stderr.decode(errors="replace").split("\n"))
     lines = [line.strip()[:_LINE_LENGTH] for line in text.split("\n") if line.strip()]
     return " | ".join(lines[-_LAST_LINES:])
 

@@ -16,12 +16,12 @@ from nornir.core.plugins.connections import ConnectionPlugin
 from nornir_netmiko.connections import CONNECTION_NAME as NETMIKO
 from nornir_netmiko.connections import Netmiko
 
-from nornir_etcd.context.threads import in_this_context
 from nornir_etcd.exceptions import InventoryError, RemoteError
 from nornir_etcd.ssh.known_hosts import HostKeyCheck
 from nornir_etcd.ssh.lean_linux import LeanLinux
 from nornir_etcd.ssh.options import OPTIONS_NAME, host_key_check_of, merged_options, resolve_options
 from nornir_etcd.ssh.result import host_in_errors
+from nornir_etcd.util.threads import in_this_context
 
 __all__ = [
     "BEGUN_LOGIN",

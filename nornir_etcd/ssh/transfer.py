@@ -18,7 +18,7 @@ from nornir.core.inventory import Host
 from nornir_etcd.exceptions import CommandFailed, ConnectionLost
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 FOLDER = "/var/lib/nornir-etcd-images"
 """Folder for incomplete uploads. Other users cannot write to it, and it usually has enough space."""

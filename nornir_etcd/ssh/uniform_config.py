@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-from nornir_etcd import textfile
-from nornir_etcd.context.memo import remembered
+from nornir_etcd.util import textfile
+from nornir_etcd.util.memo import remembered
 
 Version = tuple[tuple[str, int, int, bytes], ...]
 """All that ssh considers of its files: path, mode, owner and content of each."""

@@ -7,8 +7,8 @@ from datetime import datetime, timezone
 from typing import TYPE_CHECKING, Any
 
 from nornir_etcd.backups.archive import SourceFile, save_archive
-from nornir_etcd.backups.manifest import DATABASE, BackupManifest
 from nornir_etcd.etcd_client import rpc
+from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client

@@ -12,7 +12,7 @@ from nornir.core.plugins.connections import ConnectionPluginRegister
 from nornir.core.state import GlobalState
 from nornir.plugins.runners import ThreadedRunner
 
-from nornir_etcd.run.inventory import WholeInventory, clusters_in
+from nornir_etcd.engine.inventory import WholeInventory, clusters_in
 
 if TYPE_CHECKING:
     from nornir_etcd.model.cluster import Cluster

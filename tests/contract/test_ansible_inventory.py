@@ -13,8 +13,8 @@ import yaml
 
 from nornir_etcd import clusters_in
 from nornir_etcd.ansible_inventory import AnsibleInventory
-from nornir_etcd.connect.plugin import variables_of
-from nornir_etcd.run.nornir_config import init_nornir
+from nornir_etcd.engine.nornir_config import init_nornir
+from nornir_etcd.etcd_client.plugin import variables_of
 from nornir_etcd.settings import load_settings
 from nornir_etcd.ssh.options import check_options, merged_options
 from tests.unit.program import PROGRAM, ROOT, Done, run

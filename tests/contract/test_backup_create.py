@@ -20,9 +20,9 @@ from nornir_etcd.apply.data.database import ATTEMPTS, streamed
 from nornir_etcd.backups.archive import fetch
 from nornir_etcd.backups.catalogue import backups
 from nornir_etcd.backups.folder import FolderStore
-from nornir_etcd.backups.manifest import DATABASE
 from nornir_etcd.etcd_client import rpc
 from nornir_etcd.exceptions import BackupError, EtcdRefused, EtcdTimeout, EtcdUnreachable
+from nornir_etcd.model.backup_manifest import DATABASE
 from nornir_etcd.tasks import save_backup
 from tests.contract.etcd_cluster import EtcdCluster, suspend
 from tests.contract.inventory import nornir

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.apply.data.line import KUBE_SYSTEM, SAMPLE
+from nornir_etcd.apply.data.lineage import KUBE_SYSTEM, SAMPLE
 from nornir_etcd.backups.archive import fetch
 from nornir_etcd.backups.catalogue import backups
 from nornir_etcd.backups.folder import FolderStore
-from nornir_etcd.backups.manifest import DATABASE
 from nornir_etcd.etcd_client import rpc
+from nornir_etcd.model.backup_manifest import DATABASE
 from nornir_etcd.tasks import save_backup
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.inventory import nornir

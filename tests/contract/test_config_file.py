@@ -13,8 +13,8 @@ from urllib.request import urlopen
 import pytest
 import yaml
 
+from nornir_etcd.deployment.files.config_edit import edited_config
 from nornir_etcd.etcd.versions import Version
-from nornir_etcd.texts.config_edit import edited_config
 from tests.contract.etcd_cluster import Node, TestCa, loopback_addresses
 from tests.contract.releases import RELEASES, programs, version_of
 

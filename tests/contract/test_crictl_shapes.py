@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import yaml
 
-from nornir_etcd.runtimes.identity import STATIC_PODS
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.deployment.runtimes.identity import STATIC_PODS
+from nornir_etcd.util.shell_scripts import load_scripts
 from tests.contract.releases import DEBIAN
 from tests.lab.conftest import lab_of
 

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd import InventoryError
+from nornir_etcd.engine.dask import Sites
 from nornir_etcd.report.document import from_json
-from nornir_etcd.run.dask import Sites
 from tests.dask_cluster import Dask, certificate, client_environment, dask_cluster
 from tests.unit.program import PROGRAM, run
 from tests.unreachable_fleet import write_fleet
@@ -47,7 +47,7 @@ def test_a_site_without_a_worker_fails_alone(dask: Dask, tmp_path: Path) -> None
 import logging
 from distributed import Client
 from nornir_etcd import load_workspace, verify
-from nornir_etcd.run import dask
+from nornir_etcd.engine import dask
 dask.WORKER_SECONDS, logging.lastResort = 1, logging.NullHandler()
 with Client("{dask.address}") as client:
     report = verify(load_workspace(), hosts=["h0", "h5"], executor=client.get_executor())
@@ -66,7 +66,7 @@ def test_a_job_that_no_worker_takes_is_cancelled_before_the_run_returns(dask: Da
 import time
 from distributed import Client
 from nornir_etcd import load_workspace, verify
-from nornir_etcd.run import dask
+from nornir_etcd.engine import dask
 class Slow(Client):
     def cancel(self, *arguments, **options):
         time.sleep(1)
@@ -88,7 +88,7 @@ def test_the_client_holds_no_job_once_the_run_has_returned(dask: Dask, tmp_path:
 import gc
 from distributed import Client
 from nornir_etcd import load_workspace, verify
-from nornir_etcd.run import dask
+from nornir_etcd.engine import dask
 dask.WORKER_SECONDS = 1
 gc.disable()
 with Client("{dask.address}") as client:

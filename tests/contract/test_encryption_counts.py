@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.apply.temporary_etcd import restore as prove
+from nornir_etcd.apply.temporary_etcd.on_controller import restored_etcd
 from nornir_etcd.backups import catalogue
 from nornir_etcd.backups.encrypted_values import count_encryption
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.backups.snapshot import open_snapshot
 from nornir_etcd.backups.stream import no_room
+from nornir_etcd.engine.backup_ages import backup_lines, backup_report, reading
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
-from nornir_etcd.rehearsal import prove
-from nornir_etcd.rehearsal.temporary_etcd import restored_etcd
-from nornir_etcd.run.backup_ages import backup_lines, backup_report, reading
 from tests.contract import backups
 from tests.contract.backups import TIMEOUT
 from tests.contract.etcd_cluster import EtcdCluster

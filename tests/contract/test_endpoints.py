@@ -12,11 +12,11 @@ import pytest
 
 from nornir_etcd import verify
 from nornir_etcd.cli.endpoints import nornir_for
+from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.model.member_state import known_status
 from nornir_etcd.observe.cluster import observe
 from nornir_etcd.observe.peers import observe_unlisted
 from nornir_etcd.report.model import Finding, Severity
-from nornir_etcd.run.inventory import clusters_in
 from tests.contract.etcd_cluster import EtcdCluster, Node, TestCa, loopback_addresses
 
 if TYPE_CHECKING:

@@ -18,7 +18,7 @@ from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST
 from nornir_etcd.observe.exposure import read
 from nornir_etcd.observe.scripts import processes, targets
 from nornir_etcd.report.model import Severity
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.util.shell_scripts import load_scripts
 from tests.contract.etcd_cluster import EtcdCluster, Node, etcd_binary
 from tests.contract.releases import DEBIAN, RELEASES, need_debian, programs, version_of
 from tests.contract.test_without_tls import PATIENT, running

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.observe.scripts.processes import ANY_ETCD
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.util.shell_scripts import load_scripts
 from tests.contract.etcd_cluster import EtcdCluster, Node, loopback_addresses
 from tests.effort import SHELLS
 from tests.lab.conftest import need_root

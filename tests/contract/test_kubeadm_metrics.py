@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.forms.static_pod import StaticPod
+from nornir_etcd.deployment.modes.static_pod import StaticPod
 from nornir_etcd.model.kubeadm_config import with_metrics_address
 from nornir_etcd.model.metrics_urls import ALL, FLAG, LOOPBACK
 from tests.needs import kubernetes_programs

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from nornir_etcd import load_workspace
-from nornir_etcd.run.workers import site_of
+from nornir_etcd.engine.workers import site_of
 from nornir_etcd.workspace import lay_out
 from tests.lab import pages
 from tests.unit.program import PROGRAM, run

@@ -14,19 +14,19 @@ from uuid import uuid4
 
 import pytest
 
+from nornir_etcd.apply.undelete.search.all_sources import Findings, find_objects
+from nornir_etcd.apply.undelete.search.listing import list_deleted
+from nornir_etcd.apply.undelete.search.reader import Reader
+from nornir_etcd.apply.undelete.search.rows import object_rows, search_notes
+from nornir_etcd.apply.undelete.search.source import Source
 from nornir_etcd.etcd_client.maintenance_rpc import compact
 from nornir_etcd.exceptions import BackupError, StepFailed
 from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId, Resource
-from nornir_etcd.notation.times import exact_time, time_in
-from nornir_etcd.objects.finding import Findings, find_objects
-from nornir_etcd.objects.listing import list_deleted
-from nornir_etcd.objects.reader import Reader
-from nornir_etcd.objects.rows import object_rows, search_notes
-from nornir_etcd.objects.source import Source
-from nornir_etcd.plan.objects.choice import choose
-from nornir_etcd.plan.objects.exclusion import apply_exclusions
-from nornir_etcd.plan.objects.item import Item, Present
-from nornir_etcd.plan.objects.request import Request, exclusions_in, targets_in
+from nornir_etcd.plan.undelete.choice import choose
+from nornir_etcd.plan.undelete.exclusion import apply_exclusions
+from nornir_etcd.plan.undelete.item import Item, Present
+from nornir_etcd.plan.undelete.request import Request, exclusions_in, targets_in
+from nornir_etcd.util.times import exact_time, time_in
 from tests.contract.backups import TIMEOUT, database
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.test_stored_values import stored

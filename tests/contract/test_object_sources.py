@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from nornir_etcd.apply.undelete.search.history import opened_history
+from nornir_etcd.apply.undelete.search.listing import list_deleted
+from nornir_etcd.apply.undelete.search.reader import Reader
+from nornir_etcd.apply.undelete.search.source import Source
 from nornir_etcd.etcd_client.lease import grant
 from nornir_etcd.etcd_client.maintenance_rpc import compact
 from nornir_etcd.etcd_client.rpc import call_etcd
 from nornir_etcd.model.objects import Catalogue, ObjectId
-from nornir_etcd.objects.history import opened_history
-from nornir_etcd.objects.listing import list_deleted
-from nornir_etcd.objects.reader import Reader
-from nornir_etcd.objects.source import Source
-from nornir_etcd.plan.objects.request import Request
+from nornir_etcd.plan.undelete.request import Request
 from tests.contract.backups import TIMEOUT, database
 from tests.contract.etcd_cluster import EtcdCluster
 from tests.contract.releases import RELEASES, programs

@@ -21,9 +21,9 @@ import pytest
 from nornir_etcd.backups import s3
 from nornir_etcd.backups.archive import SourceFile, fetch, save_archive, verify_archive
 from nornir_etcd.backups.catalogue import Keep, backup_manifest_of, backups, history_of, prune_backups, save_start
-from nornir_etcd.backups.line import Present
-from nornir_etcd.backups.manifest import DATABASE
 from nornir_etcd.exceptions import BackupError
+from nornir_etcd.model.backup_manifest import DATABASE
+from nornir_etcd.model.lineage import Present
 from tests.contract.object_stores import BUCKET, KEY, KEY_ID, LIFETIME, Rclone, moto, rclone
 from tests.unit.backups.samples import database, key_file, manifest, stored
 from tests.unit.program import ROOT

@@ -16,12 +16,12 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from etcd3 import etcdrpc
 
+from nornir_etcd.apply.temporary_etcd.on_controller import Programs, restore_in_workplace, restored_etcd, started_etcd
+from nornir_etcd.apply.temporary_etcd.restore import proof_line, prove
+from nornir_etcd.apply.temporary_etcd.scratch import Workplace
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.exceptions import BackupDamaged, BackupError
 from nornir_etcd.lab.machine import attempts
-from nornir_etcd.rehearsal.prove import proof_line, prove
-from nornir_etcd.rehearsal.temporary_etcd import Programs, restore_in_workplace, restored_etcd, started_etcd
-from nornir_etcd.rehearsal.workplace import Workplace
 from tests import proc
 from tests.contract import backups
 from tests.contract.backups import TIMEOUT, stored
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from etcd3 import MultiEndpointEtcd3Client
 
-    from nornir_etcd.backups.manifest import BackupManifest, Proof
+    from nornir_etcd.model.backup_manifest import BackupManifest, Proof
 
 pytestmark = pytest.mark.contract
 
@@ -216,7 +216,7 @@ def test_without_enough_space_nothing_is_unpacked(
 ) -> None:
     manifest, content = taken
     usage: Any = type("usage", (), {"free": 1024})
-    monkeypatch.setattr("nornir_etcd.rehearsal.workplace.shutil.disk_usage", lambda _: usage)
+    monkeypatch.setattr("nornir_etcd.apply.temporary_etcd.scratch.shutil.disk_usage", lambda _: usage)
     line = refused(store, manifest, content, own)
     assert line.endswith("found 1.00 KiB; free space there, or set TMPDIR to a folder on another disk")
 
@@ -225,7 +225,7 @@ def test_a_killed_controller_leaves_neither_data_nor_processes(places: Path) -> 
     """`places` sees that nothing is left."""
     script = f"""if True:
         import tempfile, time
-        from nornir_etcd.rehearsal.workplace import Workplace
+        from nornir_etcd.apply.temporary_etcd.scratch import Workplace
         tempfile.tempdir = {str(places)!r}
         with Workplace(0) as place:
             (place.folder / "etcd.db").write_bytes(b"secret")
@@ -264,7 +264,7 @@ def test_a_disk_that_becomes_full_is_reported_and_nothing_is_left(
 ) -> None:
     """The disk had room when it was checked."""
     usage: Any = type("usage", (), {"free": 2**40})
-    monkeypatch.setattr("nornir_etcd.rehearsal.workplace.shutil.disk_usage", lambda _: usage)
+    monkeypatch.setattr("nornir_etcd.apply.temporary_etcd.scratch.shutil.disk_usage", lambda _: usage)
     with tempfile.TemporaryDirectory(dir=places.parent) as store:
         command(f"mount -t tmpfs -o size={size} tmpfs {places}")
         try:

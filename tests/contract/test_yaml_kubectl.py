@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from nornir_etcd.texts import yaml_writer
+from nornir_etcd.util import yaml_writer
 from tests.needs import kubernetes_programs
 from tests.unit.texts.yaml_samples import WORDS, sample
 

@@ -16,12 +16,12 @@ import grpc
 import pytest
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
+from nornir_etcd.apply.temporary_etcd import on_controller
+from nornir_etcd.apply.undelete.api import Api, Server
+from nornir_etcd.apply.undelete.search import decoder as programs
+from nornir_etcd.apply.undelete.search.decoding import Decoder, Unreadable
+from nornir_etcd.apply.undelete.search.reader import each
 from nornir_etcd.model.objects import DEFINITIONS, ObjectId
-from nornir_etcd.objects import decoder as programs
-from nornir_etcd.objects.api import Api, Server
-from nornir_etcd.objects.decoding import Decoder, Unreadable
-from nornir_etcd.objects.reader import each
-from nornir_etcd.rehearsal import temporary_etcd
 from tests.contract.etcd_cluster import etcd_binary
 from tests.kubernetes.plane import eventually
 from tests.kubernetes.shop import PASSWORD, key_of
@@ -66,7 +66,7 @@ def start(opened: ExitStack, folder: Path, *words: str) -> int:
 @pytest.fixture(scope="module")
 def decoder(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Decoder]:
     folder = tmp_path_factory.mktemp("kms")
-    files = temporary_etcd.one_day_certificates(folder, LOOPBACK)
+    files = on_controller.one_day_certificates(folder, LOOPBACK)
     (folder / "keys").write_text(configuration(folder))
     with ExitStack() as opened:
         plugin = grpc.server(ThreadPoolExecutor(1))  # It answers each call with an error.
@@ -84,7 +84,7 @@ def decoder(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Decoder]:
         direct: Any = SimpleNamespace(dial=lambda host, port, timeout: socket.create_connection((host, port), timeout))
         api = opened.enter_context(closing(Api(Server("node-1", LOOPBACK, port, context), direct)))
         programs._await_ready(api)
-        yield Decoder(api, opened.enter_context(temporary_etcd.connected(files, target, timeout=60)), PREFIX)
+        yield Decoder(api, opened.enter_context(on_controller.connected(files, target, timeout=60)), PREFIX)
 
 
 def sealed(name: ObjectId, content: bytes, key: bytes = b"key1") -> bytes:

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import yaml
 
+from nornir_etcd.apply.undelete.api import Api
+from nornir_etcd.apply.undelete.search.control_plane import find_control_plane
 from nornir_etcd.etcd_client.rpc import call_etcd, snapshot
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.lab.kubernetes import control_plane
-from nornir_etcd.objects.api import Api
-from nornir_etcd.objects.control_plane import find_control_plane
-from nornir_etcd.plan.objects.accident import SAME_COMMAND
+from nornir_etcd.plan.undelete.accident import SAME_COMMAND
 from nornir_etcd.ssh.transfer import FOLDER
 from nornir_etcd.ssh.tunnel import Tunnel
 from tests.contract.etcd_cluster import EtcdCluster
@@ -363,7 +363,7 @@ def test_an_api_server_that_is_starting_is_waited_for(small: Plane, api: Api) ->
 
 
 def test_an_api_server_without_etcd_is_named(small: Plane, api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nornir_etcd.objects.api.START_SECONDS", 0)
+    monkeypatch.setattr("nornir_etcd.apply.undelete.api.START_SECONDS", 0)
     small.lab.run("node-1", "pkill -STOP -x etcd")
     try:
         # For a moment, the server repeats the result of its last check of etcd.

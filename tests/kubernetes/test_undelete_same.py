@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.apply.objects.stages import create_objects
-from nornir_etcd.apply.objects.undeletion import Undeletion
+from nornir_etcd.apply.undelete.search.present import living, read_items
+from nornir_etcd.apply.undelete.stages import create_objects
+from nornir_etcd.apply.undelete.undeletion import Undeletion
 from nornir_etcd.model.objects import ObjectId, Stored
-from nornir_etcd.objects.present import living, read_items
 from tests.kubernetes.plane import Plane, eventually
 from tests.kubernetes.shop import PASSWORD, POD, VOLUMES, Shop
 from tests.kubernetes.test_undelete import api, password, rows, secret, shop, small, states, undelete  # noqa: F401
@@ -25,7 +25,7 @@ from tests.needs import helm_program, kubernetes_programs
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nornir_etcd.objects.api import Api
+    from nornir_etcd.apply.undelete.api import Api
     from tests.lab.workspace import Run
 
 pytestmark = pytest.mark.lab

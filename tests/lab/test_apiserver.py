@@ -16,15 +16,15 @@ import pytest
 import yaml
 from nornir import InitNornir
 
+from nornir_etcd.deployment.files.pod_edit import edited_manifest
+from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.apiserver import TRUSTED_CA
 from nornir_etcd.observe.host import observe_host
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.leaf import apiserver_request, issue
-from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.signers.store import CertificateStore
 from nornir_etcd.tasks import place_apiserver_files, replace_etcd_servers, write_apiserver_manifest
-from nornir_etcd.texts.pod_edit import edited_manifest
 from tests.lab.workspace import Workspace
 
 if TYPE_CHECKING:

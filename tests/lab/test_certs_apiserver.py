@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.forms.static_pod import TRUSTED_CA
+from nornir_etcd.deployment.files.pod_edit import edited_manifest
+from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
 from nornir_etcd.pki.authority import load_authority
 from nornir_etcd.pki.leaf import apiserver_request, issue
-from nornir_etcd.texts.pod_edit import edited_manifest
 from tests.faults.faults import wait_for
 from tests.lab import apiserver
 from tests.lab.workspace import Workspace

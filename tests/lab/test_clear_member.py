@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from nornir import InitNornir
 
+from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.tasks import clear_member
 from tests.lab.workspace import MANIFEST, Workspace
 

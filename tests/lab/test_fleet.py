@@ -11,7 +11,7 @@ import yaml
 from nornir import InitNornir
 
 from nornir_etcd import deploy
-from nornir_etcd.run.inventory import clusters_in
+from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.tasks import etcd_status, place_files, write_manifest
 from nornir_etcd.workspace import templates
 from tests.lab.workspace import MANIFEST, ONE_LEADER, Workspace

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.ssh.script import load_scripts
-from nornir_etcd.texts import unit
-from nornir_etcd.texts.service import WRAPPERS
+from nornir_etcd.deployment.files import unit
+from nornir_etcd.deployment.files.service import WRAPPERS
+from nornir_etcd.util.shell_scripts import load_scripts
 from tests.lab.conftest import lab_of
 from tests.lab.test_lab_life import index_of, start_pod, traces
 

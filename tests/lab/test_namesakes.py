@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd import clusters_in
+from nornir_etcd.apply.temporary_etcd.on_controller import one_day_certificates
+from nornir_etcd.apply.undelete.search.decoder import _ETCD_FLAGS, _Program, _serving
 from nornir_etcd.lab.clusters import KINDS
 from nornir_etcd.lab.clusters.hand_made import CLIENT, PKI
 from nornir_etcd.lab.provision import PAUSE_IMAGE
 from nornir_etcd.model.paths import layout
-from nornir_etcd.objects.decoder import _ETCD_FLAGS, _Program, _serving
-from nornir_etcd.rehearsal.temporary_etcd import one_day_certificates
 from tests.contract.releases import newer_patch
 from tests.lab import in_place
 from tests.lab.conftest import lab_of

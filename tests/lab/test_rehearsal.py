@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd import clusters_in
+from nornir_etcd.apply.temporary_etcd.host_scripts import IN_MEMORY
 from nornir_etcd.backups.folder import FolderStore
 from nornir_etcd.cli.backup import NOT_CHECKED
-from nornir_etcd.connect.route import etcd_client
-from nornir_etcd.rehearsal.host_scripts import IN_MEMORY
+from nornir_etcd.etcd_client.route import etcd_client
 from tests.contract import backups
 from tests.contract.releases import older_minor
 from tests.lab import in_place

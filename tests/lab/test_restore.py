@@ -11,10 +11,10 @@ import pyrage
 import pytest
 from nornir import InitNornir
 
-from nornir_etcd.backups.manifest import BackupManifest
-from nornir_etcd.connect.route import etcd_client
+from nornir_etcd.engine.inventory import clusters_in
+from nornir_etcd.etcd_client.route import etcd_client
+from nornir_etcd.model.backup_manifest import BackupManifest
 from nornir_etcd.plan.data.restoration import BUMP
-from nornir_etcd.run.inventory import clusters_in
 from tests.contract.backups import database
 from tests.faults.boundaries import Watched
 from tests.faults.faults import wait_for

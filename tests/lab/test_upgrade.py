@@ -13,8 +13,8 @@ import pytest
 from nornir_etcd.backups.archive import fetch
 from nornir_etcd.backups.catalogue import backup_manifest_of, backups
 from nornir_etcd.backups.folder import FolderStore
-from nornir_etcd.backups.manifest import DATABASE
 from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.model.backup_manifest import DATABASE
 from tests.contract.releases import programs
 from tests.contract.test_backup_create import client_of, restore
 from tests.faults.boundaries import Watched

@@ -15,6 +15,7 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.answers import (
     Alarm,
     HashKv,
@@ -49,14 +50,13 @@ from nornir_etcd.model.paths import CA, CERTIFICATE, CERTIFICATE_MODE, KEY, KEY_
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.pki.authority import Authority, make_authority
 from nornir_etcd.pki.leaf import LeafRequest, apiserver_request, issue
+from nornir_etcd.pki.store_content import Pair, StoreContent
 from nornir_etcd.pki.trust import CLUSTER, Trust
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.certificates import client_files
 from nornir_etcd.plan.certificates.issue import controller_request, leaf_request
 from nornir_etcd.plan.data.backup_reason import OwnBackups
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings import HostVariables
-from nornir_etcd.signers.content import Pair, StoreContent
 from nornir_etcd.unknown import Maybe, Unknown
 from tests.refusal_lines import as_lines
 from tests.unit.commands import DEPLOY, desired_by, plan_of
@@ -65,8 +65,8 @@ from tests.unit.rendered import render
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
+    from nornir_etcd.engine.command import Command
     from nornir_etcd.plan.step import Plan, Step
-    from nornir_etcd.run.command import Command
 
 NOW = datetime(2026, 11, 22, 12, tzinfo=timezone.utc)
 TEMPLATES = Path(__file__).parents[2] / "templates"

@@ -13,11 +13,11 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from datetime import datetime
 
+    from nornir_etcd.engine.command import Command
     from nornir_etcd.model.cluster import Cluster
     from nornir_etcd.model.observation import ClusterObservation
+    from nornir_etcd.pki.store_content import StoreContent
     from nornir_etcd.plan.step import Plan
-    from nornir_etcd.run.command import Command
-    from nornir_etcd.signers.content import StoreContent
 
 
 def command_of(name: str, **arguments: Any) -> Command:

@@ -8,7 +8,8 @@ from nornir.core import Nornir
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host, Hosts, Inventory
 
-from nornir_etcd.rendering import expected, template
+from nornir_etcd.apply.deployment import render as expected
+from nornir_etcd.apply.deployment import template
 
 if TYPE_CHECKING:
     from nornir_etcd.model.cluster import Cluster, Member

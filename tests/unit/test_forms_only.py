@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 import pytest
 
 import nornir_etcd
-from nornir_etcd.forms import FORMS
+from nornir_etcd.deployment.modes import FORMS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
 PACKAGE = Path(nornir_etcd.__file__).parent
-MAY_ASK = {"forms", "settings", "adoption"}
+MAY_ASK = {"deployment", "settings", "adoption"}
 """Besides the forms: what checks the variable, and what finds out its value."""
 CLASSES = {form.__name__ for form in FORMS.values()}
 MODES = {"etcd_deploy_mode", "mode", "other_mode"}

@@ -19,6 +19,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.deployment.files.pod_edit import edited_manifest
+from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
@@ -29,8 +31,6 @@ from nornir_etcd.report.console import print_report
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.outputs import FORMS
-from nornir_etcd.runtimes import runtime
-from nornir_etcd.texts.pod_edit import edited_manifest
 from tests.effort import EVERY, examples
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed
@@ -234,7 +234,7 @@ def test_nothing_of_a_host_steers_a_terminal(capsys: pytest.CaptureFixture[str])
 BOMBER = """
 import os, resource, sys, traceback
 from nornir_etcd.observe.containers import LINE, LINES
-from nornir_etcd.texts.pod import SIZE_LIMIT
+from nornir_etcd.deployment.files.pod import SIZE_LIMIT
 from nornir_etcd.etcd.log import damage, unnamed_addresses
 from tests.unit import test_hostile as hostile
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from nornir_etcd.run import groups
-from nornir_etcd.run.nornir_config import load_workspace
-from nornir_etcd.texts import yaml_limits
+from nornir_etcd.engine import groups
+from nornir_etcd.engine.nornir_config import load_workspace
+from nornir_etcd.util import yaml_limits
 from tests.unit.backups.test_snapshot import claiming, zeros, zstd
 from tests.unit.program import Done, run
 
@@ -19,8 +19,8 @@ MIB = 2**20
 CAPPED = """
 import gc, json, os, resource, sys
 from nornir_etcd.cli.main import main
-import nornir_etcd.report.saved, nornir_etcd.run.nornir_config, nornir_etcd.phases.saved_usage
-import nornir_etcd.ansible.playbook, nornir_etcd.cli.progress, nornir_etcd.texts.yaml_document
+import nornir_etcd.cli.saved_report, nornir_etcd.engine.nornir_config, nornir_etcd.runbooks.commands.saved_usage
+import nornir_etcd.ansible.playbook, nornir_etcd.cli.progress, nornir_etcd.util.yaml_document
 
 gc.freeze()
 for folder, words in json.loads(sys.argv[1]).items():

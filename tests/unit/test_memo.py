@@ -8,10 +8,10 @@ from pathlib import Path
 import paramiko
 import pytest
 
-from nornir_etcd.context.memo import remembered, remembering
-from nornir_etcd.context.threads import ThreadPool
 from nornir_etcd.exceptions import HostKeyChanged
 from nornir_etcd.ssh.known_hosts import HostKeyCheck
+from nornir_etcd.util.memo import remembered, remembering
+from nornir_etcd.util.threads import ThreadPool
 
 
 @pytest.mark.costly

@@ -8,7 +8,7 @@ EXPECTED = Mentions("node-1", "3 days", "--force", without=["restore"], lines=1)
 
 
 def test_other_words_and_another_order_are_equal() -> None:
-    assert ["node-1: 3 days left; pass --force\n", "use `--force`: in 3 days, node-1 expires"] == [EXPECTED] * 2
+    assert [EXPECTED] * 2 == ["node-1: 3 days left; pass --force\n", "use `--force`: in 3 days, node-1 expires"]
 
 
 @pytest.mark.parametrize(

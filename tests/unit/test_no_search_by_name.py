@@ -1,4 +1,4 @@
-"""Only runtimes/identity.sh searches for processes, because any user can give a process the name of ours."""
+"""Only deployment/runtimes/identity.sh searches for processes, because any user can give a process the name of ours."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def test_no_other_script_searches_for_a_process() -> None:
     texts = {name: path.read_text() for name, path in paths.items() if not name.startswith("lab/")}
     hints = ("/proc", "ps ", "pgrep", "kill", "pidof", "candidates")
     searches = {name: SEARCH.findall(text) for name, text in texts.items() if any(hint in text for hint in hints)}
-    assert searches.pop("runtimes/identity.sh")
+    assert searches.pop("deployment/runtimes/identity.sh")
     assert {name: words for name, words in searches.items() if words} == ALLOWED
 
 

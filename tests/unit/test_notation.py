@@ -9,10 +9,10 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from nornir_etcd.notation.lists import items_in
-from nornir_etcd.notation.quantities import DAY, MILLISECOND, bytes_in, number_in, percent_in, seconds_in
 from nornir_etcd.report import figures
 from nornir_etcd.settings.problems import shortened
+from nornir_etcd.util.lists import items_in
+from nornir_etcd.util.quantities import DAY, MILLISECOND, bytes_in, number_in, percent_in, seconds_in
 from tests.effort import examples
 
 SPACES = ("", " ", "\N{NO-BREAK SPACE}", "\N{NARROW NO-BREAK SPACE}", "\t")

@@ -32,7 +32,7 @@ from nornir.core.task import Result, Task
 from nornir_etcd import Check, Finding, InventoryError, MemberState, NornirEtcdError, Report, certs, check, deploy
 from nornir_etcd import output, verify
 from nornir_etcd.tasks import place_files, write_manifest
-from nornir_etcd.run.inventory import clusters_in
+from nornir_etcd.engine.inventory import clusters_in
 
 nr = InitNornir(config_file="config.yaml")
 try:

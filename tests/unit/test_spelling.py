@@ -13,16 +13,16 @@ import pytest
 from nornir.plugins.runners import ThreadedRunner
 
 from nornir_etcd import load_workspace, verify
-from nornir_etcd.context.spelling import spelled_as_options
-from nornir_etcd.context.threads import ThreadPool
+from nornir_etcd.engine import reading
+from nornir_etcd.engine.isolation import isolated
 from nornir_etcd.exceptions import InventoryError, argument
-from nornir_etcd.run import reading
-from nornir_etcd.run.isolation import isolated
+from nornir_etcd.spelling import spelled_as_options
+from nornir_etcd.util.threads import ThreadPool
 from nornir_etcd.workspace import lay_out
 from tests.unit.builders import deployed
 from tests.unit.program import run
 from tests.unit.run.test_rendering import whole
-from tests.unit.test_rooms import HOUSE, modules, room
+from tests.unit.source_files import MODULES
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -108,7 +108,7 @@ def test_the_thread_of_a_cluster_has_the_spelling_of_the_command(
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(reading, "observe", lambda *_, **__: deployed().observe())
     monkeypatch.setattr("nornir_etcd.observe.exposure.observe_exposures", lambda *_, **__: {})
-    monkeypatch.setattr("nornir_etcd.run.all_clusters.check_access", lambda *_, **__: None)
+    monkeypatch.setattr("nornir_etcd.engine.all_clusters.check_access", lambda *_, **__: None)
 
     def notes(executor: Any) -> str:
         return "\n".join(verify(whole(), ssh=False, executor=executor).clusters[0].notes)
@@ -121,9 +121,10 @@ def test_the_thread_of_a_cluster_has_the_spelling_of_the_command(
 
 def test_every_pool_of_the_package_passes_the_spelling_on() -> None:
     plain_pools = [
-        f"{path}:{node.lineno}: use context.threads.ThreadPool"
-        for module, path in modules(HOUSE).items()
-        if room(module) != "lab" and "ThreadPoolExecutor" in (source := path.read_text(encoding="utf-8"))
+        f"{path}:{node.lineno}: use util.threads.ThreadPool"
+        for module, path in MODULES.items()
+        if not module.startswith("nornir_etcd.lab")
+        and "ThreadPoolExecutor" in (source := path.read_text(encoding="utf-8"))
         for node in ast.walk(ast.parse(source))
         if isinstance(node, ast.Call) and ast.unparse(node.func).endswith("ThreadPoolExecutor")
     ]

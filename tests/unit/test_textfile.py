@@ -12,12 +12,12 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from nornir_etcd import textfile
 from nornir_etcd.cli.lockfile import locked
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.events import Event, EventFile
 from nornir_etcd.report.outputs import check_outputs
 from nornir_etcd.ssh import known_hosts
+from nornir_etcd.util import textfile
 from tests.effort import examples
 
 STRANGER = 1234

@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.rehearsal.trial.alone import alone
-from nornir_etcd.texts.arguments import variable_name
-from nornir_etcd.texts.invocation import Invocation
+from nornir_etcd.apply.trial_start.alone import alone
+from nornir_etcd.deployment.files.arguments import variable_name
+from nornir_etcd.deployment.files.invocation import Invocation
 
 FLAGS = {
     "name": "a",

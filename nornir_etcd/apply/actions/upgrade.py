@@ -6,8 +6,8 @@ from nornir_etcd.apply.actions.work import Work, carries_out
 from nornir_etcd.apply.deployment.write import roll_back_member
 from nornir_etcd.apply.kubeadm_config import update_kubeadm_config, update_kubeadm_metrics
 from nornir_etcd.apply.upgrade.member import await_version, enable_downgrade, upgrade_member
+from nornir_etcd.apply.upgrade.rehearsal import rehearse_upgrade
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.rehearsal.upgrade import rehearse_upgrade
 
 
 @carries_out(

@@ -6,24 +6,24 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.apiserver.pod import ApiServerPod, read_pod, replace_manifest
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state, write_to_host
+from nornir_etcd.deployment.files.pod_edit import edited_manifest
+from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
 from nornir_etcd.etcd.answers import MemberList
 from nornir_etcd.exceptions import StepFailed
-from nornir_etcd.forms.static_pod import TRUSTED_CA
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
 from nornir_etcd.model.state import live_list
 from nornir_etcd.observe.member import observe_endpoint
+from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.apiserver.certificates import apiserver_file_differences, client_files, obstacles
 from nornir_etcd.plan.apiserver.endpoints import FLAG, pointed_at, stale_client
 from nornir_etcd.plan.apiserver.owners import endpoint_owners
-from nornir_etcd.signers.content import Pair
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import WriteFile
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
-from nornir_etcd.texts.pod_edit import edited_manifest
 from nornir_etcd.unknown import Unknown
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 
 def place_apiserver_files(

@@ -8,15 +8,15 @@ from nornir.core.task import Task
 
 from nornir_etcd.apply.apiserver.pod import ApiServerPod, await_ready, read_pod
 from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.exceptions import CommandFailed, CommandMissing, NornirEtcdError, StepFailed
 from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment.restart_method import restart_method
-from nornir_etcd.runtimes import runtime
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.util.shell_scripts import load_scripts
 
 logger = logging.getLogger(__name__)
 

@@ -11,6 +11,8 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import CRASHES, LOG_DEADLINE, await_container, next_look_after
 from nornir_etcd.apply.task_host import member_state, write_to_host
+from nornir_etcd.deployment.runtimes import runtime
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.exceptions import NornirEtcdError, RemoteError, StepFailed
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster
@@ -19,8 +21,6 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import MANIFEST_MODE
 from nornir_etcd.observe.apiserver import readiness_on_host
-from nornir_etcd.runtimes import runtime
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.ssh.push import WriteFile
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.tunnel import Tunnel

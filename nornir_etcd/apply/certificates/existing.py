@@ -16,6 +16,7 @@ from nornir_etcd.model.observation import ClusterObservation, FileState
 from nornir_etcd.model.paths import CERTIFICATE_MODE, DIRECTORY_MODE, KEY_MODE
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.pki.reissue import reissue
+from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.certificates.copies import (
     Copy,
     ExistingCertificate,
@@ -25,7 +26,6 @@ from nornir_etcd.plan.certificates.copies import (
 )
 from nornir_etcd.plan.certificates.existing import missing_ca_keys, missing_cas
 from nornir_etcd.plan.desired import Renewal
-from nornir_etcd.signers.content import Pair
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import MakeDirectory, MakeUser, WriteFile
 

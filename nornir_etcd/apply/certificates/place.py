@@ -15,9 +15,9 @@ from nornir_etcd.model.paths import CA, CERTIFICATE, CERTIFICATE_MODE, DIRECTORY
 from nornir_etcd.observe.member import served_certificates
 from nornir_etcd.pki.acceptance import faults
 from nornir_etcd.pki.certificate import CertificateInfo, describe
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.certificates.issue import certificate_differences, leaf_request, without_key
 from nornir_etcd.plan.deployment.ansible_role import is_roles
-from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import Item, MakeDirectory, MakeLink, MakeUser, SwitchDirectory, WriteFile
 from nornir_etcd.unknown import Unknown

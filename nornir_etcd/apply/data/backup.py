@@ -13,24 +13,24 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.database import Database, streamed
 from nornir_etcd.apply.data.host_files import PrivateFile, files_of_controller, files_of_hosts
-from nornir_etcd.apply.data.line import open_breaks
+from nornir_etcd.apply.data.lineage import open_breaks
 from nornir_etcd.backups.archive import SourceFile, save_archive
 from nornir_etcd.backups.catalogue import Keep, backup_manifest_of, backups, history_of, prune_backups
-from nornir_etcd.backups.line import History, break_remedy, break_text
-from nornir_etcd.backups.manifest import DATABASE, BackedUpMember, Backup, BackupManifest, Break, Line
 from nornir_etcd.backups.store import Store, backup_store
-from nornir_etcd.connect.route import etcd_client
+from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import BackupError, EtcdError
+from nornir_etcd.model.backup_manifest import DATABASE, BackedUpMember, Backup, BackupManifest, Break, Line
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.lineage import History, break_remedy, break_text
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import KEY_MODE
+from nornir_etcd.pki.store_content import CA_KEYS
 from nornir_etcd.report.figures import plural, size
 from nornir_etcd.report.model import BackupReport
 from nornir_etcd.settings import Settings
-from nornir_etcd.signers.content import CA_KEYS
 from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Maybe, Unknown
 

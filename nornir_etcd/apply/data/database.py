@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.apply.data.line import key_sample
+from nornir_etcd.apply.data.lineage import key_sample
 from nornir_etcd.backups.checksum import Checksum
-from nornir_etcd.backups.manifest import KeySample
 from nornir_etcd.backups.watched import WatchedFolder
-from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.answers import HashKv, MemberInfo, MemberStatus
 from nornir_etcd.etcd_client.errors import COMPACTED, is_refusal
+from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import BackupError, EtcdRefused, argument
+from nornir_etcd.model.backup_manifest import KeySample
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.figures import size as size_text
 from nornir_etcd.settings.backups import S3

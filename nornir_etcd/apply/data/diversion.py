@@ -14,7 +14,7 @@ from nornir.core.task import Task
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.settings.addresses import ip
 from nornir_etcd.ssh.run import run_script, start_script
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.util.shell_scripts import load_scripts
 
 TABLE = "nornir_etcd_diversion"
 DEADLINE = 30.0

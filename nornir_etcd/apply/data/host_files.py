@@ -7,20 +7,20 @@ from typing import NamedTuple
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host
 
-from nornir_etcd.backups.manifest import CONTROLLER
-from nornir_etcd.context.threads import ThreadPool
+from nornir_etcd.deployment.files.pod import on_host
 from nornir_etcd.exceptions import CommandFailed, RemoteError
 from nornir_etcd.model import apiserver
+from nornir_etcd.model.backup_manifest import CONTROLLER
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import Layout, layout
 from nornir_etcd.pki import trust as trusts
+from nornir_etcd.pki.store_content import CA_CERTIFICATES, CA_KEYS
 from nornir_etcd.pki.trust import CLUSTER
-from nornir_etcd.signers.content import CA_CERTIFICATES, CA_KEYS
 from nornir_etcd.signers.store import TRUST, store_of
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.timeout import naming_timeout
-from nornir_etcd.texts.pod import on_host
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+from nornir_etcd.util.threads import ThreadPool
 
 # Names of kubeadm (https://kubernetes.io/docs/setup/best-practices/certificates/) and cfssl, in the folder of the CAs.
 _PAIRS = ("ca", "front-proxy-ca")

@@ -10,7 +10,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.diversion import diverted
 from nornir_etcd.apply.task_host import remaining_problem
-from nornir_etcd.connect.route import disconnect, etcd_client
+from nornir_etcd.etcd_client.route import disconnect, etcd_client
 from nornir_etcd.exceptions import EtcdError, EtcdTimeout, StepFailed
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.member_state import MemberState

@@ -12,16 +12,16 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.data.maintenance import Defragmented, explained
 from nornir_etcd.apply.deployment.await_member import await_member
 from nornir_etcd.apply.task_host import PUSH_DEADLINE
-from nornir_etcd.connect.route import disconnect, etcd_client
+from nornir_etcd.etcd_client.route import disconnect, etcd_client
 from nornir_etcd.exceptions import CommandFailed, StepFailed
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.observe.offline_tool import find_tool
-from nornir_etcd.offline import offline_of
 from nornir_etcd.plan.data.offline import tool_obstacle
+from nornir_etcd.plan.stop_start import offline_of
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.unknown import Unknown
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 WORK = "defragmentation"
 
@@ -73,9 +73,9 @@ def _run(task: Task, member: MemberState, call: str) -> None:
     """Call a function of offline.sh on the host."""
     settings = member.settings
     paths = {"database": member.paths.database, "staging": member.paths.defragmenting}
-    clean = load_scripts("offline/database.sh", "apply/data/offline_finish.sh", **paths)
+    clean = load_scripts("plan/stop_start/database.sh", "apply/data/offline_finish.sh", **paths)
     finish = f"{clean}\n{offline_of(member).start(member)}"
-    parts = ("ssh/failing.sh", "ssh/finally.sh", "offline/database.sh", "apply/data/offline.sh")
+    parts = ("ssh/failing.sh", "ssh/finally.sh", "plan/stop_start/database.sh", "apply/data/offline.sh")
     seconds = settings.etcd_maintenance_timeout
     script = f"{load_scripts(*parts, work=WORK, finish=finish, seconds=seconds, **paths)}\n{call}"
     deadline = settings.etcd_start_timeout + seconds + 3 * PUSH_DEADLINE

@@ -12,9 +12,9 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.data.restore_data import RESTORE_DEADLINE, NewData, restore_script, restored_folder
 from nornir_etcd.apply.task_host import PUSH_DEADLINE
-from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.database import last_applied_entry
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
+from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
@@ -26,9 +26,9 @@ from nornir_etcd.plan.data.recovery import recovery_token
 from nornir_etcd.plan.data.restoration import BUMP
 from nornir_etcd.ssh.result import script_error
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.transfer import read_part
 from nornir_etcd.unknown import Unknown
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 WRITE_TIMEOUT = 10.0
 """Seconds for a write."""

@@ -10,8 +10,8 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.apiserver.pod import await_ready, read_pod
 from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
 from nornir_etcd.apply.members.change import RETRY_PAUSE, RPC_TIMEOUT
-from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
+from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, StepFailed
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.cluster import Cluster, Member
@@ -19,7 +19,7 @@ from nornir_etcd.model.paths import REMOVED, REPLACED, RESTORED, Layout, layout
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 MOVE_DEADLINE = 300.0
 """Seconds to rename folders and to write what the host has in memory."""

@@ -16,21 +16,21 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.data.host_files import is_ca_file
 from nornir_etcd.backups.archive import fetch
 from nornir_etcd.backups.folder import file_errors
-from nornir_etcd.backups.manifest import CONTROLLER, DATABASE
 from nornir_etcd.backups.store import backup_store
+from nornir_etcd.deployment.modes import form_of
 from nornir_etcd.etcd.database import read_meta, reader
 from nornir_etcd.etcd.versions import BUMP_REVISION, ETCDUTL, has_feature, parse_version
 from nornir_etcd.exceptions import BackupError
-from nornir_etcd.forms import form_of
 from nornir_etcd.images.blob import local_file
 from nornir_etcd.images.provide import platform_of
+from nornir_etcd.model.backup_manifest import CONTROLLER, DATABASE
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.paths import RESTORED, layout
 from nornir_etcd.plan.data.restoration import BUMP, Restoration
 from nornir_etcd.settings.problems import shortened
 from nornir_etcd.signers import private_files
-from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.ssh.transfer import upload, upload_path, use_upload
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 RESTORE_DEADLINE = 1800.0
 """Seconds to copy 8 GiB at 5 MB/s."""

@@ -10,12 +10,16 @@ from typing import TYPE_CHECKING
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state
-from nornir_etcd.connect.route import etcd_client
+from nornir_etcd.deployment.modes import form_of
+from nornir_etcd.deployment.modes.static_pod import StaticPod
+from nornir_etcd.deployment.runtimes.base import PULL_DEADLINE
+from nornir_etcd.deployment.runtimes.container import Container
+from nornir_etcd.deployment.runtimes.identity import IDENTITY
+from nornir_etcd.deployment.runtimes.systemd import ETCD
 from nornir_etcd.etcd.log import unnamed_addresses
 from nornir_etcd.etcd.urls import CLIENT_PORT
+from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import CommandFailed, EtcdUnreachable, ImageError, NornirEtcdError, StepFailed
-from nornir_etcd.forms import form_of
-from nornir_etcd.forms.static_pod import StaticPod
 from nornir_etcd.images.provide import provide, public_registry_advice
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import STAYS, MemberState
@@ -26,15 +30,11 @@ from nornir_etcd.observe.scripts.listeners import ask_ports, parse_listeners
 from nornir_etcd.plan.deployment.origin import is_of_a_unit, listening_process
 from nornir_etcd.plan.pod_start import unstarted_pod
 from nornir_etcd.plan.ports import conflicts
-from nornir_etcd.runtimes.base import PULL_DEADLINE
-from nornir_etcd.runtimes.container import Container
-from nornir_etcd.runtimes.identity import IDENTITY
-from nornir_etcd.runtimes.systemd import ETCD
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.tunnel import opened_tunnel
 from nornir_etcd.unknown import Unknown
+from nornir_etcd.util.shell_scripts import load_scripts
 
 if TYPE_CHECKING:
     from etcd3 import MultiEndpointEtcd3Client

@@ -17,8 +17,8 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.deployment.await_member import await_member
 from nornir_etcd.apply.deployment.write import completed, path_aside, rewritten_files
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state
-from nornir_etcd.connect.route import ask_again
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
+from nornir_etcd.etcd_client.route import ask_again
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import restart_diff
@@ -29,7 +29,7 @@ from nornir_etcd.observe.host import observe_host
 from nornir_etcd.plan.deployment.diffs import move_diff
 from nornir_etcd.ssh.push import Item, MakeDirectory, RunScript, WriteFile, push_items
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 CLIENT_AND_PEER = f"{CLIENT_PORT:04X}|{PEER_PORT:04X}"
 """etcd's ports, as the kernel lists them."""

@@ -4,13 +4,13 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import await_container, await_member
 from nornir_etcd.apply.task_host import PUSH_DEADLINE
-from nornir_etcd.forms import form_of
+from nornir_etcd.deployment.modes import form_of
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import Layout, layout
 from nornir_etcd.model.state import live_list
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.util.shell_scripts import load_scripts
 
 STOP_SECONDS = 60
 """Seconds for a Pod to go: a kubelet reads its folder at least every 20 s, and the Pod's grace period is 30 s."""
@@ -35,7 +35,7 @@ def restart_taken_out(task: Task, member: Member) -> None:
     seconds = min(STOP_SECONDS, settings.etcd_start_timeout)
     pause = settings.etcd_restart_pause_ms / 1000
     scripts = {"await_stop": form_of(settings).runtime.await_stop(seconds), "put_back": _put_back_script(member)}
-    parts = ("ssh/failing.sh", "ssh/finally.sh", "offline/end_watches.sh", "apply/deployment/take_out.sh")
+    parts = ("ssh/failing.sh", "ssh/finally.sh", "plan/stop_start/end_watches.sh", "apply/deployment/take_out.sh")
     script = load_scripts(*parts, work="restart", pause=f"{pause:g}", port=member.client_port, **files, **scripts)
     deadline = seconds + pause + PUSH_DEADLINE
     run_script(task.host, task.nornir.config, script, deadline=deadline, purpose="restart etcd")
@@ -58,4 +58,4 @@ def _files(member: Member) -> dict[str, str]:
 
 
 def _put_back_script(member: Member) -> str:
-    return load_scripts("offline/put_back.sh", **_files(member))
+    return load_scripts("plan/stop_start/put_back.sh", **_files(member))

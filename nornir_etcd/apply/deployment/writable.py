@@ -22,8 +22,8 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.ssh.obstacles import remedy_for
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.unknown import Maybe, Unknown, maybe
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 TOO_LATE = (Action.START_LEARNER, Action.READDRESS_MEMBER, Action.START_RESTORED_MEMBER)
 """These write a member's files after others of their plan have changed the cluster."""

@@ -5,10 +5,11 @@ import time
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import await_member, not_started
+from nornir_etcd.apply.deployment.render import expected_text
 from nornir_etcd.apply.deployment.take_out import next_manifest, restart_taken_out
 from nornir_etcd.apply.task_host import member_state, remaining_problem, write_to_host
-from nornir_etcd.connect.route import ask_again
 from nornir_etcd.earlier_names import accepts_earlier_keywords
+from nornir_etcd.etcd_client.route import ask_again
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model import definition as definitions
 from nornir_etcd.model.cluster import Cluster
@@ -18,7 +19,6 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import DIRECTORY_MODE, MANIFEST_MODE, Layout
 from nornir_etcd.model.state import is_healthy
 from nornir_etcd.plan.deployment.ansible_role import is_roles
-from nornir_etcd.rendering.expected import expected_text
 from nornir_etcd.signers.store import store_of
 from nornir_etcd.ssh.push import Item, MakeDirectory, RewriteFile, WriteFile
 from nornir_etcd.ssh.run import run_script

@@ -17,7 +17,7 @@ from nornir_etcd.exceptions import (
 )
 from nornir_etcd.ssh.result import last_lines
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.util.shell_scripts import load_scripts
 
 REBOOT_COMMAND = (
     "export SYSTEMCTL_SKIP_AUTO_SOFT_REBOOT=1 SYSTEMCTL_SKIP_AUTO_KEXEC=1; "

@@ -7,7 +7,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.exceptions import CommandFailed, CommandTimeout, ConnectionLost, InventoryError, RemoteError
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.util.shell_scripts import load_scripts
 
 KEPT_BYTES = 64 * 1024
 """How much of a command's output is kept, from its end."""

@@ -17,12 +17,12 @@ from nornir.core.inventory import Host
 from nornir_etcd.apply.locks.etcd import KEY, EtcdLock, NoWrites, read_lock, take_etcd_lock
 from nornir_etcd.apply.locks.holder import Holder, read_holder, this_run
 from nornir_etcd.apply.locks.host_lock import HostLock, take_host_lock
-from nornir_etcd.connect.route import separate_client
-from nornir_etcd.context.threads import ThreadPool
+from nornir_etcd.etcd_client.route import separate_client
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.util.threads import ThreadPool
 
 if TYPE_CHECKING:
     from nornir_etcd.apply.locks.etcd import Open

@@ -8,6 +8,8 @@ import time
 from datetime import datetime, timedelta, timezone
 from typing import NamedTuple
 
+from nornir_etcd.util.escape import printable
+
 _LONGEST = 200
 """Characters to show of a note that somebody else wrote."""
 
@@ -82,23 +84,23 @@ def read_holder(text: str) -> Holder | str:
     Returns:
         The holder, or a description of the note if it cannot be read.
     """
-    shown = "".join(c if c.isprintable() else " " for c in text).strip()[:_LONGEST]
+    shown = printable(text, " ").strip()[:_LONGEST]
     if not shown:
         return "a run that has not written its name into the lock yet"
     try:
         note = json.loads(text)
         since = datetime.fromisoformat(note["since"]).astimezone(timezone.utc)
-        user, runbook, run = (_printable(note[name]) for name in ("who", "runbook", "run"))
-        holder = Holder(user, int(note["pid"]), runbook, since, tuple(map(_printable, note["hosts"])), run)
+        user, runbook, run = (_checked_text(note[name]) for name in ("who", "runbook", "run"))
+        holder = Holder(user, int(note["pid"]), runbook, since, tuple(map(_checked_text, note["hosts"])), run)
         if "until" not in note:
             return holder
         until = datetime.fromisoformat(note["until"]).astimezone(timezone.utc)
-        return holder._replace(member=_printable(note["member"]), until=until)
+        return holder._replace(member=_checked_text(note["member"]), until=until)
     except (ValueError, TypeError, KeyError, OverflowError, RecursionError):
         return f"someone with the note {shown!r}"
 
 
-def _printable(value: object) -> str:
+def _checked_text(value: object) -> str:
     """Return a text that is safe to show.
 
     Raises:

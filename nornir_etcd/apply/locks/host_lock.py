@@ -18,7 +18,7 @@ from nornir_etcd.apply.locks.holder import Hold, now
 from nornir_etcd.exceptions import CommandFailed
 from nornir_etcd.ssh.result import missing_command
 from nornir_etcd.ssh.run import start_script
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.util.shell_scripts import load_scripts
 
 if TYPE_CHECKING:
     import paramiko

@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 from nornir.core.task import Result, Task
 
-from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.answers import MemberInfo, MemberList
 from nornir_etcd.etcd.urls import normal_url, urls_in
+from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.ids import hexadecimal

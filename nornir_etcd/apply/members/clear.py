@@ -22,8 +22,8 @@ from nornir_etcd.plan.deployment.other_tools import former_files
 from nornir_etcd.ssh.push import RunScript, WriteFile
 from nornir_etcd.ssh.result import last_lines, script_error
 from nornir_etcd.ssh.run import run_script
-from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.unknown import Unknown
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 PURGE_DEADLINE = 120.0
 """Seconds to delete a few GB in a few files."""

@@ -6,7 +6,7 @@ from nornir.core.inventory import Host
 from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.task_host import remaining_problem
-from nornir_etcd.connect.route import etcd_client
+from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import EtcdError, StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import known_status

@@ -8,10 +8,10 @@ from nornir_etcd.apply.apiserver.end import restarting
 from nornir_etcd.apply.deployment.await_member import HEALTH_PAUSE, await_member, await_restart
 from nornir_etcd.apply.deployment.write import write_manifest
 from nornir_etcd.apply.task_host import member_state, remaining_problem
-from nornir_etcd.connect.http import note_flags
-from nornir_etcd.connect.route import etcd_client
 from nornir_etcd.etcd.http_ports import HTTP_URLS, WHITELIST, NoHttp
 from nornir_etcd.etcd.versions import parse_version, ready_path, version_or_none
+from nornir_etcd.etcd_client.http_route import note_flags
+from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.member_state import MemberState, known_status

@@ -3,9 +3,9 @@
 from collections.abc import Iterable
 from datetime import datetime
 
-from nornir_etcd.backups.line import break_remedy, break_text, present_of
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import NOTHING, Check, Checks, ClusterState, Finding, Findings, declared
+from nornir_etcd.model.lineage import break_remedy, break_text, present_of
 from nornir_etcd.plan.data.progress import interrupted_hosts
 from nornir_etcd.report.figures import HOUR, duration
 from nornir_etcd.report.model import Severity

@@ -14,7 +14,7 @@ from nornir_etcd.report.figures import plural
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:
-    from nornir_etcd.backups.catalogue import Newest
+    from nornir_etcd.model.lineage import Newest
 
 RULE = "https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/"
 REWRITE = "kubectl get secrets --all-namespaces -o json | kubectl replace -f -"

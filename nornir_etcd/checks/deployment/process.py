@@ -7,6 +7,7 @@ from http import HTTPStatus
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, ClusterState, Finding, MemberState, startable
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.http_ports import HTTP_URLS, NoHttp
 from nornir_etcd.etcd.log import damage, exit_reason
 from nornir_etcd.etcd.urls import CLIENT_PORT
@@ -20,7 +21,6 @@ from nornir_etcd.plan.members.data_directory import returning
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.plan.pod_start import kubelet_error, stopped_runtime, unstarted_pod
 from nornir_etcd.report.figures import DAY, moment, plural
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 
 HEALTH_CHECK = "https://etcd.io/docs/v3.5/op-guide/monitoring/: Health Check"

@@ -1,10 +1,10 @@
 """Does every member run the expected version, and is that version safe to run?"""
 
 from nornir_etcd.checks.kinds import ENDPOINT, HOST, Check, Checks, Finding, MemberState, declared, with_programs
+from nornir_etcd.deployment.files.service import release_of
 from nornir_etcd.etcd import versions
 from nornir_etcd.etcd.versions import Version, parse_version, version_or_none
 from nornir_etcd.plan.deployment.releases import former_release, has_older_program, remedy_for, tag_of
-from nornir_etcd.texts.service import release_of
 from nornir_etcd.unknown import Unknown
 
 SECURITY = "etcd's CHANGELOG-3.x.md: denial of service in the TLS handshake"

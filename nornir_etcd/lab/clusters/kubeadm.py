@@ -12,7 +12,7 @@ from nornir_etcd.lab.certificates import CertificatePaths
 from nornir_etcd.lab.clusters.site import ClientFiles, Site
 from nornir_etcd.lab.machine import LabError, attempts, read_template
 from nornir_etcd.lab.node import Node
-from nornir_etcd.texts import yaml_writer
+from nornir_etcd.util import yaml_writer
 
 PKI = "/etc/kubernetes/pki"
 DATA = "/var/lib/etcd"

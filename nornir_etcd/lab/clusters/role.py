@@ -14,7 +14,7 @@ from nornir_etcd.lab.clusters.site import ClientFiles, Site
 from nornir_etcd.lab.debian import ready_build
 from nornir_etcd.lab.machine import read_template, replace_file, run_program
 from nornir_etcd.lab.node import Node
-from nornir_etcd.texts import yaml_writer
+from nornir_etcd.util import yaml_writer
 
 PKI = "/etc/kubernetes/pki"
 # The certificate that members and clients share.

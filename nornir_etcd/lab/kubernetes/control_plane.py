@@ -19,7 +19,7 @@ from nornir_etcd.lab.lab import Lab
 from nornir_etcd.lab.machine import LabError, read_template
 from nornir_etcd.lab.node import Node
 from nornir_etcd.lab.provision import API_NAME, ETCD_IMAGE, FILES, REGISTRY_NAME
-from nornir_etcd.texts import yaml_writer
+from nornir_etcd.util import yaml_writer
 
 CONFIG = "/root/kubeadm.yaml"
 """What kubeadm got on a host."""

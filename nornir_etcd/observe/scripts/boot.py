@@ -7,8 +7,8 @@ from nornir_etcd.model.paths import Layout
 from nornir_etcd.observe.scripts.answer import HostOutput
 from nornir_etcd.observe.scripts.daemons import parse_kubelet, parse_runtime
 from nornir_etcd.observe.scripts.mounts import parse_disks
-from nornir_etcd.ssh.script import load_scripts, shell_call
 from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 
 FUNCTIONS = "observe/scripts/starter.sh"
 _TICKS_PER_SECOND = 100

@@ -7,10 +7,10 @@ controller, this proves nothing: it may be a firewall's answer, or the address m
 import re
 from ipaddress import IPv4Address, IPv6Address
 
+from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.urls import PORTS
 from nornir_etcd.model.observation import Listener
-from nornir_etcd.runtimes.identity import IDENTITY
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.util.shell_scripts import load_scripts
 
 MOST = 100
 """Maximum number of sockets to read: each port has one for each address."""

@@ -4,8 +4,8 @@ import posixpath
 import re
 from collections.abc import Iterator
 
+from nornir_etcd.deployment.files.process import unescaped
 from nornir_etcd.model.machine import FSTAB, Disks, DiskUnit, Mounted, MountEntry
-from nornir_etcd.texts.process import unescaped
 
 _MOUNT = r"(?m)^mount \d+ \d+ (\S+) (\S+) (/\S*)(?: \S+){1,9}? - (\S+) (\S*)"
 _OPTIONS = r"noauto|nofail|_netdev|r?bind|subvol=.*|x-systemd\.(?:automount|(?:wanted|required)-by=.*)"

@@ -5,13 +5,13 @@ from collections.abc import Mapping, Sequence
 from pathlib import PurePosixPath
 from typing import Literal
 
+from nornir_etcd.deployment.runtimes import Runtime
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.model.observation import ClockOffset, HostDetails, Kubelet, Manifests, SpareFile, Volume
 from nornir_etcd.model.paths import Layout
 from nornir_etcd.observe.scripts.answer import HostOutput
-from nornir_etcd.runtimes import Runtime
-from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
+from nornir_etcd.util.shell_scripts import load_scripts
 
 TOOLS = (
     "awk",

@@ -5,16 +5,16 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from nornir_etcd.deployment.files.pod import Mount
+from nornir_etcd.deployment.files.process import process_flags, process_mounts
+from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.model.machine import Starter
 from nornir_etcd.model.observation import Listener, Process
 from nornir_etcd.observe.scripts import boot
-from nornir_etcd.runtimes.identity import IDENTITY
 from nornir_etcd.settings.addresses import ip
-from nornir_etcd.ssh.script import load_scripts
-from nornir_etcd.texts.pod import Mount
-from nornir_etcd.texts.process import process_flags, process_mounts
 from nornir_etcd.unknown import Unknown
+from nornir_etcd.util.shell_scripts import load_scripts
 
 FUNCTIONS = "observe/scripts/processes.sh"
 ANY_ETCD = (*IDENTITY, FUNCTIONS, "observe/scripts/any_etcd.sh")

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Prints the text of a service: see texts/unit.py. `limit` is the most bytes of a file, and `wrappers` has the names of the
+# Prints the text of a service: see deployment/files/unit.py. `limit` is the most bytes of a file, and `wrappers` has the names of the
 # programs that only pass a command on.
 : "${limit?}" "${wrappers?}"
 

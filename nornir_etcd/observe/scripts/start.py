@@ -3,12 +3,12 @@
 import posixpath
 import re
 
+from nornir_etcd.deployment.files.invocation import Invocation
 from nornir_etcd.model.paths import Layout
 from nornir_etcd.model.rows import Rows
 from nornir_etcd.model.start import LastStart, Stamp
 from nornir_etcd.observe.scripts.preflight import clock_bounds
-from nornir_etcd.ssh.script import load_scripts
-from nornir_etcd.texts.invocation import Invocation
+from nornir_etcd.util.shell_scripts import load_scripts
 
 REQUIRED_UNITS = "observe/scripts/required_units.sh"
 PRECISION_SECONDS = 0.05

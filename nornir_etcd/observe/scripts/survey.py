@@ -9,6 +9,11 @@ from contextlib import suppress
 from functools import partial
 from typing import Literal, NamedTuple
 
+from nornir_etcd.deployment.files.pod import SIZE_LIMIT
+from nornir_etcd.deployment.files.service import WRAPPERS
+from nornir_etcd.deployment.runtimes import Runtime
+from nornir_etcd.deployment.runtimes.container import Container
+from nornir_etcd.deployment.runtimes.systemd import NO_APISERVER
 from nornir_etcd.etcd.wal import HEAD_BYTES, identify
 from nornir_etcd.model import apiserver
 from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState, HostObservation, Listener, Process
@@ -18,14 +23,9 @@ from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput, packed
 from nornir_etcd.observe.scripts.boot import boot_script, parse_boot
 from nornir_etcd.observe.scripts.preflight import clock_bounds, host_details_script, parse_host_details
 from nornir_etcd.observe.scripts.start import parse_start, start_script
-from nornir_etcd.runtimes import Runtime
-from nornir_etcd.runtimes.container import Container
-from nornir_etcd.runtimes.systemd import NO_APISERVER
 from nornir_etcd.settings.addresses import ip
-from nornir_etcd.ssh.script import load_scripts
-from nornir_etcd.texts.pod import SIZE_LIMIT
-from nornir_etcd.texts.service import WRAPPERS
 from nornir_etcd.unknown import NOT_READ, Maybe, Unknown
+from nornir_etcd.util.shell_scripts import load_scripts
 
 READ_CLOCK = "date +%s.%N"
 

@@ -25,7 +25,7 @@ from nornir_etcd.plan.step import Step
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:
-    from nornir_etcd.signers.content import Pair, StoreContent
+    from nornir_etcd.pki.store_content import Pair, StoreContent
 
 
 class ApiServers(NamedTuple):

@@ -26,6 +26,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
+from nornir_etcd.deployment.files.pod_edit import edited_manifest
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.definition import definition_diff
@@ -38,7 +39,6 @@ from nornir_etcd.plan.apiserver.reliance import apiserver_on, unknown_for_note
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Step, Waves
 from nornir_etcd.settings.addresses import is_loopback
-from nornir_etcd.texts.pod_edit import edited_manifest
 from nornir_etcd.unknown import Maybe, Unknown
 
 FLAG = "etcd-servers"

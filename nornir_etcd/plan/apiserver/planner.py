@@ -9,12 +9,12 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.kubeadm_config import NAME, etcd_servers, with_etcd_servers
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, no_quorum
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver import endpoints, owners, reliance
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.quorum import HEALTHY_FIRST
 from nornir_etcd.plan.step import Plan, Step
-from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Maybe, Unknown
 
 COMMAND = "nornir-etcd apiservers"

@@ -1,10 +1,10 @@
 """Which API servers on the hosts store objects in a cluster, and where their keys are. Pure: no I/O."""
 
+from nornir_etcd.deployment.files.pod import on_host
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.encryption import ServerKeys
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.apiserver.reliance import apiserver_on, endpoint_lists
-from nornir_etcd.texts.pod import on_host
 from nornir_etcd.unknown import NOT_READ, Unknown
 
 

@@ -21,9 +21,9 @@ from nornir_etcd.plan.quorum import HEALTHY_FIRST, runtime_refusal
 from nornir_etcd.plan.step import Plan, Step
 
 if TYPE_CHECKING:
+    from nornir_etcd.pki.store_content import StoreContent
     from nornir_etcd.plan.apiserver.certificates import ApiServers
     from nornir_etcd.plan.desired import Desired
-    from nornir_etcd.signers.content import StoreContent
 
 ROTATE = "https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
 """How to replace a CA by hand. Neither kubeadm nor kubespray has a command for it."""

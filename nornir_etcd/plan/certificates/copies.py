@@ -31,7 +31,7 @@ from nornir_etcd.pki.renewal import ASKED_FOR, due_by_date, with_shortfall
 from nornir_etcd.plan.desired import AS_DUE, Renewal
 
 if TYPE_CHECKING:
-    from nornir_etcd.signers.content import Pair, StoreContent
+    from nornir_etcd.pki.store_content import Pair, StoreContent
 
 KUBESPRAYS = r"(?:admin|member|node)-(.+)"
 """kubespray's certificates: the name of a file without its extension (roles/etcd/templates/make-ssl-etcd.sh.j2)."""

@@ -10,6 +10,7 @@ from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.pki.certificate import describe, fingerprints
 from nornir_etcd.pki.renewal import due_by_date
+from nornir_etcd.pki.store_content import CA_KEYS, StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.copies import (
     ExistingCertificate,
@@ -20,7 +21,6 @@ from nornir_etcd.plan.certificates.copies import (
 )
 from nornir_etcd.plan.desired import Desired, Renewal
 from nornir_etcd.plan.step import Step, Waves
-from nornir_etcd.signers.content import CA_KEYS, StoreContent
 
 BY_KUBEADM = "run `kubeadm certs renew all` on each host"
 BY_HAND = "renew them with the tool that has issued them"

@@ -15,6 +15,7 @@ from nornir_etcd.pki import keys
 from nornir_etcd.pki.certificate import covers, describe, fingerprints, load_certificate, trust_anchors
 from nornir_etcd.pki.leaf import LeafRequest, client_request, member_request
 from nornir_etcd.pki.renewal import due, with_shortfall
+from nornir_etcd.pki.store_content import Pair, StoreContent
 from nornir_etcd.pki.trust import CLUSTER
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver import certificates
@@ -22,7 +23,6 @@ from nornir_etcd.plan.apiserver.owners import place_of
 from nornir_etcd.plan.certificates.existing import CertificatePlan, plan_existing
 from nornir_etcd.plan.desired import AS_DUE, Desired, Renewal
 from nornir_etcd.plan.step import Step
-from nornir_etcd.signers.content import Pair, StoreContent
 from nornir_etcd.unknown import Unknown
 
 Hosts = frozenset[str]

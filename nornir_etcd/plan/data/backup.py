@@ -6,13 +6,13 @@ from typing import NamedTuple
 
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, list_disagreement, no_quorum
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.corruption import damages
 from nornir_etcd.plan.data.backup_reason import OwnBackups, why_no_backup_counts
 from nornir_etcd.plan.deployment.moves import move_has_begun
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step
-from nornir_etcd.signers.content import StoreContent
 
 FRESH = timedelta(minutes=10)
 """A backup younger than this is recent enough to begin a change. So a repeated command does not take another one.

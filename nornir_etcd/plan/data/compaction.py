@@ -12,9 +12,9 @@ from nornir_etcd.etcd.answers import HashKv
 from nornir_etcd.etcd.flag_values import MODE, RETENTION
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.notation.quantities import seconds_in
 from nornir_etcd.plan.data import space
 from nornir_etcd.unknown import Unknown
+from nornir_etcd.util.quantities import seconds_in
 
 MINUTE = 60
 HOUR = 60 * MINUTE

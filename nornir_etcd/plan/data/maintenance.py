@@ -14,11 +14,13 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.rows import Rows
 from nornir_etcd.model.state import ClusterState, no_quorum
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import DEFRAGMENTS, Action
 from nornir_etcd.plan.apiserver.reliance import failing_without, improvable, is_used
 from nornir_etcd.plan.data import space
 from nornir_etcd.plan.data.backup import backed_up, sender
 from nornir_etcd.plan.data.compaction import compacted_revision, judge_compaction
+from nornir_etcd.plan.data.maintenance_health import health_problem
 from nornir_etcd.plan.data.offline import finishing, gets_tool, tool_obstacle
 from nornir_etcd.plan.data.sizes import mib
 from nornir_etcd.plan.deployment.origin import data_elsewhere
@@ -30,8 +32,6 @@ from nornir_etcd.plan.members.leaders import leader_steps
 from nornir_etcd.plan.quorum import HEALTHY_FIRST, margin_without
 from nornir_etcd.plan.start.verdict import Trial, start_fault
 from nornir_etcd.plan.step import Plan, Step
-from nornir_etcd.plan.wellness import health_problem
-from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Maybe, Unknown
 
 BRIEF = 32 * 2**20

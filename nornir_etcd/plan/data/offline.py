@@ -7,11 +7,11 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.rows import Rows
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.offline import offline_of
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.space import is_unfinished
 from nornir_etcd.plan.deployment.stopped import masking
 from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.plan.stop_start import offline_of
 from nornir_etcd.unknown import Maybe, Unknown
 
 

@@ -17,6 +17,7 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import Disk
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data.progress import RECOVERED, replaced_tokens, restored_tokens
@@ -29,7 +30,6 @@ from nornir_etcd.plan.members.planner import joins, plan_members
 from nornir_etcd.plan.mounts import unmounted_data
 from nornir_etcd.plan.quorum import login_refusal, runtime_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
-from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
 
 RESTORE = "restore a backup with `nornir-etcd restore`"

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from nornir_etcd.backups.manifest import BackupManifest
+from nornir_etcd.model.backup_manifest import BackupManifest
 
 BUMP = 1_000_000_000
 """How far the revision of a restored cluster is raised at least, so that it is above all that clients have seen.

@@ -9,16 +9,17 @@ import hashlib
 from collections.abc import Iterator, Sequence
 from datetime import timedelta
 
-from nornir_etcd.backups.line import break_text
-from nornir_etcd.backups.manifest import CONTROLLER, BackupManifest
 from nornir_etcd.etcd.flags import REQUEST_BYTES
 from nornir_etcd.etcd.urls import has_url
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
+from nornir_etcd.model.backup_manifest import CONTROLLER, BackupManifest
+from nornir_etcd.model.lineage import break_text
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_urls import peer_urls
 from nornir_etcd.model.paths import REMOVED
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, restored_cluster_id
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.certificates.issue import plan_certificates
 from nornir_etcd.plan.data import progress
@@ -29,7 +30,6 @@ from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.quorum import runtime_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves, steps
 from nornir_etcd.plan.unlisted import unlisted_remedy
-from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
 
 LOG_BYTES = 128 * 1024 * 1024

@@ -3,12 +3,12 @@
 from collections import defaultdict
 from collections.abc import Mapping
 
+from nornir_etcd.deployment.files.service import release_of
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Step
-from nornir_etcd.texts.service import release_of
 from nornir_etcd.unknown import Unknown
 
 REMEDY = (

@@ -5,6 +5,7 @@ A member keeps its data, its certificates, its name and its flags. Only what sta
 
 from collections.abc import Collection, Iterator
 
+from nornir_etcd.deployment.files.service import docker_options
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
@@ -14,7 +15,6 @@ from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.gate.steps import stop_refusal
 from nornir_etcd.plan.quorum import margin_without
 from nornir_etcd.plan.step import Step
-from nornir_etcd.texts.service import docker_options
 from nornir_etcd.unknown import Unknown
 
 

@@ -12,6 +12,8 @@ from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
+from nornir_etcd.deployment.runtimes import runtime
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.urls import CLIENT_PORT, has_url
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.definition import trusted_ca
@@ -20,8 +22,6 @@ from nornir_etcd.model.own_urls import PEER_URLS, lost_addresses
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.ports import conflicts
-from nornir_etcd.runtimes import runtime
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings.addresses import is_loopback
 from nornir_etcd.unknown import Maybe, Unknown
 

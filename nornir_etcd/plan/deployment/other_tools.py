@@ -3,6 +3,8 @@
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from nornir_etcd.deployment.files.arguments import variable_name
+from nornir_etcd.deployment.files.service import release_of
 from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.model.definition import command_flags, definition_diff, image_of
@@ -20,10 +22,8 @@ from nornir_etcd.plan.apiserver.planner import NOT_KUBEADMS, KubeadmConfig, conf
 from nornir_etcd.plan.deployment.metrics import kubeadm_note
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step
-from nornir_etcd.texts.arguments import variable_name
-from nornir_etcd.texts.service import release_of
-from nornir_etcd.texts.yaml_writer import single_quoted
 from nornir_etcd.unknown import Unknown
+from nornir_etcd.util.yaml_writer import single_quoted
 
 KUBESPRAYS = "/etc/etcd.env"
 """The file with the environment of kubespray's service (roles/etcd/templates/etcd.env.j2)."""

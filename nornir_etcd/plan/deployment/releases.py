@@ -3,6 +3,7 @@
 from collections import defaultdict
 from dataclasses import replace
 
+from nornir_etcd.deployment.files.service import release_of
 from nornir_etcd.etcd.versions import Version, parse_version, version_or_none
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import image_of
@@ -10,7 +11,6 @@ from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.member_state import MemberState, known_status
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
-from nornir_etcd.texts.service import release_of
 from nornir_etcd.unknown import Maybe, Unknown
 
 

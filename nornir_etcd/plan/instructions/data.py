@@ -2,8 +2,8 @@
 
 import posixpath
 
-from nornir_etcd.backups.manifest import DATABASE
 from nornir_etcd.etcd.versions import BUMP_REVISION, ETCDUTL, has_feature, parse_version, version_or_none
+from nornir_etcd.model.backup_manifest import DATABASE
 from nornir_etcd.model.commands import command_line, numbered, quoted, run_on, set_data_aside, start, stop
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.own_urls import peer_urls

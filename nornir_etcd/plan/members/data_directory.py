@@ -6,6 +6,7 @@ This module does not change the membership. If something differs, it refuses, an
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
+from nornir_etcd.deployment.files.pod import capabilities, container, pod, user_of
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.model.definition import TEMPLATE, advertised_address
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
@@ -19,7 +20,6 @@ from nornir_etcd.plan.deployment.stopped import unwritable_definitions
 from nornir_etcd.plan.members.lost_quorum import quorum_remedy
 from nornir_etcd.plan.mounts import may_be_unmounted, mount_first, unmounted_data
 from nornir_etcd.plan.unlisted import never_started, unlisted
-from nornir_etcd.texts.pod import capabilities, container, pod, user_of
 from nornir_etcd.unknown import Unknown
 
 MOVE_AWAY = "if nobody needs it and no etcd runs on it, move it away"

@@ -5,11 +5,11 @@ from collections.abc import Hashable, Mapping
 from typing import NamedTuple
 
 from nornir_etcd.model.state import ClusterState, no_quorum
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.quorum import HEALTHY_FIRST
 from nornir_etcd.plan.step import Plan, Step
-from nornir_etcd.signers.content import StoreContent
 
 
 class Leaders(NamedTuple):

@@ -12,6 +12,7 @@ from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, is_blind, no_quorum
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan import corruption, hashes, live
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions, followers, plan_clients
@@ -24,7 +25,6 @@ from nornir_etcd.plan.members.order import in_safe_order, stages, steps_of
 from nornir_etcd.plan.mounts import may_be_unmounted
 from nornir_etcd.plan.quorum import login_refusal
 from nornir_etcd.plan.step import Consent, Plan, Step, Waves, ordered_waves
-from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
 
 REMEDY = "start its members first, see `nornir-etcd verify`"

@@ -5,7 +5,7 @@ serves, and no list of such faults is complete. So what runs is proven, and what
 
 1. `differences` compares what the process was started from with what would start now. If nothing differs, the running
    process is the proof.
-2. If something differs, `nornir_etcd.rehearsal.trial` starts it beside the member, without data and without peers.
+2. If something differs, `nornir_etcd.apply.trial_start` starts it beside the member, without data and without peers.
 3. Rules judge what such a trial cannot show, because it concerns the data, the peers or the boot.
 
 For example, a unit gets `--quota-backend-bytes=8GB`. It is newer than the process, so a trial follows, in which etcd

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
+from nornir_etcd.deployment.files import unit
+from nornir_etcd.deployment.files.invocation import Invocation, named_files, pod_invocation, service_invocation
+from nornir_etcd.deployment.files.pod import Mount, on_host
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.host_paths import known_mounts
-from nornir_etcd.texts import unit
-from nornir_etcd.texts.invocation import Invocation, named_files, pod_invocation, service_invocation
-from nornir_etcd.texts.pod import Mount, on_host
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:

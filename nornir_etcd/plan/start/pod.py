@@ -5,9 +5,9 @@ from __future__ import annotations
 import posixpath
 from typing import TYPE_CHECKING
 
+from nornir_etcd.deployment.files.pod import container, mappings_in, pod
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.texts.pod import container, mappings_in, pod
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:

@@ -6,6 +6,7 @@ import posixpath
 import re
 from typing import TYPE_CHECKING
 
+from nornir_etcd.deployment.files.arguments import Hidden
 from nornir_etcd.etcd.flags import is_on
 from nornir_etcd.etcd.urls import host_in, urls_in
 from nornir_etcd.etcd.versions import version_or_none
@@ -15,7 +16,6 @@ from nornir_etcd.model.host_paths import with_host_paths
 from nornir_etcd.model.start import LastStart
 from nornir_etcd.plan.start.next_start import NextStart
 from nornir_etcd.settings.addresses import is_loopback
-from nornir_etcd.texts.arguments import Hidden
 from nornir_etcd.unknown import Unknown
 
 if TYPE_CHECKING:

@@ -6,8 +6,8 @@ import posixpath
 import re
 from typing import TYPE_CHECKING
 
+from nornir_etcd.deployment.files import unit
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.texts import unit
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:

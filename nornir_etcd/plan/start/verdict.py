@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
+from nornir_etcd.deployment.files.service import release_of
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model import commands
 from nornir_etcd.model.fault import Fault
@@ -15,7 +16,6 @@ from nornir_etcd.plan.pod_start import sandbox_fault
 from nornir_etcd.plan.start import certificates, pod, rules, service
 from nornir_etcd.plan.start.differences import differences
 from nornir_etcd.plan.start.next_start import NextStart
-from nornir_etcd.texts.service import release_of
 from nornir_etcd.unknown import Maybe, Unknown
 
 if TYPE_CHECKING:

@@ -15,6 +15,7 @@ from nornir_etcd.model.definition import image_of
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState, no_quorum
+from nornir_etcd.pki.store_content import StoreContent
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.apiserver.endpoints import before_restarts
 from nornir_etcd.plan.certificates.issue import plan_certificates
@@ -30,7 +31,6 @@ from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade import rehearsal
 from nornir_etcd.plan.upgrade.facts import facts
 from nornir_etcd.plan.upgrade.policy import Verdict, judge_change
-from nornir_etcd.signers.content import StoreContent
 from nornir_etcd.unknown import Unknown
 
 OF_THIS_UPGRADE = timedelta(days=1)

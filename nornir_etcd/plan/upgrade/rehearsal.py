@@ -7,9 +7,9 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Literal, NamedTuple
 
+from nornir_etcd.deployment.modes import reader_of
 from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, value_form
 from nornir_etcd.etcd.versions import Version
-from nornir_etcd.forms import reader_of
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState

@@ -5,8 +5,8 @@ from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field
 
+from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.plan.actions import Action
-from nornir_etcd.report.data.encryption import EncryptionCount
 from nornir_etcd.report.data.finding import Finding, Severity
 from nornir_etcd.report.data.member import CertificateReport, MemberReport
 from nornir_etcd.report.data.objects import ObjectReport

@@ -7,7 +7,7 @@ from typing import Annotated
 from pydantic import Field
 
 from nornir_etcd.report.part import Part, Time
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 
 
 class Severity(str, Enum):

@@ -5,7 +5,7 @@ from typing import Annotated
 
 from pydantic import Field
 
-from nornir_etcd.plan.objects.fate import ObjectState
+from nornir_etcd.model.objects import ObjectState
 from nornir_etcd.report.part import Part
 
 

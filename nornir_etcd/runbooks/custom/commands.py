@@ -9,17 +9,17 @@ from nornir.core.inventory import Hosts, Inventory
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import step_report
 from nornir_etcd.apply.turns import Turn
+from nornir_etcd.engine.all_clusters import selection_for
+from nornir_etcd.engine.changes import Change
+from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.inventory import clusters_in, host_names
+from nornir_etcd.engine.one_cluster import nornir_of, run_command
+from nornir_etcd.engine.outcome import cluster_report
+from nornir_etcd.engine.situation import Progress
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.report.model import ClusterReport, Outcome, Report, StepReport
-from nornir_etcd.run.all_clusters import selection_for
-from nornir_etcd.run.changes import Change
-from nornir_etcd.run.command import Command
-from nornir_etcd.run.context import RunContext
-from nornir_etcd.run.inventory import clusters_in, host_names
-from nornir_etcd.run.one_cluster import nornir_of, run_command
-from nornir_etcd.run.outcome import cluster_report
-from nornir_etcd.run.situation import Progress
 from nornir_etcd.runbooks.calling import converted_arguments, described
 from nornir_etcd.runbooks.custom.session import Session
 from nornir_etcd.runbooks.custom.turns import MemberTurn

@@ -106,8 +106,8 @@ def _runbook(steps: Steps, *, reads_only: bool, options_of: Runbook | None) -> R
     parameters = Signature([*common.values(), *own.values()], return_annotation="Report")
 
     def run(nr: "Nornir", **arguments: Any) -> "Report":
-        from nornir_etcd.run.all_clusters import run_clusters
-        from nornir_etcd.run.command import Command, Locks
+        from nornir_etcd.engine.all_clusters import run_clusters
+        from nornir_etcd.engine.command import Command, Locks
         from nornir_etcd.runbooks.custom.sequence import Call, for_commands, run_steps
 
         parameters.bind(nr, **arguments)  # a TypeError, as for any function

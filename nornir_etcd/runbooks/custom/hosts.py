@@ -7,6 +7,10 @@ from time import monotonic, sleep
 from nornir.core.task import AggregatedResult
 
 from nornir_etcd.apply.steps import step_report
+from nornir_etcd.engine.changes import LOCK_PAUSE, held, locked
+from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.reading import read_cluster
+from nornir_etcd.engine.situation import Situation
 from nornir_etcd.exceptions import LocksRefused
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan import guards
@@ -15,10 +19,6 @@ from nornir_etcd.plan.planner import Planner, plan
 from nornir_etcd.plan.step import Plan
 from nornir_etcd.plan.turns import hand_over, keeps_its_lock, next_host
 from nornir_etcd.report.model import TASK, StepStatus
-from nornir_etcd.run.changes import LOCK_PAUSE, held, locked
-from nornir_etcd.run.command import Command, Locks
-from nornir_etcd.run.reading import read_cluster
-from nornir_etcd.run.situation import Situation
 from nornir_etcd.runbooks.custom.session import Ended, Session
 from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 from nornir_etcd.runbooks.custom.turns import MemberTurn, gate_refusal, observed_machine, outages_beside

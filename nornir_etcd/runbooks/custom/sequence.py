@@ -11,6 +11,13 @@ from typing import Any, NamedTuple
 from nornir.core import Nornir
 from nornir.core.inventory import Inventory
 
+from nornir_etcd.engine.changes import STOPPED, settled
+from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.fleet import Fleet
+from nornir_etcd.engine.one_cluster import nornir_of
+from nornir_etcd.engine.options import Options
+from nornir_etcd.engine.outcome import with_harm
 from nornir_etcd.exceptions import NornirEtcdError, one_line
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.plan.outcome import harm
@@ -18,13 +25,6 @@ from nornir_etcd.plan.setbacks import setbacks
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.parts import in_sequence
-from nornir_etcd.run.changes import STOPPED, settled
-from nornir_etcd.run.command import Command
-from nornir_etcd.run.context import RunContext
-from nornir_etcd.run.fleet import Fleet
-from nornir_etcd.run.one_cluster import nornir_of
-from nornir_etcd.run.options import Options
-from nornir_etcd.run.outcome import with_harm
 from nornir_etcd.runbooks.custom.hosts import read_members
 from nornir_etcd.runbooks.custom.run import Run
 from nornir_etcd.runbooks.custom.session import Ended, Session

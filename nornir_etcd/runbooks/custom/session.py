@@ -11,13 +11,13 @@ from nornir.core.inventory import Hosts, Inventory
 
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.locks.cluster import ClusterLocks
+from nornir_etcd.engine.context import RunContext
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState
 from nornir_etcd.report.model import REBOOT, TASK, ClusterReport, Outcome, StepReport, StepStatus
 from nornir_etcd.report.refusal import refusal_fields
-from nornir_etcd.run.context import RunContext
 
 _Turn = TypeVar("_Turn")
 _Member = TypeVar("_Member")

@@ -12,6 +12,10 @@ from nornir_etcd.apply.hosts.reboot import reboot_host
 from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks
 from nornir_etcd.apply.steps import on_hosts, step_report
 from nornir_etcd.apply.task_host import remaining_problem
+from nornir_etcd.engine.changes import SETTLES, step_context
+from nornir_etcd.engine.inventory import clusters_in
+from nornir_etcd.engine.situation import Situation
+from nornir_etcd.engine.tenants import ObservedMachine, Tenant, machine_named
 from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.plan.actions import Action
@@ -20,10 +24,6 @@ from nornir_etcd.plan.outages import Outage, outage_refusal, outages
 from nornir_etcd.plan.step import Step
 from nornir_etcd.plan.turns import hand_over, machine_refusal, not_back
 from nornir_etcd.report.model import REBOOT, StepStatus
-from nornir_etcd.run.changes import SETTLES, step_context
-from nornir_etcd.run.inventory import clusters_in
-from nornir_etcd.run.situation import Situation
-from nornir_etcd.run.tenants import ObservedMachine, Tenant, machine_named
 from nornir_etcd.runbooks.custom.session import Session
 from nornir_etcd.runbooks.custom.tasks import TaskCall, run_task
 

@@ -19,6 +19,7 @@ from nornir.core.inventory import ConnectionOptions, Group, Hosts, Inventory, Pa
 from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd.ansible.proxy_command import of_jump
+from nornir_etcd.engine.isolation import isolated
 from nornir_etcd.exceptions import (
     AuthenticationFailed,
     HostKeyChanged,
@@ -26,7 +27,6 @@ from nornir_etcd.exceptions import (
     HostRefused,
     HostUnreachable,
 )
-from nornir_etcd.run.isolation import isolated
 from nornir_etcd.ssh.run import run_script
 from nornir_etcd.ssh.session import _CONNECTING, BEGUN_LOGIN, CONNECTION_NAME, begin_login, connect
 from tests.ports import free_port

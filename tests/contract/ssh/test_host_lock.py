@@ -19,9 +19,9 @@ from nornir_etcd.apply.locks import host_lock
 from nornir_etcd.apply.locks.host_lock import HostLock, take_host_lock
 from nornir_etcd.exceptions import CommandFailed, CommandMissing, CommandTimeout, RemoteError
 from nornir_etcd.ssh.run import _build_stdin, run_script
-from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.session import connect
 from nornir_etcd.ssh.sudo import AS_LOGIN, by_sudo
+from nornir_etcd.util.shell_scripts import load_scripts
 from tests import proc
 from tests.contract.etcd_cluster import suspend
 

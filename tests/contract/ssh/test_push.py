@@ -12,8 +12,8 @@ import pytest
 from nornir_etcd.exceptions import CommandFailed, ConnectionLost
 from nornir_etcd.ssh import push as push_module
 from nornir_etcd.ssh.push import MakeDirectory, MakeLink, SwitchDirectory, WriteFile, push_items
-from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.session import connect
+from nornir_etcd.util.shell_scripts import load_scripts
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -11,8 +11,8 @@ import pytest
 
 from nornir_etcd.exceptions import CommandFailed, ConnectionLost
 from nornir_etcd.ssh import transfer
-from nornir_etcd.ssh.script import load_scripts
 from nornir_etcd.ssh.transfer import _PART_STATE, upload, use_upload
+from nornir_etcd.util.shell_scripts import load_scripts
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -17,8 +17,8 @@ from nornir_etcd.adoption.host_facts import (
     parse_rows,
 )
 from nornir_etcd.adoption.origin import PLATFORMS, recognised, starting_file, version_and_image
+from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.forms.static_pod import TRUSTED_CA
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

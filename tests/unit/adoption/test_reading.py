@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, cast
 
 from nornir_etcd.adoption.host_facts import POD, UNIT, EtcdProcess, HostFacts, Rows
 from nornir_etcd.adoption.reading import Credentials, read_credentials, read_host
+from nornir_etcd.deployment.files.unit import joined
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.leaf import client_request, issue
-from nornir_etcd.texts.unit import joined
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -2,7 +2,7 @@
 
 import yaml
 
-from nornir_etcd.texts import yaml_document, yaml_writer
+from nornir_etcd.util import yaml_document, yaml_writer
 
 
 def test_hosts_and_their_keys_keep_their_order() -> None:

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, cast
 import pytest
 
 from nornir_etcd.apply.apiserver.pod import ApiServerPod, _outdated
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd_client import https
 from nornir_etcd.exceptions import ConnectionLost, EtcdUnreachable, NornirEtcdError, RemoteError
 from nornir_etcd.model.apiserver import ApiServer
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState, HostObservation
 from nornir_etcd.observe.apiserver import readiness
-from nornir_etcd.runtimes.container import Container
 from tests.unit.builders import make_cluster
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.model.paths import REMOVED, REPLACED, RESTORED
-from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from tests.unit.tools import need
 
 if TYPE_CHECKING:

@@ -17,13 +17,13 @@ from nornir_etcd.apply import gate, waves
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.steps import Context, _Running, error_line, step_report
 from nornir_etcd.apply.turns import finished
+from nornir_etcd.engine.context import never
 from nornir_etcd.exceptions import BackupError, CommandFailed, EtcdUnreachable, StepFailed
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.members.planner import Removal
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepStatus
-from nornir_etcd.run.context import never
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.commands import command_of, desired_by
 from tests.unit.report import samples

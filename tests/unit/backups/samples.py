@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import pyrage
 
 from nornir_etcd.backups.archive import SourceFile, save_archive
-from nornir_etcd.backups.manifest import DATABASE, BackupManifest
+from nornir_etcd.model.backup_manifest import DATABASE, BackupManifest
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

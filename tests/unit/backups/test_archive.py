@@ -14,8 +14,8 @@ import pytest
 from nornir_etcd.backups.archive import SourceFile, fetch, save_archive, verify_archive
 from nornir_etcd.backups.catalogue import backup_manifest_of, backups
 from nornir_etcd.backups.folder import FolderStore
-from nornir_etcd.backups.manifest import DATABASE, File
 from nornir_etcd.exceptions import BackupDamaged, BackupError
+from nornir_etcd.model.backup_manifest import DATABASE, File
 from tests.effort import LEAST
 from tests.unit.backups.samples import CA_KEY, database, key_file, manifest, sources, stored
 from tests.unit.tools import need

@@ -10,8 +10,8 @@ import pytest
 from nornir_etcd.backups.archive import save_archive
 from nornir_etcd.backups.catalogue import Keep, backup_manifest_of, backups, newest, proof_of, prune_backups, save_proof
 from nornir_etcd.backups.folder import FolderStore
-from nornir_etcd.backups.manifest import BackedUpMember, Backup, Proof
 from nornir_etcd.exceptions import BackupDamaged
+from nornir_etcd.model.backup_manifest import BackedUpMember, Backup, Proof
 from tests.unit.backups.samples import TIME, database, manifest, stored
 
 if TYPE_CHECKING:

@@ -8,10 +8,10 @@ from nornir_etcd.apply.data.restore_data import fetch_backup, restore_cas
 from nornir_etcd.backups.archive import SourceFile, save_archive
 from nornir_etcd.backups.catalogue import backup_manifest_of, history_of, save_start
 from nornir_etcd.backups.folder import FolderStore
-from nornir_etcd.backups.line import Start
-from nornir_etcd.backups.manifest import Break, File, KeySample, Line
 from nornir_etcd.exceptions import BackupDamaged, BackupError
+from nornir_etcd.model.backup_manifest import Break, File, KeySample, Line
 from nornir_etcd.model.cluster import Cluster, load_clusters
+from nornir_etcd.model.lineage import Start
 from nornir_etcd.plan.data.restoration import Restoration
 from nornir_etcd.settings import HostVariables
 from tests.unit.backups.samples import database, manifest, stored

@@ -12,12 +12,12 @@ from nornir_etcd import WholeInventory, deploy, restore, verify
 from nornir_etcd.backups.archive import save_archive
 from nornir_etcd.backups.catalogue import Keep, backups, history_of, prune_backups, save_start
 from nornir_etcd.backups.folder import FolderStore
-from nornir_etcd.backups.line import EMPTIED, RAISED, History, Present, present_of
-from nornir_etcd.backups.manifest import BackedUpMember, BackupManifest, Break, KeySample, Line
-from nornir_etcd.plan.data.line import start_of
+from nornir_etcd.engine import changes, reading
+from nornir_etcd.engine.lineage import own_backups
+from nornir_etcd.model.backup_manifest import BackedUpMember, BackupManifest, Break, KeySample, Line
+from nornir_etcd.model.lineage import EMPTIED, RAISED, History, Present, present_of
+from nornir_etcd.plan.data.lineage import start_of
 from nornir_etcd.plan.data.restoration import BUMP, Restoration
-from nornir_etcd.run import changes, reading
-from nornir_etcd.run.line import own_backups
 from tests.refusal_lines import as_lines
 from tests.unit.backups.samples import database, manifest, sources
 from tests.unit.builders import NOW, World, deployed
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from nornir.core import Nornir
 
     from nornir_etcd.apply.turns import Turn
-    from nornir_etcd.run.situation import Progress
+    from nornir_etcd.engine.situation import Progress
 
 KEEP = Keep(last=1, hourly=0, daily=0, weekly=0)
 URL = "https://192.0.2.11:2380"

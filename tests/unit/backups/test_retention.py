@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.backups.catalogue import Keep, expired_backups
-from nornir_etcd.backups.manifest import Backup
+from nornir_etcd.model.backup_manifest import Backup
 
 START = datetime(2026, 1, 5, tzinfo=timezone.utc)  # a Monday
 NONE = Keep(last=0, hourly=0, daily=0, weekly=0)

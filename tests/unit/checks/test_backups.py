@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.backups.catalogue import Newest
-from nornir_etcd.backups.manifest import Proof
 from nornir_etcd.checks.data import backups
+from nornir_etcd.model.backup_manifest import Proof
+from nornir_etcd.model.lineage import Newest
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, deployed
 from tests.unit.checks.seen import ADVICE, OK, UNKNOWN, WARNING, evidence

@@ -17,8 +17,8 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.authority import Authority, distinguished_name, make_authority
 from nornir_etcd.pki.certificate import USAGES
+from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.certificates.issue import controller_request, leaf_request
-from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, World, authority, deployed, full_store, make_cluster, pair
 from tests.unit.checks.seen import CRITICAL, OK, UNKNOWN, WARNING, bad, endpoint, findings, host

@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.answers import Alarm, HashKv, Metrics, Probes, Quantile
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.model.observation import (
@@ -23,7 +24,6 @@ from nornir_etcd.model.observation import (
 from nornir_etcd.model.paths import layout
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.plan.certificates.issue import leaf_request
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, World, authority, deployed, pair
 from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING, bad, endpoint, findings, host, status

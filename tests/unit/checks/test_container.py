@@ -9,9 +9,9 @@ import pytest
 
 from nornir_etcd.checks.deployment import process
 from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.model.observation import HostDetails
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.checks.seen import DEAD, OK, UNKNOWN, WARNING, endpoint, findings, host, status

@@ -10,22 +10,22 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.backups.catalogue import Newest
-from nornir_etcd.backups.manifest import Proof
 from nornir_etcd.checks.data import encryption
 from nornir_etcd.checks.nightly import reason_not_to_change
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.encryption_counts import EncryptionCount
 from nornir_etcd.etcd.groups import with_group
 from nornir_etcd.etcd.resources import CLUSTER_WIDE, NAMESPACED, RENAMED
 from nornir_etcd.model.apiserver import parse_apiserver
+from nornir_etcd.model.backup_manifest import Proof
 from nornir_etcd.model.encryption import EncryptionState, ServerKeys, StoredValue
 from nornir_etcd.model.encryption_config import Key
+from nornir_etcd.model.lineage import Newest
 from nornir_etcd.model.observation import ApiServerState
 from nornir_etcd.observe.encryption import _is_outdated
 from nornir_etcd.plan.apiserver.storage import storing_servers
 from nornir_etcd.plan.data.restore_keys import key_warnings
 from nornir_etcd.report.model import ClusterReport, Finding, Outcome
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.effort import examples
 from tests.unit.builders import NOW, deployed

@@ -10,13 +10,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.checks.nightly import reason_not_to_change
+from nornir_etcd.engine.fleet import _counted
+from nornir_etcd.engine.outcome import with_harm
 from nornir_etcd.model.exposure import SCHEMES, TLS_FIRST, Access, Exposure, Target
 from nornir_etcd.model.observation import Listener
 from nornir_etcd.model.targets import known_targets, listening_targets, with_answers
 from nornir_etcd.plan.rollout import Tally
 from nornir_etcd.report.model import ClusterReport, Outcome
-from nornir_etcd.run.fleet import _counted
-from nornir_etcd.run.outcome import with_harm
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import deployed
 from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING, bad, explained, findings, found, status

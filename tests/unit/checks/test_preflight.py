@@ -9,19 +9,19 @@ import pytest
 
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.preflight import concern, preflight, preflight_refusals
+from nornir_etcd.deployment.runtimes.container import Container
+from nornir_etcd.engine.preflight import ready_to_start
 from nornir_etcd.model.observation import ClockOffset, HostDetails, Kubelet, Listener, Manifests, Volume
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment.images import image_difference
-from nornir_etcd.run.preflight import ready_to_start
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.unit.builders import NOW, World, deployed, differ
 from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING
 from tests.unit.commands import CERTS, DEPLOY, desired_by
 
 if TYPE_CHECKING:
+    from nornir_etcd.engine.command import Command
     from nornir_etcd.report.model import Finding, Severity
-    from nornir_etcd.run.command import Command
 
 IMAGE = "registry.ikubeops.local/ikubeops/etcd:3.5.16-0"
 ID = "ab" * 32

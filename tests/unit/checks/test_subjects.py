@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.answers import Alarm, MemberInfo
 from nornir_etcd.model.observation import DataDirectory
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import ABSENT, EMPTY, GUARD, NOW, deployed
 from tests.unit.checks.seen import CRITICAL, DEAD, OK, UNKNOWN, WARNING, check, endpoint, findings, host, status

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, get_args
 import pytest
 
 from nornir_etcd.checks.certificates import authorities, served, transport
+from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.etcd.transport import WITH_FILES, Tls
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.member import NO_CERTIFICATE
 from nornir_etcd.plan.access import tls_refusal
 from nornir_etcd.report.model import Finding
-from nornir_etcd.run.preflight import Preflight
 from tests.refusal_lines import as_line
 from tests.unit.builders import deployed, make_cluster
 from tests.unit.checks.seen import ADVICE, CRITICAL, OK, WARNING, evidence
@@ -35,8 +35,8 @@ from tests.unit.commands import (
 
 if TYPE_CHECKING:
     from nornir_etcd.checks.facts import ClusterFacts
+    from nornir_etcd.engine.command import Command
     from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.run.command import Command
 
 LIMITED = [pair for pair in product(get_args(Tls), repeat=2) if pair != ("mutual", "mutual")]
 

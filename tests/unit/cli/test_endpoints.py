@@ -13,11 +13,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nornir_etcd.cli.endpoints import nornir_for
+from nornir_etcd.engine.inventory import check_selection, clusters_in, whole_inventory
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.pki.authority import make_authority
 from nornir_etcd.pki.certificate import load_certificate
 from nornir_etcd.pki.leaf import client_request, issue, member_request
-from nornir_etcd.run.inventory import check_selection, clusters_in, whole_inventory
 from nornir_etcd.settings.addresses import endpoint
 from nornir_etcd.settings.problems import Unwanted
 

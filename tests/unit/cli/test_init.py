@@ -7,7 +7,7 @@ import pytest
 from nornir.plugins.inventory.simple import SimpleInventory
 
 from nornir_etcd.cli.main import init
-from nornir_etcd.run.inventory import clusters_in
+from nornir_etcd.engine.inventory import clusters_in
 
 
 def test_its_two_lines_select_the_public_registry(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

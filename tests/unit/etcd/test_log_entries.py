@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd import MemberLog
 from nornir_etcd.etcd.log_entries import PROBED, LogEntry, entries, folded, lost_at, raised_at
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.util.shell_scripts import load_scripts
 from tests.effort import examples
 
 AT = datetime(2026, 12, 25, 18, 22, 37, tzinfo=timezone.utc)

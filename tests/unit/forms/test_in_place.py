@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.flags import flag_faults, translate_flags
 from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.exceptions import InventoryError
@@ -20,7 +21,6 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation, Process
 from nornir_etcd.model.own_urls import lost_addresses
 from nornir_etcd.plan.deployment import origin
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings import HostVariables
 from tests.refusal_lines import as_line
 from tests.unit.program import ROOT

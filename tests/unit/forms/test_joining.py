@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from nornir_etcd.deployment.files.pod import pod
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.lab.clusters.kubespray import ENVIRONMENT, HOST_UNIT
 from nornir_etcd.model.cluster import load_clusters
@@ -15,7 +16,6 @@ from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.settings import HostVariables
-from nornir_etcd.texts.pod import pod
 from tests.unit.rendered import expected_text
 
 START = FirstStart("etcd1=https://192.0.2.11:2380,etcd2=https://192.0.2.12:2380", joining=True)

@@ -10,8 +10,8 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nornir_etcd.deployment.files.pod_edit import edited_manifest
 from nornir_etcd.model.kubeadm_config import etcd_servers, with_etcd_servers, with_image_tag
-from nornir_etcd.texts.pod_edit import edited_manifest
 from tests.effort import examples
 
 SERVERS = ["https://10.0.0.1:2379", "https://[fd00::2]:2379"]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from nornir_etcd.deployment.files import unit
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.host_paths import host_flags
@@ -11,7 +12,6 @@ from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.new_texts import in_expected_form
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.settings import HostVariables
-from nornir_etcd.texts import unit
 
 POD = """\
 kind: Pod

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from nornir_etcd.deployment.files import unit
+from nornir_etcd.deployment.modes.systemd import PROGRAM
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.forms.systemd import PROGRAM
 from nornir_etcd.model.definition import UNIT_TEMPLATE, command_flags, image_of, trusted_ca
 from nornir_etcd.model.paths import layout
-from nornir_etcd.texts import unit
 from nornir_etcd.workspace import templates
 from tests.unit.builders import authority, make_cluster, manifests
 from tests.unit.rendered import render

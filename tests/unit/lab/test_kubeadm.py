@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from nornir_etcd.lab.clusters.kubeadm import RELEASE_FLAGS, kubeadm_manifest
-from nornir_etcd.texts import yaml_writer
+from nornir_etcd.util import yaml_writer
 from tests.unit.program import ROOT
 
 FIRST, JOINED = ({"initial-cluster": text} for text in (

@@ -11,11 +11,11 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nornir_etcd.deployment.files.pod_edit import edited_manifest
 from nornir_etcd.model.apiserver import TRUSTED_CA, ApiServer, Mount, expected_flags, parse_apiserver, sees
 from nornir_etcd.model.observation import FileState, HostObservation
+from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.apiserver.certificates import apiserver_file_differences, obstacles
-from nornir_etcd.signers.content import Pair
-from nornir_etcd.texts.pod_edit import edited_manifest
 from tests.unit.builders import make_layout
 
 if TYPE_CHECKING:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 import yaml
 
+from nornir_etcd.deployment.files.unit import joined
 from nornir_etcd.model.host_paths import host_flags, mounts_of
-from nornir_etcd.texts.unit import joined
 
 UNIT = "/etc/systemd/system/etcd.service"
 SCRIPT = "/usr/local/bin/etcd"

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nornir_etcd.deployment.files.service import has_host_network
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.model.definition import command_flags
@@ -18,7 +19,6 @@ from nornir_etcd.model.new_texts import joining
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.model.uneditable import Uneditable
 from nornir_etcd.settings import HostVariables
-from nornir_etcd.texts.service import has_host_network
 from tests.unit.builders import make_cluster, template_of
 from tests.unit.forms.test_in_place import changes, member
 from tests.unit.program import ROOT

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.model.cluster import Member
 from nornir_etcd.model.observation import HostObservation
 from nornir_etcd.observe.host import with_program
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.settings import HostVariables, load_settings
 
 UNIT = "/etc/systemd/system/etcd.service"

@@ -10,7 +10,7 @@ from urllib.parse import unquote
 
 import pytest
 
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.util.shell_scripts import load_scripts
 from tests.unit.program import run
 from tests.unit.tools import need
 

@@ -8,7 +8,7 @@ import pytest
 
 from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.observe.member import silent
-from nornir_etcd.observe.swamped import CLIENTS_RETURN, swamped
+from nornir_etcd.observe.overload import CLIENTS_RETURN, swamped
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import deployed
 

@@ -6,10 +6,10 @@ import gzip
 from functools import partial
 from typing import TYPE_CHECKING
 
+from nornir_etcd.deployment.runtimes import runtime
+from nornir_etcd.deployment.runtimes.systemd import Systemd
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput
 from nornir_etcd.observe.scripts.processes import parse_processes
-from nornir_etcd.runtimes import runtime
-from nornir_etcd.runtimes.systemd import Systemd
 from tests.unit.observe.scripts.test_processes import listing
 from tests.unit.observe.scripts.test_survey import TOKEN, answer
 from tests.unit.parsers.mutations import as_text, of_text, rough
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from random import Random
 
+    from nornir_etcd.deployment.runtimes import Runtime
     from nornir_etcd.observe.scripts.processes import EtcdProcess
-    from nornir_etcd.runtimes import Runtime
     from tests.unit.parsers.reader import Mutation
     from tests.unit.parsers.scenes import Scene
 

@@ -19,13 +19,13 @@ from nornir_etcd.backups.archive import verify_archive
 from nornir_etcd.backups.containers import MOST_TAR_HEADERS, decompressed
 from nornir_etcd.backups.files import SMALL
 from nornir_etcd.backups.folder import FolderStore
-from nornir_etcd.backups.manifest import Backup, BackupManifest, _with_sha256
 from nornir_etcd.backups.stream import Stream
 from nornir_etcd.cli import backup as cli
+from nornir_etcd.engine.backup_ages import backup_lines, backup_report
 from nornir_etcd.exceptions import BackupError, ImageError
 from nornir_etcd.images.archive import images_in
 from nornir_etcd.images.blob import HEADERS, blobs
-from nornir_etcd.run.backup_ages import backup_lines, backup_report
+from nornir_etcd.model.backup_manifest import Backup, BackupManifest, _with_sha256
 from tests.unit.backups.test_snapshot import SNAPSHOT, age, sha256_of, tar, zipped, zstd
 from tests.unit.builders import NOW
 from tests.unit.images.archives import layout_files, make, saved_files, sha

@@ -25,9 +25,9 @@ from nornir_etcd.etcd.database import (
 )
 from nornir_etcd.etcd.raft_log import read_raft_log
 from nornir_etcd.exceptions import BackupError
-from nornir_etcd.phases.saved_usage import file_usage
 from nornir_etcd.report.console import report_view
 from nornir_etcd.report.outputs import FORMS
+from nornir_etcd.runbooks.commands.saved_usage import file_usage
 from tests.unit.etcd import test_membership
 from tests.unit.etcd.test_raft_log import Wal, put
 from tests.unit.etcd.test_wal import varint

@@ -15,7 +15,7 @@ from nornir_etcd.exceptions import PkiError
 from nornir_etcd.model.ids import hexadecimal
 from nornir_etcd.observe.containers import LINES, lines_of
 from nornir_etcd.pki import certificate, keys
-from nornir_etcd.run.member_log import MemberLog
+from nornir_etcd.runbooks.commands.member_log import MemberLog
 from nornir_etcd.ssh.result import Completed
 from nornir_etcd.unknown import Unknown
 from tests.unit.etcd import test_log, test_log_entries, test_metrics

@@ -6,7 +6,7 @@ import codecs
 import re
 from typing import TYPE_CHECKING
 
-from nornir_etcd.texts.pod import SIZE_LIMIT
+from nornir_etcd.deployment.files.pod import SIZE_LIMIT
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

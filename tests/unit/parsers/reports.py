@@ -7,6 +7,7 @@ import json
 from contextlib import redirect_stdout
 from typing import TYPE_CHECKING
 
+from nornir_etcd.cli.saved_report import read_report
 from nornir_etcd.etcd import metrics
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.report.console import print_report
@@ -15,7 +16,6 @@ from nornir_etcd.report.disk_counters import scrapes_in
 from nornir_etcd.report.json_text import to_json, to_json_lines
 from nornir_etcd.report.news import news
 from nornir_etcd.report.outputs import FORMS
-from nornir_etcd.report.saved import read_report
 from nornir_etcd.report.usage.growth import with_growth
 from tests.unit.parsers.disks import as_path
 from tests.unit.parsers.reader import Reader

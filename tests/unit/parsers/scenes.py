@@ -11,19 +11,19 @@ from nornir.core import Nornir
 from nornir.core.configuration import Config
 from nornir.core.inventory import Host, Hosts, Inventory
 
+from nornir_etcd.apply.deployment.render import definitions_of
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.onset import with_onset
+from nornir_etcd.engine.preflight import Preflight, preflighted
+from nornir_etcd.engine.situation import with_host_details
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.host import with_program
 from nornir_etcd.observe.scripts.survey import Survey
-from nornir_etcd.rendering.expected import definitions_of
 from nornir_etcd.report.authority import authority_report
 from nornir_etcd.report.members import member_reports
 from nornir_etcd.report.model import ClusterReport, Outcome
 from nornir_etcd.report.outputs import FORMS
-from nornir_etcd.run.preflight import Preflight, preflighted
-from nornir_etcd.run.situation import with_host_details
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_lines
 from tests.unit import commands
@@ -117,7 +117,7 @@ class Scene:
         return replace(self.healthy, hosts=self.healthy.hosts | ({HOST: host} if host else {}), endpoints=endpoints)
 
     def _desired(self, work: str, observation: ClusterObservation) -> Desired:
-        """Return what `run.situation.desired_state` does."""
+        """Return what `engine.situation.desired_state` does."""
         command, changes = WORK[work]
         cluster = with_host_details(make_cluster(3, **dict(self.variables) | changes), observation)
         templates = {member.form.template: template_of(member) for member in cluster.members[:1]}

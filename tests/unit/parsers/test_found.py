@@ -10,20 +10,21 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from ruamel.yaml import main as ruamel
 
-from nornir_etcd.backups.manifest import BackupManifest
+from nornir_etcd.deployment.files import pod
+from nornir_etcd.deployment.files.config_file import config_flags
+from nornir_etcd.deployment.files.service import unit_flags
+from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.etcd import database, log, metrics
 from nornir_etcd.etcd.database import LITTLE_ENDIAN
 from nornir_etcd.exceptions import BackupDamaged, ImageError, InventoryError
 from nornir_etcd.images.archive import images_in
+from nornir_etcd.model.backup_manifest import BackupManifest
 from nornir_etcd.model.encryption_config import parse_config
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.report.console import mesh_table
 from nornir_etcd.report.document import from_json, to_json
-from nornir_etcd.runtimes import runtime
-from nornir_etcd.texts import pod, yaml_document
-from nornir_etcd.texts.config_file import config_flags
-from nornir_etcd.texts.service import unit_flags
 from nornir_etcd.unknown import Unknown
+from nornir_etcd.util import yaml_document
 from tests.unit.backups import samples as backups
 from tests.unit.backups.test_snapshot import header
 from tests.unit.etcd import test_metrics

@@ -6,16 +6,15 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from nornir_etcd import textfile
+from nornir_etcd.deployment.files.config_edit import edited_config
+from nornir_etcd.deployment.files.config_file import config_flags
+from nornir_etcd.deployment.files.pod_edit import edited_manifest
+from nornir_etcd.deployment.modes import reader_of
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.forms import reader_of
 from nornir_etcd.model import definition, kubeadm_config
 from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.observe.encryption import parse_output
-from nornir_etcd.texts import yaml_document
-from nornir_etcd.texts.config_edit import edited_config
-from nornir_etcd.texts.config_file import config_flags
-from nornir_etcd.texts.pod_edit import edited_manifest
+from nornir_etcd.util import textfile, yaml_document
 from tests.unit.builders import manifests
 from tests.unit.model import test_apiserver
 from tests.unit.parsers.mutations import as_file, of_text

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from nornir_etcd.texts.yaml_text import LOADER
+from nornir_etcd.util.yaml_text import LOADER
 from tests.unit.parsers.mutations import NUMBERS, WIDE_EDGES, WORDS, many, of_text, rough
 
 if TYPE_CHECKING:

@@ -1,6 +1,6 @@
 """A cluster whose membership changes: `members apply` and `deploy` on hosts in memory, ended in the midst of any step.
 
-It walks as run/one_cluster.py does: look, plan, carry out up to the plan's horizon, look again; a learner that
+It walks as engine/one_cluster.py does: look, plan, carry out up to the plan's horizon, look again; a learner that
 does not come up is removed again. Consents are taken as given. Of etcd it knows what membership hangs on: learners do
 not vote and answer no linearizable read, there is one at a time, and none votes that is not in sync; an ID that was
 removed never comes back, and its data start nothing; who joins must name the peer URLs of the live list, all of them;
@@ -35,10 +35,10 @@ from tests.unit.rendered import render
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from nornir_etcd.engine.command import Command
     from nornir_etcd.model.cluster import Member
     from nornir_etcd.model.observation import HostObservation
     from nornir_etcd.plan.step import Plan, Step
-    from nornir_etcd.run.command import Command
 
 Numbers = tuple[int, ...]
 JOINS = ("start-learner", "promote-member")

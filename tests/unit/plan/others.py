@@ -30,11 +30,11 @@ from nornir_etcd.pki.authority import Authority, make_authority
 from nornir_etcd.pki.certificate import USAGES, describe
 from nornir_etcd.pki.leaf import Leaf
 from nornir_etcd.pki.reissue import reissue
+from nornir_etcd.pki.store_content import Pair, StoreContent
 from nornir_etcd.plan.certificates.copies import existing_certificates, host_not_in_inventory
 from nornir_etcd.plan.certificates.existing import CertificatePlan, plan_existing
 from nornir_etcd.plan.desired import AS_DUE, Renewal
 from nornir_etcd.settings import HostVariables
-from nornir_etcd.signers.content import Pair, StoreContent
 from tests.unit.builders import NOW
 from tests.unit.commands import CERTS, desired_by
 

@@ -23,7 +23,7 @@ from tests.unit.commands import UPGRADE, desired_by
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
     from tests.unit.builders import World
 
 

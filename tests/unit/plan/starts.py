@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from nornir_etcd.deployment.files.invocation import named_files
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.observe.scripts.start import parse_start
-from nornir_etcd.texts.invocation import named_files
 from tests.unit.builders import deployed
 from tests.unit.plan.gate.situations import observed
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.engine.preflight import Preflight
 from nornir_etcd.etcd_client.access import refusal_in
 from nornir_etcd.etcd_client.errors import explain_rpc_error
 from nornir_etcd.model.denial import Denial
@@ -13,7 +14,6 @@ from nornir_etcd.model.state import ClusterState, cluster_state
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.run.preflight import Preflight
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_line
 from tests.unit.builders import ABSENT, deployed
@@ -34,7 +34,7 @@ from tests.unit.commands import (
 )
 
 if TYPE_CHECKING:
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
     from tests.unit.builders import World
 
 NO_USER = Denial("no user", "nornir-etcd")

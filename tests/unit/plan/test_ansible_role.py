@@ -10,10 +10,10 @@ import pytest
 
 from nornir_etcd.lab.clusters.role import role_manifest
 from nornir_etcd.model.observation import FileState
+from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.certificates.issue import leaf_request
 from nornir_etcd.plan.deployment.ansible_role import is_roles
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_lines
 from tests.unit.builders import World, authority, deployed, digest, full_store, make_cluster, pair

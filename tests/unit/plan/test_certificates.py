@@ -13,16 +13,16 @@ from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import layout
 from nornir_etcd.pki import keys
 from nornir_etcd.pki.authority import make_authority
+from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.certificates.issue import controller_request, leaf_request, without_key
 from nornir_etcd.plan.desired import Renewal
-from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, authority, deployed, differ, empty_store, full_store, pair
 from tests.unit.commands import CERTS, DEPLOY, command_of
 
 if TYPE_CHECKING:
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 OTHER = make_authority("example CA", now=NOW)
 

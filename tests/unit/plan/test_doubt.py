@@ -8,9 +8,9 @@ import pytest
 
 from nornir_etcd.model.observation import ClusterObservation, EndpointObservation
 from nornir_etcd.model.state import cluster_state
+from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.safe_to_stop import judge_stop
-from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import World, deployed, differ
 from tests.unit.checks.seen import endpoint, status

@@ -8,6 +8,7 @@ from unittest.mock import patch
 
 import pytest
 
+from nornir_etcd.deployment.files.process import ON_THE_HOST
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.model.in_place import as_found, kept, reasons
 from nornir_etcd.model.member_state import NOT_QUERIED, MemberState
@@ -19,7 +20,6 @@ from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.deployment.edits import READING, join_refusals
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.settings import HostVariables
-from nornir_etcd.texts.process import ON_THE_HOST
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.commands import CERTS, DEPLOY, MAINTAIN, MEMBERS, MOVE_LEADER, RESTORE, UPGRADE, desired_by
@@ -27,8 +27,8 @@ from tests.unit.rendered import expected_text
 from tests.unit.texts.test_service import CONFIG, ETCD, READS, SHAPES, UNIT, VARIABLES, service
 
 if TYPE_CHECKING:
+    from nornir_etcd.engine.command import Command
     from nornir_etcd.plan.desired import Desired
-    from nornir_etcd.run.command import Command
 
 IN_TURN = (
     "when `nornir-etcd safe-to-stop m1` allows it, one member at a time, "

@@ -8,9 +8,9 @@ import pytest
 
 from nornir_etcd.model.paths import key_beside
 from nornir_etcd.pki.certificate import describe
+from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.certificates import copies
 from nornir_etcd.plan.desired import Renewal
-from nornir_etcd.signers.content import Pair
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.plan.others import HOSTS, PKI, SSL, Others, certificate, kubeadms, kubesprays

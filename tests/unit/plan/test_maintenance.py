@@ -30,8 +30,8 @@ from tests.unit.plan.test_apiserver_endpoints import OWN
 from tests.unit.plan.test_restarts import ALL, with_apiservers
 
 if TYPE_CHECKING:
+    from nornir_etcd.engine.command import Command
     from nornir_etcd.plan.desired import Desired
-    from nornir_etcd.run.command import Command
 
 MIB = 2**20
 QUOTA = 2048

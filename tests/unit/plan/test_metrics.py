@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from nornir_etcd.engine.preflight import preflighted
 from nornir_etcd.model.cluster import load_clusters
 from nornir_etcd.model.in_place import kept
 from nornir_etcd.model.observation import ClusterObservation, HostObservation, Listener
@@ -16,7 +17,6 @@ from nornir_etcd.plan.deployment.metrics import with_kubeadm_metrics
 from nornir_etcd.plan.deployment.other_tools import tool_notes
 from nornir_etcd.plan.ports import conflicts
 from nornir_etcd.plan.step import Plan
-from nornir_etcd.run.preflight import preflighted
 from nornir_etcd.settings import HostVariables
 from nornir_etcd.unknown import Maybe, Unknown
 from tests.refusal_lines import as_lines

@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from nornir_etcd.deployment.files import unit
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.observation import FileState, Listener
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.deployment import moves
 from nornir_etcd.plan.step import Step
-from nornir_etcd.texts import unit
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed
 from tests.unit.commands import UPGRADE

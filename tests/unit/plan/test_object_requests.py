@@ -8,12 +8,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nornir_etcd.apply.undelete.search.outline import outline_of_value
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.objects import ObjectId
-from nornir_etcd.objects.outline import outline_of_value
-from nornir_etcd.plan.objects.accident import SAME_COMMAND, command_start
-from nornir_etcd.plan.objects.commands import undelete_command
-from nornir_etcd.plan.objects.request import Target, chosen_time, targets_in
+from nornir_etcd.plan.undelete.accident import SAME_COMMAND, command_start
+from nornir_etcd.plan.undelete.commands import undelete_command
+from nornir_etcd.plan.undelete.request import Target, chosen_time, targets_in
 
 NOW = datetime(2027, 1, 2, 9, 30, tzinfo=timezone.utc)
 

@@ -12,10 +12,10 @@ from hypothesis import strategies as st
 
 from nornir_etcd.exceptions import InventoryError, StepFailed
 from nornir_etcd.model.objects import DEFINITIONS, Catalogue, ObjectId, Resource, Stored, id_of
-from nornir_etcd.plan.objects.choice import choose
-from nornir_etcd.plan.objects.item import CLAIMS, VOLUMES, Item, Present, file_name
-from nornir_etcd.plan.objects.rejection import rejection
-from nornir_etcd.plan.objects.request import Selection, Target, selection_for, targets_in
+from nornir_etcd.plan.undelete.choice import choose
+from nornir_etcd.plan.undelete.item import CLAIMS, VOLUMES, Item, Present, file_name
+from nornir_etcd.plan.undelete.rejection import rejection
+from nornir_etcd.plan.undelete.request import Selection, Target, selection_for, targets_in
 
 CATALOGUE = Catalogue(
     (

@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 from nornir_etcd.model.objects import ObjectId, Stored
-from nornir_etcd.plan.objects.admission import would_block
-from nornir_etcd.plan.objects.differences import differences
-from nornir_etcd.plan.objects.finished import has_finished
-from nornir_etcd.plan.objects.helm import releases_of, with_releases
-from nornir_etcd.plan.objects.item import BINDINGS, CLAIMS, VOLUMES, Item
-from nornir_etcd.plan.objects.managers import restored_managers
+from nornir_etcd.plan.undelete.admission import would_block
+from nornir_etcd.plan.undelete.differences import differences
+from nornir_etcd.plan.undelete.finished import has_finished
+from nornir_etcd.plan.undelete.helm import releases_of, with_releases
+from nornir_etcd.plan.undelete.item import BINDINGS, CLAIMS, VOLUMES, Item
+from nornir_etcd.plan.undelete.managers import restored_managers
 from tests.unit.plan.test_objects import WIDGETS, chosen, stored, volume
 
 TIME = "2026-01-01T00:00:00Z"

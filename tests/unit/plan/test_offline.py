@@ -8,12 +8,12 @@ from nornir_etcd.etcd.versions import parse_version
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.rows import Rows
 from nornir_etcd.model.state import cluster_state
-from nornir_etcd.offline.base import tools_of
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup_reason import OwnBackups
 from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop, step_refusal
 from nornir_etcd.plan.data.offline import tool_obstacle
 from nornir_etcd.plan.step import Step
+from nornir_etcd.plan.stop_start.base import tools_of
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_line, as_lines
 from tests.unit.builders import NOW, World, deployed

@@ -11,9 +11,9 @@ import pytest
 from nornir_etcd.model.observation import FileState, HostObservation, Listener
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
+from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.deployment import origin
 from nornir_etcd.plan.members import data_directory
-from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_lines
 from tests.unit.builders import Node, World, deployed, differ
@@ -21,7 +21,7 @@ from tests.unit.commands import CERTS, DEPLOY, MEMBERS, RECOVER, RESTORE, ROTATE
 from tests.unit.simulation.truth import KUBEADM
 
 if TYPE_CHECKING:
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 UNIT = "0::/system.slice/etcd.service"
 DOCKER = f"0::/docker/{'d' * 64}"

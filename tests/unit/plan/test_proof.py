@@ -6,13 +6,13 @@ from dataclasses import replace
 
 import pytest
 
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.exceptions import AuthenticationFailed
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import DataDirectory, FileState, HostObservation
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.observe.host import with_program
 from nornir_etcd.plan.live import leader_of
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import ABSENT, World, deployed, make_cluster
 from tests.unit.checks.seen import DEAD, OK, UNKNOWN, endpoint, findings, found, host, status

@@ -6,7 +6,7 @@ import json
 import pytest
 
 from nornir_etcd.model.objects import Body
-from nornir_etcd.plan.objects.rejection import HIDDEN, rejection
+from nornir_etcd.plan.undelete.rejection import HIDDEN, rejection
 
 DENIED = 'admission webhook "policy.example.com" denied the request: '
 NO_SERVICE = (

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd.checks.deployment.apiserver import check
 from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.answers import Alarm
 from nornir_etcd.model.kubeadm_config import etcd_servers, with_etcd_servers
 from nornir_etcd.model.observation import ApiServerState, FileState
@@ -22,7 +23,6 @@ from nornir_etcd.plan.apiserver.planner import stopping_apiservers
 from nornir_etcd.plan.deployment.restart_method import restart_method
 from nornir_etcd.plan.gate.question import Question
 from nornir_etcd.plan.safe_to_stop import judge_stop
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed, differ, pair

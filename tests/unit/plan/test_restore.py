@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.backups.manifest import BackedUpMember, BackupManifest, File
 from nornir_etcd.model import apiserver
+from nornir_etcd.model.backup_manifest import BackedUpMember, BackupManifest, File
 from nornir_etcd.model.ids import bootstrap_ids
 from nornir_etcd.model.observation import ApiServerState, DataDirectory, FileState
 from nornir_etcd.model.paths import layout

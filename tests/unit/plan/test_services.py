@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.model.definition import UNIT_TEMPLATE
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.model.observation import FileState, HostObservation
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Maybe, Unknown
 from nornir_etcd.workspace import templates
 from tests.unit.builders import authority, make_cluster

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
+from nornir_etcd.engine.preflight import preflighted
 from nornir_etcd.plan.deployment.extra_flags import flag_refusals
 from nornir_etcd.plan.upgrade.tags import with_running_tags
-from nornir_etcd.run.preflight import preflighted
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, deployed
 from tests.unit.commands import DEPLOY, desired_by

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 
 from nornir_etcd.model.objects import Body, Catalogue, ObjectId
-from nornir_etcd.plan.objects.holds import Terminating, holds
-from nornir_etcd.plan.objects.item import Item
-from nornir_etcd.plan.objects.planner import Choice, failure, plan_undelete
-from nornir_etcd.plan.objects.request import Request
 from nornir_etcd.plan.step import Plan
+from nornir_etcd.plan.undelete.holds import Terminating, holds
+from nornir_etcd.plan.undelete.item import Item
+from nornir_etcd.plan.undelete.planner import Choice, failure, plan_undelete
+from nornir_etcd.plan.undelete.request import Request
 
 REFUSED = Item(ObjectId("services", "shop", "web"), "history", "refused", "its port is taken", remedy="free it")
 POD = ObjectId("pods", "shop", "db")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from nornir_etcd.backups.manifest import File
+from nornir_etcd.model.backup_manifest import File
 from nornir_etcd.plan.deployment.rolling_restart import plan_starts
 from tests.unit.builders import deployed, empty_store
 from tests.unit.plan.test_restore import BACKUP, MANIFEST, planned, running

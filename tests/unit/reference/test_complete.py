@@ -14,10 +14,10 @@ from typer.main import get_command
 from docs.generator import REFERENCE, ROOT, markdown, settings
 from docs.generator.source import covering
 from nornir_etcd.backups.catalogue import Keep, expired_backups
-from nornir_etcd.backups.manifest import Backup
 from nornir_etcd.cli.main import app
 from nornir_etcd.lab.cli import app as lab
 from nornir_etcd.model import paths
+from nornir_etcd.model.backup_manifest import Backup
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.report.events import Boundary, Event
 from nornir_etcd.settings import HostVariables, Settings, load_settings

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.run.checks_list import catalogue
+from nornir_etcd.engine.checks_list import catalogue
 from tests.unit.program import PROGRAM, run
 
 if TYPE_CHECKING:

@@ -25,7 +25,7 @@ from nornir_etcd.report.model import ClusterReport, Link, MemberReport, Outcome,
 from nornir_etcd.report.summary import summary_line
 from nornir_etcd.report.tables import TABLES
 from nornir_etcd.settings import Settings
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 from tests.effort import examples
 from tests.unit.report import pages, samples
 

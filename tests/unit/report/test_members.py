@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.answers import Alarm, HashKv, Metrics, Quantile
 from nornir_etcd.model.observation import ClockOffset, HostDetails, HostObservation
 from nornir_etcd.report.members import controller_certificates, member_reports
 from nornir_etcd.report.model import MemberReport
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, World, authority, deployed
 from tests.unit.checks.seen import DEAD, endpoint, host, status

@@ -15,7 +15,7 @@ from markdown_it import MarkdownIt
 from rich.cells import cell_len
 
 from nornir_etcd.model.objects import ObjectId
-from nornir_etcd.plan.objects.commands import undelete_command
+from nornir_etcd.plan.undelete.commands import undelete_command
 from nornir_etcd.report.advised_commands import with_config
 from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.report.exit_codes import exit_code
@@ -23,9 +23,9 @@ from nornir_etcd.report.html import to_cell, to_html
 from nornir_etcd.report.junit import to_junit
 from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.model import Outcome, Report
-from nornir_etcd.report.objects.console import question_text
-from nornir_etcd.report.objects.outline import attention_groups, other_groups
 from nornir_etcd.report.summary import summary_line
+from nornir_etcd.report.undelete.console import question_text
+from nornir_etcd.report.undelete.outline import attention_groups, other_groups
 from tests.unit.report.undeleted import ACCIDENT, ROLES, ROLES_COMMAND, report_of, reports, row
 
 MARKUP = "<b>[red]denied</b>|"

@@ -13,8 +13,8 @@ from nornir.core.task import AggregatedResult, Task
 from nornir.plugins.runners import ThreadedRunner
 
 from nornir_etcd import ClusterReport, Report, Table, WholeInventory, members_status
+from nornir_etcd.engine import reading
 from nornir_etcd.report.document import from_json, to_json
-from nornir_etcd.run import reading
 from tests.unit.builders import deployed
 from tests.unit.program import run
 from tests.unit.report import pages, samples

@@ -21,7 +21,7 @@ from nornir_etcd.report.junit import to_junit
 from nornir_etcd.report.markdown import to_markdown
 from nornir_etcd.report.summary import summary_line
 from nornir_etcd.report.task_output import plain_lines
-from nornir_etcd.texts.harmless import harmless
+from nornir_etcd.util.escape import harmless
 from tests.effort import examples
 from tests.unit.report import samples
 from tests.unit.report.test_console import drawn

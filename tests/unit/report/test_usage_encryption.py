@@ -10,10 +10,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.backups.manifest import Proof
 from nornir_etcd.etcd.encryption import ENCRYPTED, encryption_of, header_of
 from nornir_etcd.etcd.encryption_counts import MOST_ROWS, OTHER, UNKNOWN
 from nornir_etcd.etcd.prefixes import Prefixes
+from nornir_etcd.model.backup_manifest import Proof
 from nornir_etcd.report.document import from_json, to_json
 from nornir_etcd.report.html import to_cell
 from nornir_etcd.report.outputs import FORMS

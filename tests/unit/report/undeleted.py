@@ -4,7 +4,7 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from nornir_etcd.model.objects import ObjectId
-from nornir_etcd.plan.objects.commands import undelete_command
+from nornir_etcd.plan.undelete.commands import undelete_command
 from nornir_etcd.report.data.objects import FormerState
 from nornir_etcd.report.model import ObjectReport, Outcome, Report, StepReport, StepStatus
 from tests.unit.report import samples

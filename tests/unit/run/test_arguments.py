@@ -12,7 +12,7 @@ from nornir.core.state import GlobalState
 from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd import InventoryError, WholeInventory, member_log, verify
-from nornir_etcd.run.isolation import isolated
+from nornir_etcd.engine.isolation import isolated
 
 
 @pytest.fixture

@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nornir_etcd.backups.catalogue import Newest, save_proof
-from nornir_etcd.backups.manifest import Backup, Proof
+from nornir_etcd.backups.catalogue import save_proof
 from nornir_etcd.backups.store import backup_store
+from nornir_etcd.engine import backup_ages
+from nornir_etcd.engine.backup_ages import backup_line, backup_report, reading
 from nornir_etcd.exceptions import BackupError
-from nornir_etcd.run import backup_ages
-from nornir_etcd.run.backup_ages import backup_line, backup_report, reading
+from nornir_etcd.model.backup_manifest import Backup, Proof
+from nornir_etcd.model.lineage import Newest
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import deployed
 

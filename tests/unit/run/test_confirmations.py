@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from nornir_etcd.engine.options import Confirmations
 from nornir_etcd.plan.step import Consent
-from nornir_etcd.run.options import Confirmations
 from tests.refusal_lines import as_line
 
 NO_MARGIN = Consent("no-margin", "example", "one more failure would stop the cluster at m2: add-learner")

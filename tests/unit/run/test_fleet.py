@@ -19,13 +19,13 @@ from nornir_etcd.backups.watched import WatchedFolder
 from nornir_etcd.checks import plugins
 from nornir_etcd.cli.fleet import Lines
 from nornir_etcd.cli.progress import ProgressProcessor
-from nornir_etcd.phases import usage
+from nornir_etcd.engine import backup_ages, fleet, one_cluster, workers
+from nornir_etcd.engine.backup_ages import IdleStores
 from nornir_etcd.report.document import from_json
 from nornir_etcd.report.fleet import Standing
 from nornir_etcd.report.html import to_html
 from nornir_etcd.report.model import ClusterReport, Outcome, Severity
-from nornir_etcd.run import backup_ages, fleet, one_cluster, workers
-from nornir_etcd.run.backup_ages import IdleStores
+from nornir_etcd.runbooks.commands import usage
 from tests.unit.program import PROGRAM, full_device, run
 from tests.unit.report import samples
 from tests.unreachable_fleet import PASSWORD, write_fleet
@@ -35,8 +35,8 @@ if TYPE_CHECKING:
 
     from nornir.core import Nornir
 
+    from nornir_etcd.engine.context import RunContext
     from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.run.context import RunContext
 
 COUNT = 24
 

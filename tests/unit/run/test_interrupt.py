@@ -17,14 +17,14 @@ from nornir.core.state import GlobalState
 from nornir.plugins.runners import SerialRunner
 
 from nornir_etcd import RunInterrupted, WholeInventory, deploy, interrupt
+from nornir_etcd.engine import fleet, one_cluster
 from nornir_etcd.report.model import ClusterReport, Outcome
-from nornir_etcd.run import fleet, one_cluster
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from nornir_etcd.engine.context import RunContext
     from nornir_etcd.model.cluster import Cluster
-    from nornir_etcd.run.context import RunContext
 
 CLUSTERS = ("east", "north", "west")
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from nornir.core.inventory import ConnectionOptions, Defaults, Group, Groups, Host, Hosts, ParentGroups
 
+from nornir_etcd.engine.inventory import WholeInventory, clusters_in
 from nornir_etcd.pki.authority import make_authority
-from nornir_etcd.run.inventory import WholeInventory, clusters_in
 
 if TYPE_CHECKING:
     from pathlib import Path

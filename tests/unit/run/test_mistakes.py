@@ -10,8 +10,8 @@ import yaml
 from nornir.core.configuration import Config
 from nornir.core.inventory import ConnectionOptions, Host
 
+from nornir_etcd.engine.mistakes import check_access, common_refusal
 from nornir_etcd.exceptions import AuthenticationFailed, HostKeyUnknown, InventoryError
-from nornir_etcd.run.mistakes import check_access, common_refusal
 from tests.unit.program import PROGRAM, run
 
 if TYPE_CHECKING:

@@ -9,10 +9,9 @@ from typer.main import get_command
 
 from nornir_etcd.cli.main import app
 from nornir_etcd.runbooks.catalogue import commands
-from tests.unit.test_rooms import HOUSE, modules, road, room
+from tests.unit.source_files import MODULES
 
-GENERAL = [name for name in modules(HOUSE) if room(name) == "run" or name == "nornir_etcd.plan.planner"]
-SPECIFIC = frozenset(name for name in modules(HOUSE) if room(name) in {"phases", "runbooks"})
+GENERAL = [name for name in MODULES if name.startswith(("nornir_etcd.engine", "nornir_etcd.plan.planner"))]
 
 
 def words_of(function: str) -> list[str]:
@@ -55,13 +54,8 @@ def is_name(node: ast.AST) -> bool:
 
 
 @pytest.mark.parametrize("module", GENERAL)
-def test_it_imports_neither_phases_nor_runbooks(module: str) -> None:
-    assert road(HOUSE, module, SPECIFIC) == []
-
-
-@pytest.mark.parametrize("module", GENERAL)
 def test_it_compares_nothing_with_the_name_of_a_command(module: str) -> None:
-    assert set(comparisons(modules(HOUSE)[module].read_text(encoding="utf-8"))) - OF_CONSENTS == set()
+    assert set(comparisons(MODULES[module].read_text(encoding="utf-8"))) - OF_CONSENTS == set()
 
 
 @pytest.mark.parametrize(

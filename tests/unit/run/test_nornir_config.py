@@ -11,9 +11,9 @@ from nornir.core.inventory import Defaults, Groups, Host, Hosts
 
 from nornir_etcd import clusters_in, load_workspace, verify
 from nornir_etcd.cli import prompts
+from nornir_etcd.engine.inventory import WholeInventory, whole_inventory
+from nornir_etcd.engine.nornir_config import init_nornir
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.run.inventory import WholeInventory, whole_inventory
-from nornir_etcd.run.nornir_config import init_nornir
 from tests.unit.program import PROGRAM, run
 
 HOSTS = "node-1: {hostname: 192.0.2.11, groups: [etcd]}\n"

@@ -8,11 +8,11 @@ import pytest
 
 from nornir_etcd.checks.selection import Selection
 from nornir_etcd.cli import prompts
-from nornir_etcd.phases.objects_question import with_plan_in_question
+from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.options import Confirmations, Options
 from nornir_etcd.plan.step import Consent, Plan
-from nornir_etcd.run.command import Command
-from nornir_etcd.run.context import RunContext
-from nornir_etcd.run.options import Confirmations, Options
+from nornir_etcd.runbooks.commands.objects_question import with_plan_in_question
 from tests.unit.report.undeleted import accident
 
 

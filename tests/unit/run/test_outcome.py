@@ -11,11 +11,11 @@ from nornir_etcd import WholeInventory, move_leader
 from nornir_etcd.apply.applied import Applied
 from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.steps import step_report
+from nornir_etcd.engine import changes, reading
 from nornir_etcd.etcd.answers import Alarm
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.model import StepStatus
-from nornir_etcd.run import changes, reading
 from tests.unit.builders import World, deployed
 from tests.unit.run.test_upgrade import nornir
 

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from nornir_etcd.engine.preflight import preflighted
 from nornir_etcd.model.observation import Kubelet
-from nornir_etcd.run.preflight import preflighted
 from nornir_etcd.unknown import Unknown
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, deployed

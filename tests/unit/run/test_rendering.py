@@ -10,10 +10,10 @@ import pytest
 from nornir_jinja2.plugins.tasks import template_string
 
 from nornir_etcd import WholeInventory, deploy, verify
+from nornir_etcd.apply.deployment import template
+from nornir_etcd.engine import workers
+from nornir_etcd.engine.inventory import clusters_in
 from nornir_etcd.model.definition import TEMPLATE, UNIT_TEMPLATE
-from nornir_etcd.rendering import template
-from nornir_etcd.run import workers
-from nornir_etcd.run.inventory import clusters_in
 from nornir_etcd.tasks import write_manifest
 from nornir_etcd.workspace import templates
 from tests.unit.builders import deployed
@@ -67,7 +67,7 @@ def test_deploy_renders_every_member_with_the_task(rendered: list[tuple[str, str
 
 
 def test_verify_without_ssh_renders_nothing(rendered: list[tuple[str, str]], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nornir_etcd.run.all_clusters.check_access", lambda *_, **__: None)
+    monkeypatch.setattr("nornir_etcd.engine.all_clusters.check_access", lambda *_, **__: None)
     assert verify(whole(), ssh=False).findings
     assert rendered == []
 

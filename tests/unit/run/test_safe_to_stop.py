@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from nornir_etcd import InventoryError, safe_to_stop
 from nornir_etcd.apply.locks.holder import read_holder, this_run
-from nornir_etcd.run.safe_to_stop import LONGEST_HOLD, _duration, _holder
+from nornir_etcd.runbooks.commands.safe_to_stop import LONGEST_HOLD, _duration, _holder
 from tests.unit.run.test_upgrade import nornir
 
 

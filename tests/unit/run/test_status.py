@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nornir_etcd import WholeInventory, members_status
-from nornir_etcd.run import reading
+from nornir_etcd.engine import reading
 from tests.unit.builders import deployed
 from tests.unit.run.test_upgrade import nornir
 

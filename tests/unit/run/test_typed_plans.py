@@ -11,8 +11,8 @@ from nornir.core.inventory import Host
 from nornir_etcd import WholeInventory, deploy, restore, upgrade
 from nornir_etcd.backups.archive import save_archive
 from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.engine import changes, reading
 from nornir_etcd.exceptions import InventoryError
-from nornir_etcd.run import changes, reading
 from nornir_etcd.signers.store import store_of
 from tests.refusal_lines import as_lines
 from tests.unit.backups import samples
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from nornir_etcd.backups.manifest import BackupManifest
+    from nornir_etcd.model.backup_manifest import BackupManifest
     from nornir_etcd.report.model import ClusterReport, Report
 
 
@@ -37,9 +37,9 @@ def _hosts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(type(store_of(world.cluster)), "read", lambda *_, **__: world.store)
     monkeypatch.setattr("nornir_etcd.observe.exposure.observe_exposures", lambda *_, **__: {})
     monkeypatch.setattr(changes, "observe_registry", lambda _nr, _cluster, observation, _hosts: observation)
-    monkeypatch.setattr("nornir_etcd.phases.upgrade.observe_v2store", lambda *_: {})
+    monkeypatch.setattr("nornir_etcd.runbooks.commands.upgrade.observe_v2store", lambda *_: {})
     monkeypatch.setattr(changes, "write_refusals", lambda *_: [])
-    monkeypatch.setattr("nornir_etcd.phases.restore.platform_of", lambda *_: "linux/s390x")
+    monkeypatch.setattr("nornir_etcd.runbooks.commands.restore.platform_of", lambda *_: "linux/s390x")
     monkeypatch.setattr(Host, "open_connection", lambda *_, **__: pytest.fail("a host was contacted"))
     monkeypatch.setattr(socket.socket, "connect", lambda *_: pytest.fail("a host was contacted"))
 
@@ -82,7 +82,7 @@ def test_newest_is_the_last_backup_and_an_oversized_manifest_does_not_hide_it(tm
 
 
 def test_hosts_of_the_other_byte_order_are_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nornir_etcd.phases.restore.platform_of", lambda *_: "linux/amd64")
+    monkeypatch.setattr("nornir_etcd.runbooks.commands.restore.platform_of", lambda *_: "linux/amd64")
     (tmp_path / "packed").write_bytes(WHOLE["gzip"])
     report = planned(file="packed")
     assert not report.plan

@@ -21,6 +21,12 @@ from nornir_etcd.apply.locks.cluster import ClusterLocks
 from nornir_etcd.apply.steps import Context
 from nornir_etcd.apply.turns import finished
 from nornir_etcd.checks.selection import Selection
+from nornir_etcd.engine import changes, one_cluster, outcome, reading, situation
+from nornir_etcd.engine.context import RunContext, never
+from nornir_etcd.engine.inventory import clusters_in
+from nornir_etcd.engine.options import Options
+from nornir_etcd.engine.outcome import cluster_report
+from nornir_etcd.engine.situation import Progress, Situation
 from nornir_etcd.exceptions import CommandFailed, EtcdError, LocksRefused, StepFailed
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.data.backup_reason import OwnBackups
@@ -30,12 +36,6 @@ from nornir_etcd.plan.upgrade.rehearsal import Rehearsal
 from nornir_etcd.plan.upgrade.rollback import undo_definition
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import Severity, StepStatus
-from nornir_etcd.run import changes, one_cluster, outcome, reading, situation
-from nornir_etcd.run.context import RunContext, never
-from nornir_etcd.run.inventory import clusters_in
-from nornir_etcd.run.options import Options
-from nornir_etcd.run.outcome import cluster_report
-from nornir_etcd.run.situation import Progress, Situation
 from nornir_etcd.workspace import templates
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW, World, deployed, differ

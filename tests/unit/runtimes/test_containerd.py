@@ -14,10 +14,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.runtimes import runtime
-from nornir_etcd.runtimes.container import Container
-from nornir_etcd.runtimes.identity import IDENTITY
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.deployment.runtimes import runtime
+from nornir_etcd.deployment.runtimes.container import Container
+from nornir_etcd.deployment.runtimes.identity import IDENTITY
+from nornir_etcd.util.shell_scripts import load_scripts
 from tests.effort import SHELLS
 
 RECORDED = Path(__file__).parents[2] / "data" / "crictl"
@@ -222,7 +222,7 @@ def test_a_runtime_that_answers_slowly_is_asked_less_often(shell: str, tmp_path:
 def test_the_clock_is_read_in_decimal(shell: str, uptime: str, hundredths: int, tmp_path: Path) -> None:
     """Shells read a number with a leading zero as octal."""
     (tmp_path / "uptime").write_text(f"{uptime} 5.00\n", encoding="utf-8")
-    functions = load_scripts("runtimes/await.sh").replace("/proc/uptime", str(tmp_path / "uptime"))
+    functions = load_scripts("deployment/runtimes/await.sh").replace("/proc/uptime", str(tmp_path / "uptime"))
     code, said, _ = waits(tmp_path, shell, ":", f'{functions}\nread_clock; echo "$now" >&2')
     assert (code, said) == (0, f"{hundredths}\n")
 

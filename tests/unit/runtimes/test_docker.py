@@ -14,11 +14,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.runtimes import runtime
-from nornir_etcd.runtimes.container import Container
-from nornir_etcd.runtimes.docker import Docker
-from nornir_etcd.runtimes.identity import IDENTITY
-from nornir_etcd.ssh.script import load_scripts
+from nornir_etcd.deployment.runtimes import runtime
+from nornir_etcd.deployment.runtimes.container import Container
+from nornir_etcd.deployment.runtimes.docker import Docker
+from nornir_etcd.deployment.runtimes.identity import IDENTITY
+from nornir_etcd.util.shell_scripts import load_scripts
 from tests.effort import SHELLS
 
 RECORDED = Path(__file__).parents[2] / "data" / "docker"

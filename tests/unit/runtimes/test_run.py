@@ -6,7 +6,7 @@ import shlex
 
 import pytest
 
-from nornir_etcd.runtimes import runtime
+from nornir_etcd.deployment.runtimes import runtime
 
 
 @pytest.mark.parametrize("name", ["containerd", "docker"])

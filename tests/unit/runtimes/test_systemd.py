@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from nornir_etcd.runtimes import runtime
-from nornir_etcd.runtimes.systemd import Systemd
+from nornir_etcd.deployment.runtimes import runtime
+from nornir_etcd.deployment.runtimes.systemd import Systemd
 
 SYSTEMD = Systemd("etcd.service", runtime("containerd"))
 # `systemctl show` of systemd 252, and the SHA-256 of the program.

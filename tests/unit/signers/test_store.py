@@ -21,8 +21,8 @@ from nornir_etcd.pki.authority import Authority, make_authority
 from nornir_etcd.pki.certificate import load_certificate
 from nornir_etcd.pki.leaf import Leaf, apiserver_request, client_request, issue, member_request
 from nornir_etcd.pki.renewal import due
+from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.signers import private_files
-from nornir_etcd.signers.content import Pair
 from nornir_etcd.signers.store import CertificateStore
 
 if TYPE_CHECKING:

@@ -22,6 +22,8 @@ from nornir_etcd.apply.steps import Context, step_report
 from nornir_etcd.apply.turns import finished
 from nornir_etcd.checks import preflight
 from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.deployment.runtimes.container import Container
+from nornir_etcd.engine.context import never
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.etcd.versions import version_or_none
 from nornir_etcd.model.cluster import quorum
@@ -31,8 +33,6 @@ from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepStatus
-from nornir_etcd.run.context import never
-from nornir_etcd.runtimes.container import Container
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import NOW, SILENT, STARTING, TEMPLATE, World, bring_up, full_store
 from tests.unit.commands import CERTS, DEPLOY, MEMBERS, UPGRADE, command_of, desired_by, plan_of

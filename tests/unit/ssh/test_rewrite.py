@@ -14,7 +14,7 @@ import pytest
 from nornir_etcd.ssh.obstacles import remedy_for
 from nornir_etcd.ssh.push import RewriteFile, RunScript, build_script
 from nornir_etcd.ssh.run import _build_stdin
-from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from tests.needs import cannot_run
 from tests.unit.ssh.test_push_script import LATER, TOKEN, everything
 

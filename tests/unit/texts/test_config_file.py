@@ -11,9 +11,9 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.texts.config_edit import edited_config
-from nornir_etcd.texts.config_file import config_flags
-from nornir_etcd.texts.config_keys import as_read, place, stored
+from nornir_etcd.deployment.files.config_edit import edited_config
+from nornir_etcd.deployment.files.config_file import config_flags
+from nornir_etcd.deployment.files.config_keys import as_read, place, stored
 from tests.effort import examples
 
 BLOCK = """\

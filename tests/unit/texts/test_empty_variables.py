@@ -6,12 +6,12 @@ import json
 
 import pytest
 
+from nornir_etcd.deployment.files.process import process_flags
+from nornir_etcd.deployment.files.service import unit_flags
+from nornir_etcd.deployment.files.unit_edit import edited_unit
+from nornir_etcd.deployment.modes.static_pod import StaticPod
 from nornir_etcd.etcd.flags import translate_flags
 from nornir_etcd.etcd.versions import Version
-from nornir_etcd.forms.static_pod import StaticPod
-from nornir_etcd.texts.process import process_flags
-from nornir_etcd.texts.service import unit_flags
-from nornir_etcd.texts.unit_edit import edited_unit
 from tests.unit.texts.test_unit import BY_HAND, KUBESPRAY
 
 SWITCH = "ETCD_CLIENT_CERT_AUTH"

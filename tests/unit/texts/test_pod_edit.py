@@ -12,10 +12,10 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.forms.static_pod import TRUSTED_CA
+from nornir_etcd.deployment.files.pod_edit import edited_manifest
+from nornir_etcd.deployment.modes.static_pod import TRUSTED_CA
 from nornir_etcd.model.apiserver import parse_apiserver
 from nornir_etcd.plan.apiserver.endpoints import pointed_at
-from nornir_etcd.texts.pod_edit import edited_manifest
 from tests.unit.model.test_apiserver import ARGS, FLAGS, JSON, KUBEADM, TRUST
 
 if TYPE_CHECKING:

@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.texts.arguments import given_flags
-from nornir_etcd.texts.pod import Mount, on_host
-from nornir_etcd.texts.process import ON_THE_HOST, process_flags, process_mounts
+from nornir_etcd.deployment.files.arguments import given_flags
+from nornir_etcd.deployment.files.pod import Mount, on_host
+from nornir_etcd.deployment.files.process import ON_THE_HOST, process_flags, process_mounts
 
 
 def test_flags_have_one_dash_or_two_and_their_value_in_one_word_or_two() -> None:

@@ -6,11 +6,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.texts import unit
-from nornir_etcd.texts.arguments import Hidden
-from nornir_etcd.texts.pod import SIZE_LIMIT
-from nornir_etcd.texts.service import docker_options, program_of, release_of, started_flags, unit_flags
-from nornir_etcd.texts.unit_edit import edited_unit
+from nornir_etcd.deployment.files import unit
+from nornir_etcd.deployment.files.arguments import Hidden
+from nornir_etcd.deployment.files.pod import SIZE_LIMIT
+from nornir_etcd.deployment.files.service import docker_options, program_of, release_of, started_flags, unit_flags
+from nornir_etcd.deployment.files.unit_edit import edited_unit
 from tests.effort import examples
 
 UNIT = "/etc/systemd/system/etcd.service"

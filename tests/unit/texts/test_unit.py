@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nornir_etcd.texts import unit
-from nornir_etcd.texts.service import unit_flags
-from nornir_etcd.texts.unit_edit import edited_unit
+from nornir_etcd.deployment.files import unit
+from nornir_etcd.deployment.files.service import unit_flags
+from nornir_etcd.deployment.files.unit_edit import edited_unit
 from tests.unit.texts.test_pod_edit import changes
 
 KUBESPRAY = """\

@@ -7,7 +7,7 @@ import pytest
 import yaml
 from ruamel.yaml import YAML
 
-from nornir_etcd.texts import yaml_writer
+from nornir_etcd.util import yaml_writer
 from tests.unit.program import ROOT
 from tests.unit.texts.yaml_samples import sample
 

@@ -11,7 +11,7 @@ import pytest
 from nornir_etcd.model.observation import FileState
 from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.scripts.preflight import TOOLS
-from nornir_etcd.ssh.script import load_scripts, shell_call
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from tests.effort import SHELLS
 from tests.unit.builders import make_layout
 from tests.unit.observe.scripts.test_survey import Tree

@@ -6,11 +6,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.model.observation import ClockOffset, HostDetails, Listener, Volume
 from nornir_etcd.observe.scripts.answer import CommandOutput, HostOutput
 from nornir_etcd.observe.scripts.listeners import parse_listeners, without_ended_etcd
 from nornir_etcd.observe.scripts.preflight import clock_offset, parse_host_details
-from nornir_etcd.runtimes import runtime
 from nornir_etcd.unknown import Unknown
 from tests.unit.builders import make_layout
 

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nornir_etcd.ssh.script import load_scripts, shell_call
-from nornir_etcd.texts.pod import SIZE_LIMIT
-from nornir_etcd.texts.service import WRAPPERS, program_of, release_of, started_flags
+from nornir_etcd.deployment.files.pod import SIZE_LIMIT
+from nornir_etcd.deployment.files.service import WRAPPERS, program_of, release_of, started_flags
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
 from tests.contract.etcd_cluster import etcd_binary
 from tests.effort import SHELLS
 

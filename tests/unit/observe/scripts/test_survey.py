@@ -20,11 +20,11 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from nornir_etcd.forms import FORMS
+from nornir_etcd.deployment.modes import FORMS
+from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.model.observation import DataDirectory, FileState, HostObservation
 from nornir_etcd.model.paths import layout
 from nornir_etcd.observe.scripts.survey import Survey
-from nornir_etcd.runtimes import runtime
 from nornir_etcd.unknown import Unknown
 from tests.effort import SHELLS, examples
 from tests.unit.builders import make_layout

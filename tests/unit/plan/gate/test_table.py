@@ -11,6 +11,7 @@ import pytest
 from nornir_etcd.apply import gate, waves
 from nornir_etcd.apply.steps import Context, step_report
 from nornir_etcd.apply.turns import finished
+from nornir_etcd.engine.context import never
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.actions import Action
 from nornir_etcd.plan.gate.dangers import DANGERS
@@ -20,7 +21,6 @@ from nornir_etcd.plan.safe_to_stop import judge_stop
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.report.events import Announcer
 from nornir_etcd.report.model import StepStatus
-from nornir_etcd.run.context import never
 from tests.refusal_lines import as_lines
 from tests.unit.builders import NOW
 from tests.unit.commands import DEPLOY, desired_by

@@ -18,7 +18,7 @@ from tests.unit.plan.joining import End, Kill, Numbers, World, assert_there, run
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 FOREIGN = MemberInfo(0xF0, "backup", ("https://192.0.2.200:2380",), ("https://192.0.2.200:2379",), is_learner=True)
 

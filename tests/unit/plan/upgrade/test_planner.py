@@ -12,11 +12,11 @@ from nornir_etcd.apply.actions import CONDITIONS
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.paths import layout
 from nornir_etcd.model.state import cluster_state
+from nornir_etcd.pki.store_content import Pair
 from nornir_etcd.plan.deployment.releases import downgrade_refusal, tag_of
 from nornir_etcd.plan.step import Plan, Step
 from nornir_etcd.plan.upgrade.planner import FRESH, judge_upgrade
 from nornir_etcd.plan.upgrade.rollback import by_hand, undo_definition
-from nornir_etcd.signers.content import Pair
 from nornir_etcd.unknown import NOT_READ, Unknown
 from tests.refusal_lines import as_line, as_lines
 from tests.unit.builders import NOW, World, deployed, empty_store
@@ -26,7 +26,7 @@ from tests.unit.plan.rollout import End, planned, run
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
 
 OLD = "3.5.30-0"
 NEW = "3.5.36-0"

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from nornir_etcd.deployment.files.unit import joined
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.plan.apiserver.endpoints import EndpointOptions
 from nornir_etcd.plan.upgrade.rehearsal import Rehearsal, flags_for_copy
-from nornir_etcd.texts.unit import joined
 from tests.refusal_lines import as_lines
 from tests.unit.builders import deployed, manifests
 from tests.unit.commands import UPGRADE, command_of
@@ -17,7 +17,7 @@ from tests.unit.plan.test_restarts import OWN, with_apiservers
 from tests.unit.plan.upgrade.test_planner import done, upgrading
 
 if TYPE_CHECKING:
-    from nornir_etcd.run.command import Command
+    from nornir_etcd.engine.command import Command
     from tests.unit.builders import World
 
 REHEARSE = command_of("upgrade", rehearse_only=True)

@@ -1,0 +1,123 @@
+"""Compares a running cluster with its newest backup, and reads what the next backup is compared with. Only reads."""
+
+from __future__ import annotations
+
+import hashlib
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+from nornir_etcd.etcd.answers import MemberInfo, MemberStatus
+from nornir_etcd.exceptions import EtcdRefused
+from nornir_etcd.model.backup_manifest import BackupManifest, Break, KeyMark, KeySample
+from nornir_etcd.model.cluster import Cluster, Member
+from nornir_etcd.model.ids import hexadecimal
+from nornir_etcd.model.lineage import History, Present, contradicts
+from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.unknown import Unknown
+
+if TYPE_CHECKING:
+    from etcd3 import MultiEndpointEtcd3Client
+
+SAMPLE = 64
+"""Number of keys in a sample."""
+KUBE_SYSTEM = b"/registry/namespaces/kube-system"
+"""Its value has a random UID, and hardly ever changes. So it tells two clusters of Kubernetes apart."""
+
+
+def key_sample(client: MultiEndpointEtcd3Client, *, revision: int, timeout: float) -> KeySample:
+    """Return a sample of the keys at a revision; 0 for the newest one.
+
+    Raises:
+        EtcdError: one of its subclasses; EtcdRefused if the revision is compacted.
+    """
+    from nornir_etcd.etcd_client.rpc import ALL_KEYS, call_etcd  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+
+    first = call_etcd(client, "KV/Range", timeout, **ALL_KEYS, revision=revision, limit=SAMPLE, keys_only=True)
+    namespace = call_etcd(client, "KV/Range", timeout, key=KUBE_SYSTEM, revision=revision)
+    return KeySample(
+        first=tuple(_mark(key, key.key) for key in first.kvs),
+        is_complete=not first.more,
+        namespace=next((_mark(key, b"", _digest(key.value)) for key in namespace.kvs), None),
+    )
+
+
+def _mark(key: Any, name: bytes, value: str = "") -> KeyMark:
+    return KeyMark(_digest(name), key.create_revision, key.mod_revision, value)
+
+
+def _digest(content: bytes) -> str:
+    return hashlib.sha256(content).hexdigest()[:16]
+
+
+def open_breaks(
+    client: MultiEndpointEtcd3Client,
+    history: History,
+    cluster: Cluster,
+    member: Member,
+    observation: ClusterObservation | None,
+) -> tuple[Break, ...]:
+    """Return the breaks between a cluster's backups and its present data.
+
+    Args:
+        client: the member's client.
+        history: of the backups. It must have been read before: a later backup could be ahead of the answers.
+        cluster: the cluster.
+        member: the member that is asked.
+        observation: known state of the hosts.
+
+    Raises:
+        EtcdError: the member does not answer, or there is no quorum.
+    """
+    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+
+    if not history.manifests:
+        return ()
+    timeout = member.settings.etcd_timeout
+    rpc.linearizable_read(client, timeout=timeout)  # after that, the member is not behind any backup
+    status = rpc.member_status(client, timeout=timeout)
+    members = rpc.member_list(client, linearizable=True, timeout=timeout).members
+    peer_urls = frozenset(url for info in members for url in info.peer_urls)
+    present = Present(hexadecimal(status.cluster_id), peer_urls, status.revision, status.raft_index, cluster.declared)
+    previous = history.previous(present)
+    # All clusters that are only known by their endpoints share one folder.
+    if previous is None or not (cluster.declared or previous.identifiers & {present.cluster_id, *peer_urls}):
+        return ()
+    if previous.cluster_id == present.cluster_id and previous.revision <= status.revision:
+        present = present._replace(
+            has_other_data=_has_other_data(client, previous, status, member),
+            dropped=_dropped(previous, members, cluster, observation),
+        )
+    return history.breaks_for(present)
+
+
+def _has_other_data(
+    client: MultiEndpointEtcd3Client, previous: BackupManifest, status: MemberStatus, member: Member
+) -> bool:
+    """Whether the member had other keys than a backup, at the backup's revision."""
+    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+
+    timeout = member.settings.etcd_snapshot_timeout
+    if previous.line is not None:
+        sample = key_sample(client, revision=0, timeout=timeout)
+        if contradicts(previous.line.sample, previous.revision, sample):
+            return True
+    with suppress(EtcdRefused):  # the revision is compacted
+        if rpc.count_keys(client, revision=previous.revision, timeout=timeout) != previous.keys:
+            return True
+        if status.version == previous.etcd_version:  # another release may hash in another way
+            hashed = rpc.hash_kv(client, revision=previous.revision, timeout=timeout)
+            return hashed.compact_revision == previous.compact_revision and hashed.hash != previous.hash_kv
+    return False
+
+
+def _dropped(
+    previous: BackupManifest, members: tuple[MemberInfo, ...], cluster: Cluster, observation: ClusterObservation | None
+) -> frozenset[str]:
+    """Return `Present.dropped`. The data of a member that this program has removed is set aside on its host."""
+    if len(members) > 1 or not cluster.declared:
+        return frozenset()
+    directories = [host.data for host in observation.hosts.values()] if observation else []
+    aside = {hexadecimal(number) for data in directories if not isinstance(data, Unknown) for number, _ in data.former}
+    voters = [former for former in previous.members if not former.is_learner and former.id not in aside]
+    expected = {member.peer_url for member in cluster.members} - set(members[0].peer_urls)
+    return frozenset(url for voter in voters for url in voter.peer_urls if url in expected)

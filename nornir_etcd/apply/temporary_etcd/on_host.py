@@ -1,0 +1,169 @@
+"""Restores a snapshot into a temporary etcd on a host, so that the controller runs no program of a host.
+
+The temporary etcd has its own folder and port. It listens on 127.0.0.1 and only accepts the certificate of this run. If
+the controller dies, the host removes it as soon as it notices that the session has ended.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from nornir.core import Nornir
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
+
+from nornir_etcd.apply.temporary_etcd import on_controller
+from nornir_etcd.apply.temporary_etcd.host_scripts import RestoreJob, with_image, with_members_programs
+from nornir_etcd.deployment.modes import FORMS
+from nornir_etcd.deployment.modes.static_pod import StaticPod
+from nornir_etcd.deployment.runtimes import Runtime, runtime
+from nornir_etcd.deployment.runtimes.base import PULL_DEADLINE
+from nornir_etcd.deployment.runtimes.systemd import Systemd
+from nornir_etcd.etcd.log import quoted_message
+from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.exceptions import BackupDamaged, BackupError, BackupNotTested, NornirEtcdError
+from nornir_etcd.images.provide import provide
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.state import cluster_state
+from nornir_etcd.observe.cluster import observe
+from nornir_etcd.plan.stop_start.base import tools_of
+from nornir_etcd.settings import Settings
+from nornir_etcd.ssh.relay import RelayingTunnel
+from nornir_etcd.ssh.run import run_script, start_script
+from nornir_etcd.ssh.timeout import naming_timeout
+from nornir_etcd.util.shell_scripts import shell_call
+
+if TYPE_CHECKING:
+    from nornir_etcd.apply.temporary_etcd.scratch import Workplace
+
+_PURPOSE = "test-restore the backup"
+_DIAL_SECONDS = 30.0
+_PIECE_BYTES = 256 * 1024
+_PROBLEMS = {"restore": on_controller.NOT_RESTORED, "start": on_controller.NOT_STARTED}
+"""By the first word of the script's line."""
+
+
+@contextmanager
+def etcd_beside_member(
+    nr: Nornir, cluster: Cluster, job: RestoreJob, place: Workplace, snapshot: Path
+) -> Iterator[on_controller.RestoredEtcd]:
+    """Restore a snapshot on the first member's host that can do it. The leader's host is tried last.
+
+    Args:
+        nr: Nornir with exactly the hosts of the cluster.
+        cluster: the cluster.
+        job: what is restored.
+        place: a private folder on the controller.
+        snapshot: the file in it.
+
+    Raises:
+        BackupDamaged: etcd rejects the snapshot.
+        BackupNotTested: no host can do it.
+    """
+    state = cluster_state(cluster, observe(nr, cluster))
+    hosts_by_reason: dict[str, list[str]] = {}
+    for member in sorted(state.members, key=lambda member: member.name == state.leader):
+        with ExitStack() as running:
+            try:
+                if member.host.error is not None:
+                    raise BackupError(member.host.error.reason)
+                host = nr.inventory.hosts[member.name]
+                functions = with_members_programs(job, member.paths)
+                restored = running.enter_context(_restored(host, nr.config, functions, job, place, snapshot))
+            except BackupDamaged:
+                raise
+            except NornirEtcdError as error:
+                hosts_by_reason.setdefault(str(error).removeprefix(f"{member.name}: "), []).append(member.name)
+                continue
+            yield restored
+            return
+    reasons = "; ".join(f"{', '.join(sorted(names))}: {reason}" for reason, names in hosts_by_reason.items())
+    programs = f"etcd and {tools_of(job.release)[0]} {job.release.major}.{job.release.minor}"
+    remedy = f"install {programs} on this machine, or set etcd_rehearsal_host"
+    raise BackupNotTested(f"no member's host can restore it ({reasons})", remedy=remedy)
+
+
+@contextmanager
+def etcd_on_host(  # noqa: PLR0913, PLR0917 - host, backup and its file
+    host: Host, config: Config, settings: Settings, job: RestoreJob, place: Workplace, snapshot: Path
+) -> Iterator[on_controller.RestoredEtcd]:
+    """Restore a snapshot on etcd_rehearsal_host, with the image in the cluster's settings.
+
+    Raises:
+        BackupDamaged: etcd rejects the snapshot.
+        BackupNotTested: the image has another minor release, or the host has too little space or memory.
+        NornirEtcdError: the host cannot be reached, or cannot run the image.
+    """
+    if parse_version(settings.etcd_version).line != job.release.line:
+        problem = f"it is of etcd {job.release}, but etcd_version is {settings.etcd_version}"
+        raise BackupNotTested(problem, remedy="set etcd_version to that minor release for this run")
+    runtime = _runtime_on(host, settings.container_runtime)
+    _provide_image(host, config, runtime, settings)
+    try:
+        with _restored(host, config, with_image(job, runtime, settings.etcd_image), job, place, snapshot) as restored:
+            yield restored
+    except BackupNotTested as error:
+        error.remedy = "correct that, or set etcd_rehearsal_host to another host"
+        raise
+
+
+@contextmanager
+def _restored(  # noqa: PLR0913, PLR0917 - as above
+    host: Host, config: Config, functions: str, job: RestoreJob, place: Workplace, snapshot: Path
+) -> Iterator[on_controller.RestoredEtcd]:
+    """Send a snapshot to a script of `host_scripts`, and connect to its etcd. Remove everything at the end."""
+    files = on_controller.one_day_certificates(place.folder)
+    certificates = [Path(files[name]).read_text() for name in ("cacert", "cert", "key")]
+    script = f"{functions}\n{shell_call('serve', *certificates)}"
+    with snapshot.open("rb") as file:
+        pieces = iter(partial(file.read, _PIECE_BYTES), b"")
+        deadline = 3 * job.seconds + 60
+        channel, line = start_script(host, config, script, deadline=deadline, purpose=_PURPOSE, payload=pieces)
+    try:
+        port = _port_in(line, host.name)
+        with closing(RelayingTunnel(host, config)) as tunnel:
+            with suppress(ConnectionRefusedError):  # gRPC would hide why there is no path to the port
+                tunnel.dial("127.0.0.1", port, _DIAL_SECONDS).close()
+            with on_controller.connected(files, tunnel.listen("127.0.0.1", port), timeout=job.seconds) as client:
+                yield on_controller.RestoredEtcd(client, host.name)
+    finally:
+        with suppress(OSError, EOFError):  # the session has ended, and so has the script
+            channel.shutdown_write()
+        channel.status_event.wait(job.seconds)  # until everything is removed
+        channel.close()
+
+
+def _port_in(line: bytes, host: str) -> int:
+    """Return the port in the line of on_host.sh, or raise the error that it reports."""
+    kind, _, rest = line.decode(errors="replace").partition(" ")
+    if kind == "port" and re.fullmatch(r"[0-9]{1,5}", rest):
+        return int(rest)
+    if kind in _PROBLEMS:
+        raise on_controller.logged_error(_PROBLEMS[kind], [rest], host)
+    raise BackupNotTested(quoted_message(rest), host=host)
+
+
+def _runtime_on(host: Host, default: str) -> Runtime:
+    """Return the runtime of a host, which may not belong to a cluster."""
+    if FORMS.get(host.get("etcd_deploy_mode"), StaticPod).has_programs:
+        return Systemd("etcd.service", runtime(default))
+    name = str(host.get("container_runtime", default))
+    return runtime(name if name in {"containerd", "docker"} else default)
+
+
+def _provide_image(host: Host, config: Config, runtime: Runtime, settings: Settings) -> None:
+    image = settings.etcd_image
+    timeout = settings.etcd_host_timeout
+    with naming_timeout():
+        listed = run_script(host, config, runtime.list_images(), deadline=timeout, purpose=_PURPOSE).stdout
+    if image in runtime.parse_digests(listed.decode(errors="replace")):
+        return
+    if isinstance(runtime, Systemd):
+        provide(host, config, image, settings.etcd_programs)
+    else:
+        run_script(host, config, runtime.pull(image), deadline=PULL_DEADLINE, purpose=_PURPOSE)

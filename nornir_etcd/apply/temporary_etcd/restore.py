@@ -1,0 +1,211 @@
+"""Proves backups: restores them into a temporary etcd, and compares the data with what the cluster had.
+
+Changes nothing in a cluster.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from contextlib import AbstractContextManager, suppress
+from datetime import datetime, timezone
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from nornir.core import Nornir
+
+from nornir_etcd.apply.temporary_etcd.etcd_programs import installed_programs
+from nornir_etcd.apply.temporary_etcd.host_scripts import RestoreJob
+from nornir_etcd.apply.temporary_etcd.on_controller import WAL_SIZE, RestoredEtcd, restored_etcd
+from nornir_etcd.apply.temporary_etcd.on_host import etcd_beside_member, etcd_on_host
+from nornir_etcd.apply.temporary_etcd.scratch import MAKE_ROOM, Workplace
+from nornir_etcd.backups import archive
+from nornir_etcd.backups.catalogue import save_proof
+from nornir_etcd.backups.encrypted_values import count_encryption
+from nornir_etcd.backups.snapshot import open_snapshot
+from nornir_etcd.backups.store import Store, backup_store
+from nornir_etcd.etcd.encryption_counts import EncryptionCount
+from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.exceptions import BackupDamaged, BackupError, EtcdRefused, InventoryError, NornirEtcdError
+from nornir_etcd.model.backup_manifest import DATABASE, FULL, BackupManifest, Proof
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.report.figures import plural
+from nornir_etcd.report.usage.encryption import secrets_text
+
+if TYPE_CHECKING:
+    from etcd3 import MultiEndpointEtcd3Client
+
+    Restore = Callable[[Workplace, Path], AbstractContextManager[RestoredEtcd]]
+    """Restores a snapshot in a folder on the controller, and connects to the temporary etcd."""
+
+USE_ANOTHER_BACKUP = "use another backup, and find out why this one differs"
+
+
+def rehearse(
+    nr: Nornir, cluster: Cluster, manifest: BackupManifest, tell: Callable[[int], None] = lambda _: None
+) -> Proof:
+    """Restore a backup into a temporary etcd, compare the data with its manifest, and store the result.
+
+    It is restored on the host that etcd_rehearsal_host names; else on the controller, if PATH has etcd of the same
+    minor release; else on a member's host. `verify`, its metrics and `backup list` show when a backup was last proven.
+
+    Args:
+        nr: Nornir with the whole inventory.
+        cluster: the cluster (`clusters_in`).
+        manifest: of the backup (`nornir_etcd.backups.catalogue.backup_manifest_of`).
+        tell: called with the number of bytes of the backup that were read.
+
+    Raises:
+        BackupDamaged: the restored data is not that of the cluster.
+        BackupNotTested: none of these machines can restore it.
+        BackupError: the backup could not be restored for another reason.
+        InventoryError: etcd_rehearsal_host is not in the inventory.
+    """
+    settings = cluster.members[0].settings
+    store = backup_store(settings)
+    timeout = settings.etcd_snapshot_timeout
+    name = settings.etcd_rehearsal_host
+    identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
+    job = RestoreJob(parse_version(manifest.etcd_version), _database_size(manifest), manifest.quota, timeout)
+    programs = None if name else installed_programs(job.release)
+    if programs:
+        restore: Restore = partial(restored_etcd, programs=programs, quota=manifest.quota, timeout=timeout)
+    elif not name:
+        members = {member.name for member in cluster.members}
+        restore = partial(etcd_beside_member, nr.filter(filter_func=lambda host: host.name in members), cluster, job)
+    elif name in nr.inventory.hosts:
+        restore = partial(etcd_on_host, nr.inventory.hosts[name], nr.config, settings, job)
+    else:
+        raise InventoryError(f"etcd_rehearsal_host: expected a host of the inventory, found {name!r}")
+    try:
+        proof = prove(store, manifest, restore, identity=identity, timeout=timeout, on_host=not programs, tell=tell)
+    finally:
+        nr.close_connections(on_failed=True)
+    save_proof(store, manifest.backup, proof)
+    return proof
+
+
+def proof_line(manifest: BackupManifest, proof: Proof) -> str:
+    """Return the result of a successful rehearsal in one line."""
+    data = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
+    line = f"proven: a test restore took {proof.seconds:.1f} s and has {data}, with the same hash as when it was saved"
+    if proof.encryption is None:
+        return f"{line}; its Secrets were not counted (`nornir-etcd usage --from {manifest.backup.id}` does that)"
+    return "; ".join(filter(None, (line, secrets_text(proof.encryption))))
+
+
+def prove(  # noqa: PLR0913 - backup, programs and progress
+    store: Store,
+    manifest: BackupManifest,
+    restore: Restore,
+    *,
+    identity: Path | None,
+    timeout: float,
+    on_host: bool = False,
+    tell: Callable[[int], None] = lambda _: None,
+) -> Proof:
+    """Restore a backup into a temporary etcd, compare revision, keys and hash with its manifest, and count its values.
+
+    Nothing is left behind, and no running etcd is disturbed.
+
+    Args:
+        store: the store with the backup.
+        manifest: of the backup.
+        restore: restores a snapshot in a folder on the controller, and connects to the temporary etcd.
+        identity: file with the private key, if the backup is encrypted.
+        timeout: seconds for each answer of etcd.
+        on_host: whether that etcd runs on a host, so that the controller needs no space for its data.
+        tell: called with the number of bytes that were read.
+
+    Raises:
+        BackupDamaged: the backup is damaged, or has other data than its manifest.
+        BackupError: it could not be restored.
+    """
+    start = time.monotonic()
+    unpacked = sum(file.size for file in manifest.files)
+    database = 0 if on_host else WAL_SIZE + _database_size(manifest)
+    try:
+        with Workplace(unpacked + database) as place:
+            files = archive.fetch(store, manifest, identity, place.folder / "backup", tell)
+            fetched = time.monotonic()
+            encryption = _counted(files[DATABASE])  # first, because a restore removes the file
+            start += time.monotonic() - fetched  # a real restore does not take this time
+            with restore(place, files[DATABASE]) as (client, host):
+                _compare(client, manifest, timeout)
+                _prove_writes(client, timeout)
+    except NornirEtcdError as error:
+        subject = f"backup {manifest.backup.id} of {manifest.cluster} is not proven"
+        problem = ": ".join(filter(None, (subject, error.host, error.thing)))
+        kind = type(error) if isinstance(error, BackupError) else BackupError
+        is_full = not error.host and "no space left on device" in error.found.lower()
+        remedy = error.remedy or (MAKE_ROOM if is_full else "")
+        raise kind(problem, expected=error.expected, found=error.found, remedy=remedy) from error
+    seconds = round(time.monotonic() - start, 1)
+    return Proof(at=datetime.now(tz=timezone.utc), seconds=seconds, host=host, encryption=encryption)
+
+
+def _database_size(manifest: BackupManifest) -> int:
+    return sum(file.size for file in manifest.files if file.name == DATABASE)
+
+
+def _counted(database: Path) -> tuple[EncryptionCount, ...] | None:
+    """Return how the values are stored. None if that fails, as with a full TMPDIR: the backup can still be proven."""
+    with suppress(BackupError, OSError), open_snapshot(database, DATABASE, list, lambda _: None) as snapshot:
+        return count_encryption(snapshot, lambda _: None)
+    return None
+
+
+def _compare(client: MultiEndpointEtcd3Client, manifest: BackupManifest, timeout: float) -> None:
+    """Compare the data of a restored etcd with a backup's manifest.
+
+    Args:
+        client: a connection to it; its user may read everything.
+        manifest: the manifest.
+        timeout: seconds for each answer. etcd reads the whole database to compute the hash.
+
+    Raises:
+        BackupDamaged: the data differs.
+        EtcdError: it does not answer.
+    """
+    from nornir_etcd.etcd_client import rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+
+    revision = rpc.member_status(client, timeout=timeout).revision
+    first = manifest.revision
+    last = manifest.last_revision
+    # A restored etcd deletes the keys of leases that expire, so its revision may already have grown.
+    if revision < first or (revision > last and rpc.has_changed(client, since=last, timeout=timeout)):
+        expected = f"revision {first}" if first == last else f"a revision from {first} to {last}"
+        raise BackupDamaged("", expected=expected, found=f"revision {revision}", remedy=USE_ANOTHER_BACKUP)
+    # After a restore, the newest revision is the compacted one, which some releases refuse by its number (3.5.1).
+    hashed = rpc.hash_kv(client, revision=0 if revision == first else first, timeout=timeout)
+    if hashed.revision != first:
+        hashed = rpc.hash_kv(client, revision=first, timeout=timeout)
+    keys = rpc.count_keys(client, revision=first, timeout=timeout)
+    expected = _facts(manifest.keys, manifest.hash_kv, manifest.compact_revision)
+    restored = _facts(keys, hashed.hash, hashed.compact_revision)
+    if restored != expected:
+        raise BackupDamaged(
+            f"its data at revision {first}", expected=expected, found=restored, remedy=USE_ANOTHER_BACKUP
+        )
+
+
+def _prove_writes(client: MultiEndpointEtcd3Client, timeout: float) -> None:
+    """Write a key into a restored etcd, as clients do after a restore.
+
+    Raises:
+        BackupError: etcd refuses it.
+    """
+    from nornir_etcd.etcd_client import membership_rpc, rpc  # noqa: PLC0415 - gRPC costs 0.1 s of CPU
+
+    membership_rpc.disarm_alarms_of_removed_members(client, timeout=timeout)
+    try:
+        rpc.call_etcd(client, "KV/Txn", timeout, success=[{"request_put": {"key": b"rehearsal"}}])
+    except EtcdRefused as error:
+        raise BackupError("the restored etcd refuses writes", found=error.found, remedy=FULL) from error
+
+
+def _facts(keys: int, hash_kv: int, compacted: int) -> str:
+    """Return the facts that must be the same. Without a compaction, etcd's compact revision is -1 or 0."""
+    facts = f"{plural(keys, 'key')} with hash {hash_kv}"
+    return f"{facts} and compact revision {compacted}" if compacted > 0 else facts

@@ -1,0 +1,128 @@
+"""Changes an invocation of etcd so that it starts alone. Pure: no I/O.
+
+Only valid values are replaced, each where it is given. So etcd still rejects what it would reject at a real start, such
+as a flag that is also set by a variable.
+"""
+
+import re
+from collections.abc import Callable, Mapping
+
+from nornir_etcd.deployment.files.arguments import flag_name, variable_name
+from nornir_etcd.deployment.files.config_edit import edited_config
+from nornir_etcd.deployment.files.invocation import Invocation
+from nornir_etcd.plan.start.differences import LISTEN_FLAGS
+from nornir_etcd.settings.addresses import ip
+
+Changes = dict[str, str | None]
+"""New values by the name of a flag. None removes it."""
+
+STREAMS = ("default", "stderr", "stdout")
+"""The values of --log-outputs that write to no file and no journal."""
+LONGEST_ELECTION_MS = 50000  # maxElectionMs in server/embed/config.go
+_URL = r"(https?://)(\[[^\]]+\]|[^:/\[]+)(:.*)"
+
+
+def alone(invocation: Invocation, scratch: str, is_local: Callable[[str], bool]) -> Invocation:
+    """Return the invocation for a trial.
+
+    Args:
+        invocation: that of the member's next start.
+        scratch: an empty folder. The data goes there, and etcd expects the returned `config` there in the file config.
+        is_local: whether the host has an address. Any other address stays, so that etcd fails on it.
+
+    Raises:
+        ValueError: its configuration file cannot be edited; the message has one line.
+    """
+    flags = invocation.flags()
+    changes = {"data-dir": f"{scratch}/data"} | _network(flags, is_local) | _logging(flags) | _election(flags)
+    if flags.get("wal-dir"):
+        changes["wal-dir"] = f"{scratch}/wal"
+    if not invocation.config_path:
+        return _with_flags(invocation, changes)
+    edited = invocation._replace(config=edited_config(invocation.config, changes))
+    return _with_flags(edited, {"config-file": f"{scratch}/config"})
+
+
+def _network(flags: Mapping[str, str], is_local: Callable[[str], bool]) -> Changes:
+    """Return the flags for a cluster of one. Each address of the host becomes another one on loopback."""
+    loopback: dict[str, str] = {}
+
+    def moved(url: str, flag: str) -> str:
+        spare = f"127.0.1.{len(loopback) + 1}"
+        if url.startswith(("unix:", "unixs:")):  # etcd would remove the socket of the running member
+            return f"{url.partition(':')[0].replace('unix', 'http')}://{loopback.setdefault(url, spare)}:2379"
+        match = re.fullmatch(_URL, url.strip())
+        host = match[2].strip("[]") if match else ""
+        address = ip(host)
+        if flag not in LISTEN_FLAGS:
+            moves = True
+        elif address is None:  # etcd listens at no other name, except for metrics (checkBindURLs in embed/config.go)
+            moves = host == "localhost" or flag == "listen-metrics-urls"
+        else:
+            moves = is_local(host) and not address.is_unspecified
+        return f"{match[1]}{loopback.setdefault(host, spare)}{match[3]}" if match and moves else url
+
+    advertised = "initial-advertise-peer-urls"
+    given = {**dict.fromkeys(("listen-peer-urls", advertised), "http://localhost:2380"), **flags}
+    names = [flag for flag in (*LISTEN_FLAGS, advertised) if flag in given]
+    urls = {flag: [moved(url, flag) for url in given[flag].split(",")] for flag in names}
+    changes: Changes = {flag: ",".join(values) for flag, values in urls.items()}
+    changes["initial-cluster"] = ",".join(f"{flags.get('name', 'default')}={url}" for url in urls[advertised])
+    if flags.get("initial-cluster-state") == "existing":
+        changes["initial-cluster-state"] = "new"
+    if not flags.get("initial-cluster"):
+        changes |= dict.fromkeys(flag for flag in flags if flag.startswith("discovery"))
+    return changes
+
+
+def _logging(flags: Mapping[str, str]) -> Changes:
+    """Return the flags with which the log shows the start, and stays out of the member's own."""
+    changes: Changes = {}
+    if flags.get("log-level", "").lower() in {"warn", "warning", "error", "dpanic", "panic", "fatal"}:
+        changes["log-level"] = "info"
+    if flags.get("log-format") == "console":
+        changes["log-format"] = "json"
+    if "log-package-levels" in flags:
+        changes["log-package-levels"] = "embed=INFO"
+    for flag in ("log-outputs", "log-output"):
+        outputs = (flags.get(flag) or "default").split(",")
+        if not set(outputs) <= set(STREAMS):
+            changes[flag] = ",".join(dict.fromkeys(output if output in STREAMS else "stderr" for output in outputs))
+            changes["enable-log-rotation"] = None
+    return changes
+
+
+def _election(flags: Mapping[str, str]) -> Changes:
+    """Return short times, because even a single member waits for up to an election timeout."""
+    times = (flags.get("heartbeat-interval", "100"), flags.get("election-timeout", "1000"))
+    if not all(re.fullmatch("[1-9][0-9]{0,5}", time) for time in times):
+        return {}
+    heartbeat_ms, election_ms = map(int, times)
+    is_valid = 5 * heartbeat_ms <= election_ms <= LONGEST_ELECTION_MS
+    return {"heartbeat-interval": "10", "election-timeout": "50"} if is_valid else {}
+
+
+def _with_flags(invocation: Invocation, changes: Changes) -> Invocation:
+    """Return an invocation with other values in its arguments and variables. New flags become arguments."""
+    program, *arguments = invocation.words
+    words = []
+    given = set()
+    while arguments:
+        word = arguments.pop(0)
+        name, equals, _ = word.lstrip("-").partition("=")
+        if not word.startswith("-") or name not in changes:
+            words.append(word)
+            continue
+        given.add(name)
+        if not equals and arguments and not arguments[0].startswith("-"):
+            del arguments[0]
+        if changes[name] is not None:
+            words.append(f"--{name}={changes[name]}")
+    variables = dict(variable.partition("=")[::2] for variable in invocation.variables)
+    for name in [flag_name(variable) for variable, value in variables.items() if value]:
+        if name in changes:
+            given.add(name)
+            variables[variable_name(name)] = changes[name] or ""
+    added = [f"--{name}={value}" for name, value in changes.items() if name not in given and value is not None]
+    environment = tuple(f"{name}={value}" for name, value in variables.items())
+    return invocation._replace(words=(program, *added, *words), variables=environment)

@@ -1,0 +1,61 @@
+"""The part of a trial's script that starts the container of a static Pod, without the kubelet. Pure: no I/O."""
+
+from nornir_etcd.deployment.files.invocation import Invocation
+from nornir_etcd.deployment.files.pod import container, pod, user_of
+from nornir_etcd.deployment.runtimes.base import TrialContainer
+from nornir_etcd.model.definition import image_of
+from nornir_etcd.plan.start.next_start import NextStart
+from nornir_etcd.unknown import Unknown
+from nornir_etcd.util.shell_scripts import load_scripts
+
+SCRATCH = "/trial"
+
+
+def pod_script(start: NextStart, trial: Invocation, name: str, folder: str) -> str:
+    """Return the variables and functions that trial.sh needs for a static Pod.
+
+    Raises:
+        ValueError: the manifest cannot be read, or a variable cannot be passed on; the message has one line.
+    """
+    if any("\n" in variable for variable in trial.variables):
+        raise ValueError("a variable of the Pod has a line break")
+    manifest = pod(start.definition)
+    user = user_of(manifest["spec"], container(manifest, "etcd"))
+    runtime = start.member.form.runtime
+    described = TrialContainer(
+        image=_listed_name(start),
+        name=name,
+        words=trial.words,
+        environment_file=f"{folder}/environment",
+        directory=trial.directory,
+        user=start.last.rows.first("ids") if start.last.rows.first("ids").startswith(f"{user}:") else str(user),
+        scratch=SCRATCH,
+        mounts=_mounts(start) | {f"{SCRATCH}/config": f"{folder}/config"},
+    )
+    return load_scripts(
+        "apply/trial_start/pod.sh",
+        folder=folder,
+        environment="".join(f"{variable}\n" for variable in trial.variables),
+        config=trial.config,
+        sweep=runtime.sweep_trials(),
+        start=f'{runtime.run_trial(described)}\necho "trial: exit status $?"',
+    )
+
+
+def _listed_name(start: NextStart) -> str:
+    """Return the name of the image as the runtime has completed it. ctr knows no short names."""
+    image = image_of(start.definition)
+    listed = () if isinstance(start.member.host.images, Unknown) else start.member.host.images
+    return min((tag for tag in listed if f"/{tag}".endswith(f"/{image}")), key=len, default=image)
+
+
+def _mounts(start: NextStart) -> dict[str, str]:
+    """Return the host's paths by the container's. The data's volume is only among them if it has a needed file."""
+    data = start.member.paths.data
+    mounts = {}
+    for path, host_path in sorted(start.mounts):
+        has_data = f"{host_path}/".startswith(f"{data}/") or path == start.flags.get("wal-dir")
+        is_needed = any(f"{file.path}/".startswith(f"{host_path}/") for file in start.files)
+        if host_path and not start.last.lacks(host_path) and (is_needed or not has_data):
+            mounts[path] = host_path
+    return mounts

@@ -1,0 +1,118 @@
+"""Runs trial starts on hosts, and reads their results."""
+
+import re
+import secrets
+from collections.abc import Mapping, Sequence
+from functools import partial
+
+from nornir.core import Nornir
+from nornir.core.task import Task
+
+from nornir_etcd.apply.trial_start import pod, service
+from nornir_etcd.apply.trial_start.alone import alone
+from nornir_etcd.deployment.runtimes.base import TRIAL_PREFIX
+from nornir_etcd.etcd.log import exit_reason, quoted_message
+from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.plan.start.differences import LISTEN_FLAGS, can_listen_at
+from nornir_etcd.plan.start.next_start import NextStart
+from nornir_etcd.plan.start.verdict import Trial
+from nornir_etcd.ssh.result import Completed, last_lines
+from nornir_etcd.ssh.run import run_script
+from nornir_etcd.unknown import Maybe, Unknown
+from nornir_etcd.util.shell_scripts import load_scripts
+
+FRESH_SECONDS = 3.0
+"""If trials take longer than this, the gate observes the cluster again."""
+SPARE_SECONDS = 60
+"""The time to prepare a trial and to remove it."""
+# Exit codes of trial.sh.
+EXITED = 3
+WOULD_FAIL = 5
+
+# etcd loads the certificate for clients just before it logs this (server/embed/serve.go). The second form is of 3.4.
+_SERVES_TLS = "serving client (traffic securely|requests on)"
+_SERVES = "serving (insecure )?client (traffic|requests on)"
+_RELEASE = r'(?:"etcd-version":"|etcd Version: )([\w.+-]{1,40})'
+_BAD_FLAGS_IN_3_4 = r"error verifying flags, (.*?)(?:\. See 'etcd --help'\.)?$"
+_OF_THE_RUNTIME = r"ctr: |docker: |Unable to find image|Incorrect Usage|unknown flag: |trial: .*not found$"
+_OF_THE_TRIAL = r"no space left on device|cannot allocate memory|read-only file system"
+
+
+def try_starts(nr: Nornir, starts: Sequence[NextStart]) -> dict[str, Maybe[Trial]]:
+    """Try the next start of members, all at the same time, and return the results by host. They keep running."""
+    if not starts:
+        return {}
+    by_host = {start.member.name: start for start in starts}
+    # A function keeps the definitions out of the task's arguments, which Nornir logs.
+    return run_on_hosts(nr, lambda task: _try_start(task, by_host[task.host.name]), hosts=by_host)
+
+
+def _try_start(task: Task, start: NextStart) -> Maybe[Trial]:
+    try:
+        script = _script(start)
+    except ValueError as error:
+        return Unknown(str(error))
+    deadline = start.member.settings.etcd_health_timeout + SPARE_SECONDS
+    ended = run_script(
+        task.host, task.nornir.config, script, deadline=deadline, check=False, purpose="try etcd's start"
+    )
+    return _result(start, ended)
+
+
+def _script(start: NextStart) -> str:
+    """Return the script of a trial. Raises ValueError with one line if none is possible."""
+    form = start.member.form
+    if not form.can_start:
+        raise ValueError(start.member.hidden_by)
+    if isinstance(start.invocation, Unknown) or not (form.is_watched or start.program):
+        raise ValueError(str(start.written) if isinstance(start.written, ValueError) else "etcd runs in a container")
+    scratch, script_of = (pod.SCRATCH, pod.pod_script) if form.is_watched else (service.SCRATCH, service.service_script)
+    trial = alone(start.invocation, scratch, partial(can_listen_at, start))
+    name = f"{TRIAL_PREFIX}{secrets.token_hex(4)}"
+    folder = f"/run/{name}"
+    watch = load_scripts(
+        "ssh/finally.sh",
+        "apply/trial_start/trial.sh",
+        ready=_SERVES_TLS if "https:" in trial.flags().get("listen-client-urls", "") else _SERVES,
+        clean=load_scripts("apply/temporary_etcd/clean.sh", copy=folder, kill=form.runtime.kill(name)),
+        seconds=start.member.settings.etcd_health_timeout,
+        new_ports=" ".join(_ports(start.flags) - _ports(start.running_flags or start.flags)),
+    )
+    return "\n".join([script_of(start, trial, name, folder), watch, "try_start"])
+
+
+def _ports(flags: Mapping[str, str]) -> set[str]:
+    return set(re.findall(r":([1-9]\d{0,4})/?,", "".join(f"{flags.get(flag, '')}," for flag in LISTEN_FLAGS)))
+
+
+def _result(start: NextStart, ended: Completed) -> Maybe[Trial]:
+    log = ended.stdout.decode(errors="replace")
+    reason = re.sub(rf"{TRIAL_PREFIX}\w+\.service(?:: | - )?|Trial start of etcd ?", "", last_lines(ended.stderr))
+    if not ended.exit_status:
+        release = re.search(_RELEASE, log)
+        return Trial(release=release[1] if release else "")
+    if ended.exit_status == WOULD_FAIL:
+        return Trial(reason)
+    if ended.exit_status != EXITED:
+        return Unknown(reason or "its script was killed")
+    return _why_it_exited(start, [line for line in log.splitlines() if line])
+
+
+def _why_it_exited(start: NextStart, lines: Sequence[str]) -> Maybe[Trial]:
+    """Return why etcd has failed; unknown if the cause may be the trial itself."""
+    is_service = not start.member.form.is_watched
+    output = [line for line in lines if not line.startswith(("trial: began", "trial: exit status"))]
+    if is_service and "trial: began" not in lines:
+        return Unknown(quoted_message(output[0]) if output else "systemd did not start its unit")
+    if error := next((line for line in output if re.match(_OF_THE_RUNTIME, line)), ""):
+        no_program = re.search("exec: .*", error)
+        return Trial(quoted_message(no_program[0])) if no_program else Unknown(quoted_message(error))
+    status = next((line.rpartition(" ")[2] for line in lines if line.startswith("trial: exit status")), "")
+    bad_flags = re.search(_BAD_FLAGS_IN_3_4, "\n".join(output), re.MULTILINE)
+    reason = exit_reason(output) or (bad_flags[1] if bad_flags else "")
+    if status in {"", "137", "143"} or re.search(_OF_THE_TRIAL, reason):  # SIGKILL and SIGTERM
+        if is_service and service.memory_limit(start):
+            return Trial("it was killed under the memory limit of its unit")
+        return Unknown(reason or "it was killed")
+    reason = reason or (output[-1] if output else f"it exited with status {status}, without output")
+    return Trial(quoted_message(reason))

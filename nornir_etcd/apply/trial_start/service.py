@@ -1,0 +1,116 @@
+"""The part of a trial's script that lets systemd start a service. Pure: no I/O."""
+
+import posixpath
+import re
+from collections.abc import Iterator
+
+from nornir_etcd.apply.trial_start.alone import STREAMS
+from nornir_etcd.deployment.files import unit
+from nornir_etcd.deployment.files.invocation import Invocation
+from nornir_etcd.deployment.runtimes.systemd import PROGRAMS
+from nornir_etcd.model.definition import image_of
+from nornir_etcd.observe.scripts.start import REQUIRED_UNITS
+from nornir_etcd.plan.start.next_start import NextStart
+from nornir_etcd.plan.start.service import CONFINING, MEMORY_LIMITS, PRECONDITIONS, REQUIREMENTS, settings
+from nornir_etcd.settings.addresses import image_tag
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+
+SCRATCH = "/dev/shm"  # noqa: S108 - the unit gets a file system of its own there
+"""This folder exists on every host, so no mount point has to be made."""
+WAL_BYTES = 2 * 64_000_000
+"""etcd allocates two files for its log (SegmentSizeBytes in server/storage/wal/wal.go). A trial has them in memory."""
+SPARE_SECONDS = 10
+_OWN_FOLDERS = {"StateDirectory": "/var/lib", "LogsDirectory": "/var/log", "RuntimeDirectory": "/run"}
+"""systemd makes these folders writable. A trial must not get the settings: they change owners, and remove folders."""
+_OTHER_SURROUNDINGS = r"DynamicUser|Root(?:Directory|Image)|BindPaths|(?:Load|Set|Import)Credential\w*"
+
+
+def service_script(start: NextStart, trial: Invocation, name: str, folder: str) -> str:
+    """Return the variables and functions that trial.sh needs for a service.
+
+    Raises:
+        ValueError: a trial could not have what the unit gives its process; the message has one line.
+    """
+    member = start.member
+    unit.settings(start.definition, f"{CONFINING}|{PRECONDITIONS}")  # raises the error if one cannot be read
+    for setting in settings(start, _OTHER_SURROUNDINGS):
+        if setting.words[0] not in {"no", "false"}:
+            raise ValueError(f"the unit has {setting.name}=")
+    if re.match("[-@:]*[+!]", unit.written_command(start.definition)[0].value):
+        raise ValueError("the unit runs etcd with full privileges")
+    seconds = member.settings.etcd_health_timeout + SPARE_SECONDS
+    run_unit = load_scripts("apply/trial_start/run_unit.sh", folder=folder, name=name, seconds=seconds)
+    variables = [variable for variable in trial.variables if re.match(r"[A-Za-z_]\w*=", variable, re.ASCII)]
+    launcher = load_scripts(
+        "apply/trial_start/launcher.sh",
+        database=member.paths.database,
+        scratch=SCRATCH,
+        config=trial.config,
+        program=trial.words[0],
+        exports="\n".join(shell_call("export", variable) for variable in variables),
+    )
+    return load_scripts(
+        "ssh/failing.sh",
+        "deployment/modes/systemd.sh",
+        REQUIRED_UNITS,
+        "apply/trial_start/service.sh",
+        work="trial",
+        unit=member.form.unit,
+        releases=PROGRAMS,
+        folder=folder,
+        name=name,
+        settings="\n".join(_settings(start)),
+        preconditions="\n".join(_preconditions(start)),
+        isolation="\n".join(_isolation(start)),
+        probe="\n".join([load_scripts("apply/trial_start/probe.sh"), *_probes(start), "echo probed"]),
+        launcher="\n".join([launcher, shell_call("launch_alone", *trial.words[1:])]),
+        required=" ".join(word for setting in settings(start, REQUIREMENTS) for word in setting.words),
+        release=image_tag(image_of(start.planned)) if start.planned else "",
+        scratch=SCRATCH,
+        run_unit=run_unit,
+        start=f"{{\n{run_unit}\n}} | cat",
+    )
+
+
+def memory_limit(start: NextStart) -> int:
+    """Return the bytes to which a unit limits its memory; 0 if it has no such number."""
+    for setting in settings(start, MEMORY_LIMITS)[-1:]:
+        if size := re.fullmatch("([0-9]{1,15})([KMGT]?)", setting.words[0]):
+            return int(size[1]) << 10 * " KMGT".index(size[2] or " ")
+    return 0
+
+
+def _settings(start: NextStart) -> Iterator[str]:
+    yield from map(str, settings(start, CONFINING))
+    if isinstance(start.written, ValueError):  # a script may change the user and the directory
+        user, _, group = start.last.rows.first("ids").partition(":")
+        yield from (f"User={user}", f"Group={group}", f"WorkingDirectory={start.last.invocation.directory}")
+
+
+def _preconditions(start: NextStart) -> Iterator[str]:
+    yield from map(str, settings(start, PRECONDITIONS))
+    for setting in settings(start, "|".join(_OWN_FOLDERS)):
+        yield from (f"ReadWritePaths=-{_OWN_FOLDERS[setting.name]}/{word}" for word in setting.words)
+
+
+def _isolation(start: NextStart) -> Iterator[str]:
+    yield from ("PrivateNetwork=yes", "ProtectSystem=strict", f"TemporaryFileSystem={SCRATCH}:mode=1777")
+    yield from ("OOMScoreAdjust=1000", "LimitCORE=0", "KillSignal=SIGKILL")
+    for path in filter(None, (start.member.paths.guard, start.flags.get("wal-dir"))):
+        yield f'InaccessiblePaths="-{path}"'
+    if limit := memory_limit(start):
+        yield f"MemoryMax={limit + WAL_BYTES}"
+
+
+def _probes(start: NextStart) -> Iterator[str]:
+    """Yield the calls of probe.sh for the data, the logs and the configuration file."""
+    paths = start.member.paths
+    wal = start.flags.get("wal-dir") or f"{paths.guard}/wal"
+    for path in (paths.data, paths.guard, posixpath.dirname(paths.database), paths.database, wal):
+        if start.last.stamps.get(path):
+            yield shell_call("writable_if_owned" if start.planned else "writable", path)
+    if config := start.flags.get("config-file"):
+        yield shell_call("readable", config)
+    for output in start.flags.get("log-outputs", "").split(","):
+        if output not in {"", "systemd/journal", *STREAMS} and not settings(start, "LogsDirectory"):
+            yield shell_call("creatable", posixpath.join(".", output))

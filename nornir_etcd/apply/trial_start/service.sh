@@ -1,0 +1,49 @@
+# shellcheck shell=sh
+# The function of trial.sh for a service. systemd runs a transient unit `name` twice. First it has the unit's `settings`
+# and `preconditions`, one in each line, and only runs `probe` (probe.sh). Then it has the `settings` and the `isolation`,
+# and runs `launcher` (launcher.sh). Both scripts arrive on stdin, so that no variable is among the arguments.
+# If a step installs the `release` first, its program is tried. It needs deployment/modes/systemd.sh.
+: "${folder?}" "${name?}" "${settings?}" "${preconditions?}" "${isolation?}" "${probe?}" "${launcher?}" "${required?}"
+: "${release?}" "${scratch?}" "${run_unit?}" "${newline?}"
+
+# run_probe SETTINGS: stores the output in `output`, and the exit status in `status`.
+run_probe() {
+    printf '%s\n' "$1" >"$folder/settings"
+    output=$(eval "$run_unit")
+    status=$?
+}
+# Settings that this systemd does not know are ignored in a unit's file, but refused by systemd-run.
+drop_unknown_setting() {
+    case $output in *'Unknown assignment'*) ;; *) return 1 ;; esac
+    unknown=$(printf '%s\n' "$output" | sed -n 's/^Unknown assignment:* \([A-Za-z]*\)=.*/\1/p')
+    case $newline$settings$newline$preconditions in *"$newline$unknown="*) ;; *) return 1 ;; esac
+    settings=$(printf '%s\n' "$settings" | sed "/^$unknown=/d")
+    preconditions=$(printf '%s\n' "$preconditions" | sed "/^$unknown=/d")
+}
+# The unit is only at fault if the same shell starts without its settings.
+blame_settings() {
+    reason=${output%%"$newline"*}
+    case $status:$reason in 203:* | *:'Failed to parse'* | *:'Failed to start transient'*) no_result "${reason:-the unit cannot run /bin/sh}" ;; esac
+    run_probe ''
+    case $output in probed*) ;; *) no_result "systemd-run: ${output%%"$newline"*}" ;; esac
+    journalctl --sync 2>/dev/null
+    logged=$(journalctl --quiet --output=cat --unit="$name" 2>/dev/null | grep -m 1 -iE 'failed|condition')
+    would_fail "systemd does not start it: ${logged:-${reason:-no reason was logged}}"
+}
+
+# shellcheck disable=SC2030,SC2031,SC2086 # `find_release` has a `folder` of its own; a list of units
+prepare() {
+    lacking=$(lacking_units $required | sed -n '1s/^lacks //p')
+    [ -z "$lacking" ] || would_fail "it requires $lacking, which is missing or masked"
+    printf '%s\n' "$probe" >"$folder/script" || no_result "$folder is not writable"
+    while run_probe "$settings$newline$preconditions"; drop_unknown_setting; do :; done
+    case $output in *'probed: '*) would_fail "${output#*probed: }" ;; *probed*) ;; *) blame_settings ;; esac
+
+    installed=$([ -z "$release" ] || { find_release "$release"; echo "$folder"; })
+    if [ -n "$installed" ]; then # etcd's user may not be able to enter that folder
+        program=$scratch/etcd
+        isolation="$isolation${newline}BindReadOnlyPaths=$installed/etcd:$program"
+    fi
+    printf '%s\n' "$settings" "$isolation" >"$folder/settings"
+    { printf "host_network='%s'\n" "$(readlink /proc/self/ns/net)"; printf 'installed=%s\n%s\n' "${installed:+$program}" "$launcher"; } >"$folder/script"
+}

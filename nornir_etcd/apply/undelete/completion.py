@@ -1,0 +1,109 @@
+"""Gives a created object what its creation could not: its rollout, its owners and its field managers.
+
+The object itself shows which of these it lacks, so the next run continues after an interruption at any point.
+"""
+
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from http import HTTPStatus
+
+from nornir_etcd.apply.undelete.api import Answer
+from nornir_etcd.apply.undelete.refusal import refused, remedy_for_conversion
+from nornir_etcd.apply.undelete.undeletion import Undeletion
+from nornir_etcd.model.objects import Body, ObjectId, metadata, owner_references
+from nornir_etcd.plan.undelete.bodies import PENDING_OWNERS
+from nornir_etcd.plan.undelete.item import AGAIN, REVISIONS, Item, field_at
+from nornir_etcd.plan.undelete.managers import has_own_manager
+from nornir_etcd.plan.undelete.rollouts import PENDING_ROLLOUT, pending_rollout
+
+_ATTEMPTS = 12
+"""Controllers write to a new object several times within its first second."""
+
+
+def is_observed(body: Body) -> bool:
+    """Whether the controller of a workload has acted on its present spec."""
+    return bool(field_at(body, "status", "observedGeneration") == metadata(body).get("generation"))
+
+
+def continue_rollout(work: Undeletion, item: Item, body: Body) -> Item:
+    """Give a workload its former status, and then its real spec. plan/undelete/rollouts.py explains why."""
+    pending = pending_rollout(body)
+    if not pending:
+        return item
+    url = item.id.url("apps/v1")
+
+    def release(present: Body) -> Answer:
+        (metadata(present).get("annotations") or {}).pop(PENDING_ROLLOUT, None)
+        return work.api.update(url, {**present, "spec": {**present["spec"], **pending["spec"]}})
+
+    # The controller's first status would overwrite ours. If no controller runs, it finds ours when it starts.
+    has_controller = work.wait(url, is_observed)
+    answer = work.api.patch(f"{url}/status", {"status": pending["status"]})
+    if answer.is_ok:
+        answer = _change(work, url, answer.body, release)
+    if not answer.is_ok:
+        return _without(work, item, "its former spec", answer)
+    if has_controller and work.wait(url, is_observed):
+        # The controller has counted the replay as two rollouts. The lower number returns first, which keeps the order.
+        for name, number in pending["numbers"].items():
+            _renumber(work, ObjectId("controllerrevisions", item.id.namespace, name), number)
+    return item
+
+
+def _renumber(work: Undeletion, revision: ObjectId, number: int) -> None:
+    """Give a revision its former number, in the name of the controller that manages this field."""
+    work.api.patch(revision.url("apps/v1"), {"revision": number}, manager="kube-controller-manager")
+
+
+def complete(work: Undeletion, item: Item, body: Body) -> Item:
+    """Give an object its owners and its former field managers. `body` is its last known state."""
+    if lacking := [owner for owner in item.owners if owner not in work.uids]:
+        return item.refused(f"it exists, but its owner {lacking[0]} did not come back")
+    url = item.id.url(body["apiVersion"])
+
+    def patch(present: Body, **fields: object) -> Answer:
+        return work.api.patch(url, {"metadata": {"resourceVersion": metadata(present)["resourceVersion"], **fields}})
+
+    def give_owners(present: Body) -> Answer:
+        references = {entry["uid"]: entry for entry in (*work.references(item), *owner_references(present))}
+        return patch(present, annotations={PENDING_OWNERS: None}, ownerReferences=list(references.values()) or None)
+
+    answer = Answer(HTTPStatus.OK, body)
+    lacks = "its owners"
+    if field_at(body, "metadata", "annotations", PENDING_OWNERS):
+        answer = _change(work, url, body, give_owners)
+    if answer.is_ok and (item.managers or has_own_manager(answer.body)):
+        lacks = "its field managers"
+        answer = _change(work, url, answer.body, lambda now: patch(now, managedFields=work.managers(item, now)))
+    if answer.status == HTTPStatus.NOT_FOUND:
+        if item.id.resource in {*REVISIONS, "pods", "jobs"}:
+            return item.noting("its controller has removed it since")
+        return item.refused("it was created, and deleted again at once", f"stop what deletes it, and {AGAIN}")
+    if not answer.is_ok:
+        return _without(work, item, lacks, answer)
+    if has_own_manager(answer.body):
+        # The server ignores managedFields if it cannot convert the object to the version of each entry.
+        remedy = remedy_for_conversion(work.api, item) if item.id.is_custom else AGAIN
+        return item.noting("the API server has ignored its former field managers", remedy)
+    return item
+
+
+def _without(work: Undeletion, item: Item, lacks: str, answer: Answer) -> Item:
+    item = refused(work.api, item, answer)
+    return replace(item, reason=f"it exists, but did not get {lacks}: {item.reason}")
+
+
+def _change(work: Undeletion, url: str, body: Body, send: Callable[[Body], Answer]) -> Answer:
+    """Send a change of an object, and again for its newest state after a conflict."""
+    answer = send(body)
+    for attempt in range(_ATTEMPTS):
+        if answer.status != HTTPStatus.CONFLICT:
+            break
+        work.check()
+        time.sleep(0.05 * attempt)
+        newest = work.api.get(url)
+        if newest.is_ok and metadata(newest.body)["uid"] != metadata(body)["uid"]:
+            return Answer(HTTPStatus.NOT_FOUND, {})
+        answer = send(newest.body) if newest.is_ok else newest
+    return answer

@@ -1,0 +1,116 @@
+"""Creates one object, and compares what the API server has made of it."""
+
+import json
+from copy import deepcopy
+from dataclasses import replace
+
+from nornir_etcd.apply.undelete.api import Answer
+from nornir_etcd.apply.undelete.refusal import refused
+from nornir_etcd.apply.undelete.undeletion import Undeletion
+from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, ObjectId, metadata
+from nornir_etcd.plan.undelete.bodies import PENDING_OWNERS, without_cluster_ip
+from nornir_etcd.plan.undelete.differences import differences
+from nornir_etcd.plan.undelete.existing import is_blank_account, is_incomplete, still_deleted, with_remedy
+from nornir_etcd.plan.undelete.item import AGAIN, TO_FOLDER, VOLUMES, Item, Present, field_at
+from nornir_etcd.plan.undelete.rejection import rejection
+from nornir_etcd.plan.undelete.volumes import volume_of
+
+
+def create(work: Undeletion, item: Item) -> tuple[Item, Body]:
+    """Return the item with its outcome, and the object if this program has created it."""
+    url = item.id.url(item.body["apiVersion"])
+    if item.is_begun and (begun := work.api.find(url)):
+        return _created(work, item, begun)
+    if obstacle := _obstacle(work, item):
+        return obstacle, {}
+    body = deepcopy(item.body)
+    if item.owners.keys() - work.uids.keys():
+        metadata(body).setdefault("annotations", {})[PENDING_OWNERS] = json.dumps(list(item.owners.values()))
+    elif item.owners:
+        metadata(body)["ownerReferences"] = work.references(item)
+    collection = item.id._replace(name="").url(body["apiVersion"])
+    answer = work.api.create(collection, body)
+    if _is_address_taken(answer):
+        answer = work.api.create(collection, without_cluster_ip(body))
+        if answer.is_ok:
+            item = item.noting("it has another cluster IP: the former one is taken", "update what uses that address")
+            item = replace(item, differences=("spec.clusterIP",))
+    if answer.is_ok:
+        return _created(work, _compared(item, answer.body), answer.body)
+    # Admission and allocators answer before the storage does, so a conflict may have another status.
+    if (existing := work.api.get(url)).is_ok:
+        return _after_conflict(work, item, body, existing.body)
+    return refused(work.api, item, answer), {}
+
+
+def _obstacle(work: Undeletion, item: Item) -> Item | None:
+    if not item.is_early and (lacking := [owner for owner in item.owners if owner not in work.uids]):
+        return item.refused(f"its owner {lacking[0]} did not come back")
+    if lacking := [name for name in item.needs if name not in work.uids]:
+        needed = work.items[lacking[0]]
+        return item.refused(f"it waits for {needed.id}: {needed.reason}", needed.remedy)
+    if item.volume and (reason := _release(work, item)):
+        return item.refused(reason, AGAIN)
+    return None
+
+
+def _created(work: Undeletion, item: Item, body: Body) -> tuple[Item, Body]:
+    work.uids[item.id] = metadata(body)["uid"]
+    if item.id.resource == DEFINITIONS:  # If it is never established, its objects are refused.
+        work.wait(item.id.url(body["apiVersion"]), _is_established)
+    return replace(item, state="created"), body
+
+
+def _compared(item: Item, body: Body) -> Item:
+    if paths := differences(item.id, item.body, body):
+        reason = "the API server has changed it: by admission, a default or its schema"
+        item = item.noting(reason, f"check these fields; to see the former ones, {TO_FOLDER}")
+    return replace(item, differences=(*item.differences, *paths))
+
+
+def _after_conflict(work: Undeletion, item: Item, body: Body, existing: Body) -> tuple[Item, Body]:
+    volumes = filter(None, (volume_of(item.id, state) for state in (body, existing)))
+    bodies = {name: volume for name in volumes if (volume := work.api.find(name.url("v1")))}
+    present = Present(Catalogue(), objects={item.id: existing, **bodies})
+    if metadata(existing).get("deletionTimestamp"):
+        return item.refused(*still_deleted(item.id, present)), {}
+    if is_incomplete(existing):  # The request has arrived twice.
+        return _created(work, _compared(item, existing), existing)
+    paths = differences(item.id, body, existing)
+    namespace = work.items.get(ObjectId(NAMESPACES, "", item.id.namespace))
+    if namespace and namespace.state == "created" and is_blank_account(item.id, existing):
+        metadata(body)["resourceVersion"] = metadata(existing)["resourceVersion"]
+        answer = work.api.update(item.id.url("v1"), body)
+        return _created(work, item, answer.body) if answer.is_ok else (refused(work.api, item, answer), {})
+    work.uids[item.id] = metadata(existing)["uid"]
+    item = replace(item, state="exists", reason="", remedy="", differences=paths)
+    return with_remedy(item, body, {}, present) if paths else item, {}
+
+
+def _is_address_taken(answer: Answer) -> bool:
+    causes = field_at(answer.body, "details", "causes") if not answer.is_ok else ()
+    return any(str(cause.get("field")).startswith("spec.clusterIP") for cause in causes or ())
+
+
+def _is_established(definition: Body) -> bool:
+    conditions = field_at(definition, "status", "conditions") or ()
+    return any((condition["type"], condition["status"]) == ("Established", "True") for condition in conditions)
+
+
+def _release(work: Undeletion, claim: Item) -> str:
+    """Reserve a released volume for the name of its claim, without the UID. Return why that was not done.
+
+    A request that only removes fields makes nobody a field manager.
+    """
+    name = metadata(claim.volume)["name"]
+    url = ObjectId(VOLUMES, "", name).url("v1")
+    volume = work.api.find(url) or {}
+    planned = claim.volume["spec"]["claimRef"]
+    reference = volume.get("spec", {}).get("claimRef") or {}
+    if reference == {field: value for field, value in planned.items() if field not in {"uid", "resourceVersion"}}:
+        return ""
+    if reference != planned or volume["status"].get("phase") != "Released":
+        return f"its volume {name} is not Released, or has changed since the plan"
+    unchanged = {"resourceVersion": metadata(volume)["resourceVersion"]}
+    answer = work.api.patch(url, {"metadata": unchanged, "spec": {"claimRef": {"uid": None, "resourceVersion": None}}})
+    return "" if answer.is_ok else f"its volume {name} was not changed: {rejection(answer.message, volume)}"

@@ -1,0 +1,33 @@
+"""Finds out why the API server has refused an object, and what helps."""
+
+from nornir_etcd.apply.undelete.api import Answer, Api
+from nornir_etcd.apply.undelete.search.present import read_services, read_webhooks
+from nornir_etcd.plan.undelete.admission import conversion_remedy, conversion_service
+from nornir_etcd.plan.undelete.item import AGAIN, TO_FOLDER, Item
+from nornir_etcd.plan.undelete.node_ports import node_ports, with_free_ports
+from nornir_etcd.plan.undelete.rejection import rejection
+from nornir_etcd.plan.undelete.versions import definition_of
+
+
+def refused(api: Api, item: Item, answer: Answer) -> Item:
+    """Return an item with the reason and the remedy for an answer."""
+    reason = rejection(answer.message, item.body)
+    if "failed calling webhook" in answer.message:
+        for webhook in read_webhooks(api):
+            if f'failed calling webhook "{webhook.fields["name"]}"' in answer.message:
+                cause = reason.rpartition('": ')[2]
+                return item.refused(f"the webhook {webhook.fields['name']} fails: {cause}", webhook.way_out())
+    if item.id.is_custom and "conversion webhook for" in answer.message:
+        cause = reason.rpartition('": ')[2]
+        return item.refused(f"its conversion webhook fails: {cause}", remedy_for_conversion(api, item))
+    item = item.refused(reason, f"solve that and {AGAIN}; or {TO_FOLDER}, and edit its file")
+    if item.id.resource == "services" and node_ports(item.body):
+        return with_free_ports(item, read_services(api))
+    return item
+
+
+def remedy_for_conversion(api: Api, item: Item) -> str:
+    """Return the remedy for a custom resource whose conversion fails."""
+    definition = api.find(definition_of(item.id).url("apiextensions.k8s.io/v1")) or {}
+    service = conversion_service(definition)
+    return conversion_remedy(definition, has_service=bool(service and api.find(service.url("v1"))))

@@ -1,0 +1,66 @@
+"""Reads the history of the running cluster, as a snapshot of one member.
+
+A snapshot has every deletion since the last compaction, and cannot be compacted while it is searched. Requests for
+single revisions would miss objects that existed only briefly. A watch from the oldest revision would not, but etcd then
+reads its whole history again for each 1000 revisions, while writes wait (syncWatchers in mvcc/watchable_store.go).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
+from typing import TYPE_CHECKING, Any
+
+from nornir_etcd.apply.undelete.search.saved import Teller
+from nornir_etcd.apply.undelete.search.source import Source
+from nornir_etcd.backups.folder import file_errors
+from nornir_etcd.backups.snapshot import unpack_snapshot
+from nornir_etcd.backups.stored_values import StoredValues
+from nornir_etcd.etcd_client import rpc
+
+if TYPE_CHECKING:
+    from etcd3 import MultiEndpointEtcd3Client
+
+NAME = "etcd's history"
+
+
+class _Download:
+    """Lets the messages of a snapshot be read like a file."""
+
+    def __init__(self, messages: Iterator[Any]) -> None:
+        first = next(messages)
+        self.size: int = len(first.blob) + first.remaining_bytes
+        self._messages = messages
+        self._unread = bytearray(first.blob)
+
+    def read(self, size: int, /) -> bytes:
+        """Return the next bytes. A member that cannot read its database sends empty messages, which end the file."""
+        while len(self._unread) < size and (message := next(self._messages, None)) and message.blob:
+            self._unread += message.blob
+        content = bytes(self._unread[:size])
+        del self._unread[:size]
+        return content
+
+
+@contextmanager
+def opened_history(client: MultiEndpointEtcd3Client, timeout: float, prefix: bytes, begin: Teller) -> Iterator[Source]:
+    """Yield a member's database, from a temporary file without a name.
+
+    Args:
+        client: the member's client; if authentication is on, its user needs the role root.
+        timeout: seconds for the whole snapshot.
+        prefix: --etcd-prefix, between slashes.
+        begin: reports the progress.
+
+    Raises:
+        EtcdError: the member does not send it.
+        BackupError: it is damaged, or TMPDIR has no room.
+    """
+    name = f"the database of etcd at {client.endpoint_in_use.netloc}"
+    with ExitStack() as opened:
+        with closing(rpc.snapshot(client, timeout=timeout)) as messages:
+            download = _Download(messages)
+            snapshot = opened.enter_context(unpack_snapshot(download, name, list, begin(download.size)))
+        with file_errors(snapshot.path):
+            values = opened.enter_context(StoredValues(snapshot, begin(snapshot.size)))
+        yield Source(NAME, values, prefix)

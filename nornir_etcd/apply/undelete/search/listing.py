@@ -1,0 +1,102 @@
+"""Lists what sources have, and the cluster no longer has. This needs no API server."""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import chain
+from typing import NamedTuple
+
+from nornir_etcd.apply.undelete.search.clock import Clock
+from nornir_etcd.apply.undelete.search.outline import Outline, is_routine, outline_of_value
+from nornir_etcd.apply.undelete.search.source import Source
+from nornir_etcd.apply.undelete.search.timeline import Coverage, Opener, Timeline
+from nornir_etcd.exceptions import BackupError, argument
+from nornir_etcd.model.objects import NAMESPACES, ObjectId
+from nornir_etcd.plan.undelete.accident import LOOK_BACK, Times
+from nornir_etcd.plan.undelete.request import Request
+
+MOST_LISTED = 20_000
+
+
+class Missing(NamedTuple):
+    """A deleted object, with the name of a source that has it. It `exists` if it was made again."""
+
+    name: ObjectId
+    source: str
+    times: Times
+    outline: Outline
+    exists: bool
+
+
+@dataclass
+class Listing:
+    """The last deletion of each name, up to a limit.
+
+    Attributes:
+        check: raises an error if the run is interrupted.
+        objects: by name.
+        is_cut: whether there are more.
+    """
+
+    check: Callable[[], None]
+    objects: dict[ObjectId, Missing] = field(default_factory=dict)
+    is_cut: bool = False
+
+    @property
+    def lacking(self) -> list[Missing]:
+        """The objects that were not made again, sorted."""
+        return [missing for _, missing in sorted(self.objects.items()) if not missing.exists]
+
+    def add(self, objects: Iterable[Missing]) -> None:
+        """Take the objects of one source, unless a newer source has had them."""
+        newer = set(self.objects)
+        for missing in objects:
+            self.check()
+            if missing.name not in self.objects and len(self.objects) == MOST_LISTED:
+                self.is_cut = True
+                return
+            if missing.name not in newer:
+                self.objects[missing.name] = missing
+
+
+def list_deleted(
+    cluster: Source, request: Request, openers: Callable[[], Sequence[Opener]], check: Callable[[], None]
+) -> tuple[list[Missing], list[str]]:
+    """Return what was deleted in the last day, or else what was deleted last, and notes for the operator.
+
+    Raises:
+        BackupError: the backup that the operator has named cannot be read.
+    """
+    listing = Listing(check)
+    coverage = Coverage(cluster)
+    notes = []
+    if request.source is None:
+        listing.add(missing_objects(coverage.extend(cluster, Clock(cluster)), request.namespace))
+    try:
+        for opened in openers():
+            with opened() as source:
+                listing.add(missing_objects(coverage.extend(source, Clock(source)), request.namespace))
+            has_day = coverage.reach and coverage.reach < cluster.opened_at - LOOK_BACK
+            if listing.is_cut or (listing.lacking and has_day):
+                break
+    except BackupError as error:
+        if request.source is not None:
+            raise
+        notes.append(f"a backup was not searched: {error}")
+    if listing.is_cut:
+        notes.append(f"only {MOST_LISTED:,} are listed: select a namespace with {argument('namespace')}")
+    return listing.lacking, [f"compared with {coverage}", *notes]
+
+
+def missing_objects(timeline: Timeline, namespace: str = "") -> Iterator[Missing]:
+    """Yield the objects of a source that were deleted, except those that controllers delete by themselves.
+
+    Namespaces come first. Of several objects with one name, the newest comes last.
+    """
+    source = timeline.source
+    namespaces = (lifetime for lifetime in source.lifetimes(NAMESPACES) if namespace in {"", lifetime.name.name})
+    others = (lifetime for lifetime in source.lifetimes("", namespace) if lifetime.name.resource != NAMESPACES)
+    for lifetime in filter(timeline.has_ended, chain(namespaces, others)):
+        intact, outline = source.before_deletion(lifetime, outline_of_value)
+        if not is_routine(lifetime.name, outline):
+            exists = timeline.cluster.version(lifetime.name) is not None
+            yield Missing(lifetime.name, source.name, timeline.times(intact, intact), outline, exists)

@@ -1,0 +1,120 @@
+"""Turns the values in a source into objects."""
+
+import hashlib
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from typing import TypeVar
+
+from nornir_etcd.apply.undelete.api import THREADS
+from nornir_etcd.apply.undelete.search.decoder import plain_object
+from nornir_etcd.apply.undelete.search.decoding import Decoder, Unreadable
+from nornir_etcd.apply.undelete.search.outline import Outline, outline_of_body, outline_of_value
+from nornir_etcd.apply.undelete.search.source import Source
+from nornir_etcd.etcd.encryption import ENCRYPTED
+from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.model.objects import Body, Catalogue, ObjectId, Stored
+from nornir_etcd.report.figures import size
+from nornir_etcd.util.threads import ThreadPool
+
+MOST_BYTES = 512 * 1024**2
+"""Of the values that one run reads. They are held in memory, and in the temporary etcd."""
+_Input = TypeVar("_Input")
+_Output = TypeVar("_Output")
+
+
+def each(function: Callable[[_Input], _Output], inputs: Iterable[_Input]) -> list[_Output]:
+    """Return the results of a function, in order. After an error, no further call begins."""
+    with ThreadPool(THREADS, "objects") as pool:
+        return list(pool.map(function, inputs))
+
+
+class Reader:
+    """Turns the values of sources into objects. A value that several sources have is decoded once.
+
+    Args:
+        catalogue: the resources of the cluster.
+        decoder: returns the temporary API server, which it starts at its first call.
+        check: raises an error if the run is interrupted.
+    """
+
+    def __init__(self, catalogue: Catalogue, decoder: Callable[[], Decoder], check: Callable[[], None]) -> None:
+        self.catalogue = catalogue
+        self._decoder = decoder
+        self.check = check
+        self._decoded: dict[tuple[ObjectId, bytes], Stored] = {}
+        self._size = 0
+
+    def objects(self, source: Source, versions: Sequence[tuple[ObjectId, int]]) -> list[Stored]:
+        """Return objects, each at a revision at which the source has it."""
+        return self._decode_all(source, ((name, _value(source, name, revision)) for name, revision in versions))
+
+    def outlines(self, source: Source, versions: Sequence[tuple[ObjectId, int]]) -> list[Outline]:
+        """Return the outlines of objects, each at a revision. Only encrypted ones need the temporary API server."""
+        outlines = {}
+        encrypted = []
+        for name, revision in versions:
+            self.check()
+            value = _value(source, name, revision)
+            outlines[name, revision] = outline_of_value(name, value)
+            if value.startswith(ENCRYPTED):
+                encrypted.append((name, revision))
+        for version, stored in zip(encrypted, self.objects(source, encrypted), strict=True):
+            outlines[version] = outline_of_body(stored.id, stored.body)
+        return [outlines[version] for version in versions]
+
+    def outline(self, source: Source, name: ObjectId, value: bytes) -> Outline:
+        """Return the outline of one value."""
+        if not value.startswith(ENCRYPTED):
+            return outline_of_value(name, value)
+        (stored,) = self._decode_all(source, [(name, value)])
+        return outline_of_body(name, stored.body)
+
+    def _decode_all(self, source: Source, values: Iterable[tuple[ObjectId, bytes]]) -> list[Stored]:
+        keys = []
+        pending = {}
+        for name, value in values:
+            key = (name, hashlib.sha256(value).digest())
+            keys.append(key)
+            if key not in self._decoded:
+                self._prepare(name, value)
+                pending[key] = (name, value)
+        if pending:
+            objects = each(lambda pair: self._decode(source, *pair), pending.values())
+            self._decoded.update(zip(pending, objects, strict=True))
+        return [replace(self._decoded[key], source=source.name) for key in keys]
+
+    def _prepare(self, name: ObjectId, value: bytes) -> None:
+        """Count a value, and start what is needed to decode it. This is not done in the threads that decode."""
+        self._size += len(value)
+        if self._size > MOST_BYTES:
+            raise StepFailed(f"the objects have more than {size(MOST_BYTES)}", remedy="name fewer at a time")
+        if plain_object(name, value) is None:
+            self._decoder()
+
+    def _decode(self, source: Source, name: ObjectId, value: bytes) -> Stored:
+        self.check()
+        if body := plain_object(name, value):
+            return _checked(source, name, body)
+        resource = self.catalogue.named(name.resource)
+        api_version = resource.api_version if resource else ""
+        if name.is_custom and not api_version:  # The decoder finds the stored version, whichever it tries first.
+            api_version = f"{name.resource.partition('.')[2]}/v1"
+        if not api_version:
+            return Stored(name, source.name, problem=f"the API server cannot read {name.resource}")
+        try:
+            return _checked(source, name, self._decoder().read(name, value, api_version))
+        except Unreadable as error:
+            return Stored(name, source.name, problem=str(error))
+
+
+def _value(source: Source, name: ObjectId, revision: int) -> bytes:
+    version = source.version(name, revision)
+    return version.value if version else b""
+
+
+def _checked(source: Source, name: ObjectId, body: Body) -> Stored:
+    """Return an object, which is unreadable if it is not what its key says. No API server stores such a value."""
+    if name.is_name_of(body):
+        return Stored(name, source.name, body)
+    problem = "its name or apiVersion does not match its key in etcd; use another backup"
+    return Stored(name, source.name, problem=problem)

@@ -1,0 +1,164 @@
+"""Turns what a search has found into the rows and notes of a report. Pure: no I/O."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime
+from itertools import groupby
+
+from nornir_etcd.apply.undelete.search.all_sources import MOST_NEARBY, Findings
+from nornir_etcd.apply.undelete.search.listing import Missing
+from nornir_etcd.exceptions import argument
+from nornir_etcd.model.objects import ObjectId, Stored, metadata, owner_references
+from nornir_etcd.plan.undelete.accident import BEFORE_CONTAINER, GRANTS, LONG_BEFORE, Deleted, shared_times
+from nornir_etcd.plan.undelete.choice import file_remedy
+from nornir_etcd.plan.undelete.commands import undelete_command
+from nornir_etcd.plan.undelete.item import FOLDER, Item
+from nornir_etcd.plan.undelete.volumes import volume_of
+from nornir_etcd.report.data.objects import FormerState, ObjectReport
+from nornir_etcd.report.figures import plural
+from nornir_etcd.util.times import exact_time
+
+_NAMES_IN_COMMAND = 20
+_NAMES_IN_NOTE = 10
+_DELETED_EARLIER = (BEFORE_CONTAINER, LONG_BEFORE)
+
+
+def listed_row(missing: Missing, reason: str = "", remedy: str = "") -> ObjectReport:
+    """Return the row of an object that was not asked for."""
+    fields = missing.name._asdict() | missing.times._asdict()
+    return ObjectReport(**fields, state="deleted", source=missing.source, reason=reason, remedy=remedy)
+
+
+def object_rows(items: Iterable[Item], findings: Findings) -> list[ObjectReport]:
+    """Return a row for each object that was asked for, and for each that was deleted at the same time."""
+    objects = findings.objects
+    remedies = _earlier_remedies(
+        [deleted for deleted in objects.values() if deleted.stored.skipped in _DELETED_EARLIER]
+    )
+    times = shared_times(deleted.others[0] for deleted in objects.values() if deleted.others)
+    rows = [_row(item, objects.get(item.id), remedies.get(item.id, ""), times.get(item.id)) for item in items]
+    nearby = _nearby(findings)[:MOST_NEARBY]
+    lacking = {missing.name for missing in findings.nearby}
+    # If a namespace comes back only for one of its objects, its name stands for all the others.
+    targets = {missing.name: missing.name for missing in nearby if not missing.outline.has_finished}
+    targets |= {name: container for name in targets for container in name.containers if container in lacking}
+    remedies = _remedies(targets)
+    for missing in nearby:
+        when = "at about the same time" if missing.times.deleted_at else "after the same backup"
+        if missing.outline.has_finished:
+            rows.append(listed_row(missing, f"it had finished, and was deleted {when}", file_remedy(missing.name)))
+        else:
+            rows.append(listed_row(missing, f"it was deleted {when}", remedies[missing.name]))
+    for deleted, paths in findings.replaced:
+        stored = deleted.stored
+        reason = "it was deleted at about the same time and made again, and differs"
+        remedy = f"to get the former one, run {undelete_command([stored.id], '--to-folder', FOLDER)}"
+        rows.append(_row(Item(stored.id, stored.source, "exists", reason, differences=paths), deleted, remedy))
+    return rows
+
+
+def search_notes(items: Iterable[Item], findings: Findings) -> list[str]:
+    """Return what the operator should know about the sources before confirming."""
+    notes = list(findings.notes)
+    planned = (findings.objects.get(item.id) for item in items if item.state == "planned")
+    if stale := [deleted.stored for deleted in planned if deleted and deleted.is_stale]:
+        sources = " and ".join(sorted({stored.source for stored in stale}))
+        notes.append(
+            f"for {plural(len(stale), 'object')}, the source is {sources}, from before the deletion: what was created "
+            "or changed since is lost, and what was revoked or deleted on purpose since returns too; skip such "
+            f"objects with {argument('exclude')}"
+        )
+    if grants := [str(stored.id) for stored in stale if stored.id.resource in GRANTS]:
+        more = f" and {len(grants) - _NAMES_IN_NOTE} more" if len(grants) > _NAMES_IN_NOTE else ""
+        notes.append(f"check that this access is still wanted: {', '.join(grants[:_NAMES_IN_NOTE])}{more}")
+    if len(_nearby(findings)) > MOST_NEARBY:
+        notes.append(f"only {MOST_NEARBY} other deletions of that time are named; `nornir-etcd undelete` lists more")
+    return notes
+
+
+def _row(item: Item, deleted: Deleted | None, command: str, state_before: datetime | None = None) -> ObjectReport:
+    others = deleted.others if deleted and item.state != "left-out" else ()
+    remedies = [item.remedy, command]
+    if others:
+        item = item.noting(f"it has {len(others) + 1} former states, and this is the newest")
+        volume = volume_of(item.id, others[0].stored.body)
+        if deleted and volume and volume != volume_of(item.id, deleted.stored.body):
+            item = item.noting(f"the state before had its data on the volume {volume.name}")
+        remedies.append(_choose_state(state_before))
+    return ObjectReport(
+        **item.id._asdict(),
+        **(deleted.times._asdict() if deleted else {}),
+        state=item.state,
+        source=item.source,
+        reason=item.reason,
+        remedy="; ".join(filter(None, remedies)),
+        differences=list(item.differences),
+        other_states=[
+            FormerState(
+                source=other.stored.source, content_at=other.times.content_at, deleted_at=other.times.deleted_at
+            )
+            for other in others
+        ],
+    )
+
+
+def _choose_state(time: datetime | None) -> str:
+    option = f"{argument('at')} {exact_time(time)}" if time else f"an older backup with {argument('source')}"
+    return f"for the state before, pass {option}; if the object exists by then, add {argument('to_folder')}"
+
+
+def _nearby(findings: Findings) -> list[Missing]:
+    """Return the other deletions of the same time, without those that come back with one of them."""
+    others = [missing for missing in findings.nearby if missing.name not in findings.objects]
+    names = {missing.name for missing in others}
+    uids = {missing.outline.uid for missing in others}
+    roots = (
+        missing
+        for missing in others
+        if names.isdisjoint(missing.name.containers) and uids.isdisjoint(missing.outline.owners)
+    )
+    return sorted(roots, key=lambda missing: (missing.name.namespace, missing.name))
+
+
+def _earlier_remedies(deletions: Sequence[Deleted]) -> dict[ObjectId, str]:
+    """Return the commands for objects that were deleted before the accident, as it seems.
+
+    If their names do not fit one command, a time selects them. Several commands would create them in the wrong order.
+    """
+    remedies = _remedies(_top_owners([deleted.stored for deleted in deletions]))
+    if len(deletions) > _NAMES_IN_COMMAND:
+        for name, time in shared_times(deletions).items():
+            if name.containers:
+                remedies[name] = _if_accident(undelete_command(name.containers[-1:], "--at", exact_time(time)))
+    return remedies
+
+
+def _if_accident(command: str) -> str:
+    return f"if that was part of the accident, run {command}"
+
+
+def _top_owners(objects: Sequence[Stored]) -> dict[ObjectId, ObjectId]:
+    """Return for each object its highest owner among these, or itself. Alone, it would come back without that owner."""
+    by_uid = {metadata(stored.body).get("uid"): stored for stored in objects if stored.body}
+    tops = {}
+    for stored in objects:
+        path = [stored]
+        while owners := [
+            by_uid[entry.get("uid")] for entry in owner_references(path[-1].body) if entry.get("uid") in by_uid
+        ]:
+            if owners[0] in path:
+                break
+            path.append(owners[0])
+        tops[stored.id] = path[-1].id
+    return tops
+
+
+def _remedies(targets: Mapping[ObjectId, ObjectId]) -> dict[ObjectId, str]:
+    """Return for each object a command that names its target. Targets of one namespace share a command."""
+    names = set(targets.values())
+    remedies: dict[ObjectId, str] = {}
+    for _, group in groupby(sorted(names, key=lambda name: (name.namespace, name)), lambda name: name.namespace):
+        neighbours = list(group)
+        for start in range(0, len(neighbours), _NAMES_IN_COMMAND):
+            part = neighbours[start : start + _NAMES_IN_COMMAND]
+            remedies |= dict.fromkeys(part, _if_accident(undelete_command(part)))
+    return {name: remedies[target] for name, target in targets.items()}

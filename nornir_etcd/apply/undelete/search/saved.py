@@ -1,0 +1,63 @@
+"""Backups and snapshots as sources of objects. Each is only unpacked when it is asked for."""
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from pathlib import Path
+
+from nornir_etcd.apply.undelete.search.source import Source
+from nornir_etcd.backups.catalogue import backup_manifest_of, backups, named_backup
+from nornir_etcd.backups.encryption import identities_in
+from nornir_etcd.backups.folder import file_errors
+from nornir_etcd.backups.snapshot import file_status, open_snapshot, unpack_snapshot
+from nornir_etcd.backups.store import backup_store
+from nornir_etcd.backups.stored_values import StoredValues
+from nornir_etcd.exceptions import BackupError
+from nornir_etcd.model.backup_manifest import Backup
+from nornir_etcd.settings import Settings
+from nornir_etcd.util.escape import harmless
+
+Teller = Callable[[int], Callable[[int], None]]
+"""Takes the bytes of a file, and returns the function to call with those that have been read."""
+
+
+def chosen_backups(settings: Settings, cluster: str, name: str = "") -> tuple[Backup, ...]:
+    """Return the backups of a cluster, the newest first; with an ID or `newest`, only that one.
+
+    Raises:
+        BackupError: there is no such backup, or the store does not work.
+    """
+    store = backup_store(settings)
+    saved = backups(store, cluster)
+    if not name:
+        return saved[::-1]
+    if backup := named_backup(saved, name):
+        return (backup,)
+    remedy = f"the newest is {saved[-1].id}" if saved else "save one with `nornir-etcd backup create`"
+    raise BackupError(f"{store.place} has no backup {name} of {cluster}", remedy=remedy)
+
+
+@contextmanager
+def opened_source(settings: Settings, saved: Backup | Path, prefix: bytes, begin: Teller) -> Iterator[Source]:
+    """Yield a backup of the store, or a file, once it is verified.
+
+    Raises:
+        BackupError: it is damaged or of another kind, or cannot be read.
+    """
+    identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
+    with ExitStack() as opened:
+        if isinstance(saved, Path):
+            name = harmless(f"file {saved}")
+            tell = begin(file_status(saved).st_size)
+            snapshot = opened.enter_context(open_snapshot(saved, name, partial(identities_in, identity, ()), tell))
+        else:
+            name = f"backup {saved.id}"
+            store = backup_store(settings)
+            manifest = backup_manifest_of(store, saved)
+            archive = opened.enter_context(store.reading(saved.archive(encrypted=bool(manifest.recipients))))
+            identities = partial(identities_in, identity, manifest.recipients)
+            tell = begin(manifest.archive.size if manifest.archive else 0)
+            snapshot = opened.enter_context(unpack_snapshot(archive, name, identities, tell))
+        with file_errors(snapshot.path):
+            values = opened.enter_context(StoredValues(snapshot, begin(snapshot.size)))
+        yield Source(name, values, prefix)

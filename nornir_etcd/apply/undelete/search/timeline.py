@@ -1,0 +1,81 @@
+"""Goes back in time through the sources: the history of the cluster, then its backups."""
+
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import NamedTuple
+
+from nornir_etcd.apply.undelete.search.clock import Clock
+from nornir_etcd.apply.undelete.search.source import Lifetime, Source
+from nornir_etcd.plan.undelete.accident import Times
+from nornir_etcd.report.figures import moment
+
+Opener = Callable[[], AbstractContextManager[Source]]
+"""Opens a backup or a file."""
+
+
+class Timeline(NamedTuple):
+    """A source, and what is known about the time after it.
+
+    Attributes:
+        source: the database.
+        clock: the times of its revisions.
+        cluster: shows what exists now. It is the source itself for etcd's history.
+        followed_at: when the next newer source begins. No source shows what happened until then.
+    """
+
+    source: Source
+    clock: Clock
+    cluster: Source
+    followed_at: datetime | None = None
+
+    @property
+    def begins_at(self) -> datetime | None:
+        """The time of the source's oldest revision."""
+        return self.clock.time_of(self.source.oldest)
+
+    def has_ended(self, lifetime: Lifetime) -> bool:
+        """Whether the cluster no longer has an object, or has another one under its name."""
+        if self.source is self.cluster:
+            return lifetime.last < self.source.revision
+        present = self.cluster.version(lifetime.name)
+        return present is None or present.created != lifetime.created
+
+    def times(self, intact: int, content: int) -> Times:
+        """Return the times of an object, from the last revision before its deletion and the revision of its content."""
+        content_at = self.clock.time_of(content)
+        if intact < self.source.revision:
+            return Times(content_at, deleted_at=self.clock.time_of(intact + 1))
+        ends_at = self.clock.time_of(intact)
+        if ends_at and self.followed_at and self.followed_at >= ends_at:
+            return Times(content_at, deleted_before=self.followed_at)
+        # The newer sources were not searched, or a restore has taken the cluster back to before this backup.
+        return Times(content_at, deleted_before=self.cluster.opened_at)
+
+
+@dataclass
+class Coverage:
+    """The sources that were searched, the newest first.
+
+    Attributes:
+        cluster: shows what exists now.
+        names: those of the sources.
+        reach: the time at which the oldest one begins.
+    """
+
+    cluster: Source
+    names: list[str] = field(default_factory=list)
+    reach: datetime | None = None
+
+    def __str__(self) -> str:
+        first, *backups = self.names
+        sources = f"{first} and {len(backups)} backups" if backups[1:] else " and ".join(self.names)
+        return f"{sources}, back to {moment(self.reach)}" if self.reach else sources
+
+    def extend(self, source: Source, clock: Clock) -> Timeline:
+        """Add the next older source, and return its timeline."""
+        timeline = Timeline(source, clock, self.cluster, self.reach)
+        self.names.append(source.name)
+        self.reach = timeline.begins_at
+        return timeline

@@ -1,0 +1,144 @@
+"""Creates deleted objects through the API in their order."""
+
+import json
+import threading
+import time
+from collections.abc import Callable, Iterable, Sequence
+from itertools import groupby
+from urllib.parse import quote
+
+from nornir_etcd.apply.undelete.completion import complete, continue_rollout, is_observed
+from nornir_etcd.apply.undelete.creation import create
+from nornir_etcd.apply.undelete.search.reader import each
+from nornir_etcd.apply.undelete.undeletion import Undeletion
+from nornir_etcd.exceptions import StepFailed
+from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId
+from nornir_etcd.plan.undelete.admission import required_webhooks, would_block
+from nornir_etcd.plan.undelete.commands import undelete_command
+from nornir_etcd.plan.undelete.item import BINDINGS, REVISIONS, WEBHOOKS, Item, stage_of
+from nornir_etcd.plan.undelete.planner import failure
+
+ROUNDS = 3
+"""A refused object is tried again: a controller may still have to create its account, or serve its definition."""
+ROUND_PAUSE = 1.0
+_CACHE_SECONDS = 10.0
+_AGAIN = "when that is solved, run the same command again"
+
+
+class _Progress:
+    """Counts the bytes of the objects that were sent. One that is sent again counts once."""
+
+    def __init__(self, items: Iterable[Item], tell: Callable[[int, int], None]) -> None:
+        self._unsent = {item.id: len(json.dumps(item.body)) for item in items if item.body}
+        self._total = sum(self._unsent.values())
+        self._done = 0
+        self._tell = tell
+        self._lock = threading.Lock()
+
+    def sent(self, item: Item) -> None:
+        """Count an object."""
+        with self._lock:
+            if item.id in self._unsent:
+                self._done += self._unsent.pop(item.id)
+                self._tell(self._done, self._total)
+
+
+def create_objects(work: Undeletion, tell: Callable[[int, int], None]) -> None:
+    """Create the planned objects, stage by stage. One that is refused does not stop the others.
+
+    Args:
+        work: the objects.
+        tell: takes the bytes that were sent, and their total.
+
+    Raises:
+        StepFailed: an object is refused or unreadable, the API server does not answer, or the run is interrupted.
+    """
+    planned = [item.if_accepted or item for item in work.with_state("planned")]
+    creation = _Creation(work, _Progress(planned, tell))
+    # A quota and each stage after it can refuse other objects, so all earlier ones are retried and completed first.
+    for _, phase in groupby(planned, lambda item: max(item.stage[0], stage_of("resourcequotas") - 1)):
+        creation.run(list(phase))
+    for item in work.with_state("left-out"):
+        if lacking := [owner for owner in item.owners if owner not in work.uids]:
+            work.items[item.id] = item.left_out(f"its owner {lacking[0]} did not come back")
+    check_complete(work, work.api.host)
+
+
+class _Creation:
+    """Creates objects, and keeps those that it cannot complete yet."""
+
+    def __init__(self, work: Undeletion, progress: _Progress) -> None:
+        self._work = work
+        self._progress = progress
+        self._incomplete: dict[ObjectId, tuple[Item, Body]] = {}
+
+    def run(self, items: Sequence[Item]) -> None:
+        """Create and complete some objects."""
+        work = self._work
+        items = [item for item in items if self._may_return(item)]
+        for attempt in range(ROUNDS):
+            time.sleep(ROUND_PAUSE if attempt and items else 0)
+            for _, group in groupby(items, lambda item: item.stage):
+                stage = list(group)
+                self._await_caches(stage)
+                each(self._create, stage)
+            items = [item for item in items if work.items[item.id].state == "refused" and item.id not in work.uids]
+        each(self._complete, list(self._incomplete))
+
+    def _create(self, planned: Item) -> None:
+        work = self._work
+        work.check()
+        item, body = create(work, planned)
+        work.items[item.id] = item
+        work.items[item.id] = item = continue_rollout(work, item, body)
+        self._progress.sent(item)
+        if item.state == "created":
+            self._incomplete[item.id] = (item, body)
+            # An incomplete namespace shows the next run that this command has created it.
+            if item.id.resource != NAMESPACES and all(owner in work.uids for owner in item.owners):
+                self._complete(item.id)
+
+    def _complete(self, name: ObjectId) -> None:
+        work = self._work
+        work.check()
+        item, body = self._incomplete[name]
+        if all(owner in work.uids or work.items[owner].state != "planned" for owner in item.owners):
+            work.items[name] = complete(work, item, body)
+            del self._incomplete[name]
+
+    def _await_caches(self, owners: Sequence[Item]) -> None:
+        """Wait until controllers know the revisions and Pods that they are to adopt, or they would make new ones.
+
+        The status of a ReplicaSet proves that. Nothing does for the others, which get a moment.
+        """
+        work = self._work
+        names = [name for owner in owners for name in owner.needs if name in work.uids]
+        end = time.monotonic() + _CACHE_SECONDS
+        if any(name.resource in {*REVISIONS, "pods"} for name in names):
+            time.sleep(ROUND_PAUSE)
+        urls = [name.url("apps/v1") for name in names if name.resource == "replicasets"]
+        each(lambda url: work.wait(url, is_observed, end - time.monotonic()), urls)
+
+    def _may_return(self, item: Item) -> bool:
+        """Refuse a webhook or binding that would block the next run. Wait for the Pods that a webhook would block."""
+        work = self._work
+        if item.id.resource not in {*WEBHOOKS, *BINDINGS} or item.is_begun:
+            return True
+        bodies = {name: other.body for name, other in work.items.items() if other.body}
+        for missing in work.with_state("refused", "unreadable"):
+            if would_block(item, missing, bodies):
+                remedy = f"bring that back first; to get this one now, run {undelete_command([item.id])}"
+                work.items[item.id] = item.refused(f"it would block {missing.id}, which did not come back", remedy)
+                return False
+        for webhook in required_webhooks({item.id: item.body}):
+            if webhook.service and webhook.checks_pods_of(bodies):
+                labels = ",".join(map("=".join, bodies[webhook.service]["spec"]["selector"].items()))
+                pods = ObjectId("pods", webhook.service.namespace, "").url("v1")
+                work.wait(f"{pods}?labelSelector={quote(labels)}", lambda listed: listed.get("items"))
+        return True
+
+
+def check_complete(work: Undeletion, host: str = "") -> None:
+    """Raise StepFailed if an object that was asked for is still missing."""
+    if failed := work.with_state("refused", "unreadable"):
+        raise StepFailed(failure(failed), host=host, remedy=_AGAIN)

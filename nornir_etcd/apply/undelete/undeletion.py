@@ -1,0 +1,53 @@
+"""The state that the parts of an `undelete` step share."""
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from nornir_etcd.apply.undelete.api import Api
+from nornir_etcd.model.objects import Body, ObjectId
+from nornir_etcd.plan.undelete.item import Item
+from nornir_etcd.plan.undelete.managers import restored_managers
+
+CONTROLLER_SECONDS = 30.0
+"""How long a controller gets to notice an object."""
+
+
+@dataclass
+class Undeletion:
+    """The objects of a run, which its step works through. So the report has each one, however the step ends.
+
+    Attributes:
+        api: the cluster's API server.
+        items: by name, in their order.
+        uids: of the owners that exist, and of the objects that were created.
+        check: raises an error if the run is interrupted.
+    """
+
+    api: Api
+    items: dict[ObjectId, Item] = field(repr=False)
+    uids: dict[ObjectId, str] = field(repr=False)
+    check: Callable[[], None]
+
+    def with_state(self, *states: str) -> list[Item]:
+        """Return the items that have one of these states."""
+        return [item for item in self.items.values() if item.state in states]
+
+    def references(self, item: Item) -> list[Body]:
+        """Return the ownerReferences of an item, with the present UIDs."""
+        return [{**reference, "uid": self.uids[owner]} for owner, reference in item.owners.items()]
+
+    def managers(self, item: Item, present: Body) -> list[Body]:
+        """Return the managedFields of an item, with the present UIDs."""
+        uids = {str(reference.get("uid")): self.uids[owner] for owner, reference in item.owners.items()}
+        return restored_managers(item.managers, present, uids)
+
+    def wait(self, url: str, is_ready: Callable[[Body], object], seconds: float = CONTROLLER_SECONDS) -> bool:
+        """Wait for a state of an object or a list, and return whether it was reached."""
+        end = time.monotonic() + seconds
+        while not is_ready(self.api.find(url) or {}):
+            self.check()
+            if time.monotonic() > end:
+                return False
+            time.sleep(0.2)
+        return True

@@ -1,1 +1,0 @@
-"""Connects to the member on a host of the inventory: directly, or through the host's SSH session."""

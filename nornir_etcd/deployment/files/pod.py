@@ -1,0 +1,254 @@
+"""Reads the manifest of a static Pod, also one that others made. Pure: no I/O."""
+
+import posixpath
+import re
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+import yaml
+
+from nornir_etcd.exceptions import one_line
+from nornir_etcd.util import yaml_text
+
+SIZE_LIMIT = 256 * 1024
+"""Maximum bytes to read of a manifest or certificate file. They have a few KB."""
+_MAX_BRACKETS = 1000
+_HUGE_NUMBER = r"(?<!\w)0[xob]?[0-9a-fA-F_]{1000}"
+"""Python reads numbers of any length in these formats, but cannot write them as decimals."""
+_ALSO_CALLED = {"kube-apiserver": "apiserver"}  # in hyperkube
+_SHELL = r"-[a-z]*c"
+
+_DEFAULT = (
+    "restartPolicy=Always|dnsPolicy=ClusterFirst|schedulerName=default-scheduler|enableServiceLinks=True"
+    "|terminationGracePeriodSeconds=30|terminationMessagePolicy=File|protocol=TCP|readOnly=False|scheme=HTTP"
+    "|initialDelaySeconds=0|timeoutSeconds=1|periodSeconds=10|successThreshold=1|failureThreshold=3"
+)
+"""What a kubelet adds to a manifest that does not have it (pkg/apis/core/v1/defaults.go of Kubernetes)."""
+
+
+class Flag(NamedTuple):
+    """A flag in a container's command."""
+
+    at: int  # index of the argument that has the value
+    value: str
+    head: str  # the text before the value in that argument: `--name=`, or empty if the value is a separate argument
+    first: int  # index of the argument that has the name
+
+
+class Mount(NamedTuple):
+    """A folder or file that is mounted into a container."""
+
+    path: str  # in the container
+    host_path: str  # on the host; empty if it does not come from the host
+
+
+@lru_cache(maxsize=256)  # each manifest is read many times, and parsing takes 2 ms
+def pod(manifest: str) -> dict[str, Any]:
+    """Return the Pod in a manifest; its `spec` is a mapping. Callers share the result: copy it before you change it.
+
+    Raises:
+        ValueError: there is none; the message has one line.
+    """
+    if (
+        len(manifest) > SIZE_LIMIT
+        or sum(map(manifest.count, "[{")) > _MAX_BRACKETS
+        or re.search(_HUGE_NUMBER, manifest)
+    ):
+        limits = f"{SIZE_LIMIT} bytes, {_MAX_BRACKETS} brackets or 1000 digits in a number"
+        raise ValueError(f"too large for the manifest of a Pod: more than {limits}")
+    try:
+        odd = yaml_text.odd_shape(manifest)
+        document = None if odd else yaml.load(manifest, Loader=yaml_text.LOADER)  # noqa: S506 - a safe loader either way
+    except yaml_text.BROKEN as error:
+        raise ValueError(f"not valid YAML: {one_line(error)}") from error
+    if odd:
+        raise ValueError(odd)
+    if not isinstance(document, dict) or document.get("kind") != "Pod" or not isinstance(document.get("spec"), dict):
+        raise ValueError("not the manifest of a Pod")
+    return document
+
+
+@lru_cache(maxsize=256)
+def content(manifest: str) -> Any:
+    """Return what decides whether a member has to restart: the decoded Pod, without the path of its startup probe.
+
+    A member that has started no longer needs that probe, so the next restart is early enough for another one.
+
+    Raises:
+        ValueError: see `pod`.
+    """
+    return without_defaults(pod(manifest), "path")
+
+
+def without_defaults(value: Any, startup: str = "") -> Any:
+    """Return a Pod, or a part of it, without what makes no difference to a kubelet: empty fields and defaults.
+
+    Args:
+        value: the Pod.
+        startup: a field of startup probes to leave out.
+    """
+    if isinstance(value, list):
+        return [without_defaults(item, startup) for item in value]
+    if not isinstance(value, dict):
+        return value
+    fields = {key: without_defaults(field, startup) for key, field in value.items()}
+    if isinstance(probe := fields.get("startupProbe"), dict) and isinstance(probe.get("httpGet"), dict):
+        probe["httpGet"].pop(startup, None)
+    return {
+        key: field
+        for key, field in fields.items()
+        if field not in (None, {}, [], "") and not re.fullmatch(_DEFAULT, f"{key}={field}")
+    }
+
+
+def container(manifest: dict[str, Any], name: str) -> dict[str, Any]:
+    """Return a container from a Pod.
+
+    Raises:
+        ValueError: the Pod does not have it; the message has one line.
+    """
+    for each in mappings_in(manifest["spec"], "containers"):
+        if each.get("name") == name:
+            return each
+    raise ValueError(f"it has no container named {name}")
+
+
+def mappings_in(spec: dict[str, Any], key: str) -> list[dict[str, Any]]:
+    """Return the mappings in a list in a Pod's spec. Ignores invalid entries in manifests that were written by hand."""
+    listed = spec.get(key)
+    return [item for item in listed if isinstance(item, dict)] if isinstance(listed, list) else []
+
+
+def capabilities(container: dict[str, Any], change: str) -> set[str]:
+    """Return what a container lists under `add` or `drop`. Ignores invalid entries, as `mappings_in` does."""
+    found: Any = container
+    for key in ("securityContext", "capabilities", change):
+        found = found.get(key) if isinstance(found, dict) else None
+    return {name for name in found if isinstance(name, str)} if isinstance(found, list) else set()
+
+
+def probed_hosts(container: dict[str, Any], port: int) -> tuple[str, ...]:
+    """Return the hosts of a container's probes of a port, which they may name. Without one, it is empty."""
+    names = [each.get("name") for each in mappings_in(container, "ports") if each.get("containerPort") == port]
+    probes = [container.get(f"{kind}Probe") for kind in ("startup", "liveness", "readiness")]
+    targets = [probe.get(way) for probe in probes if isinstance(probe, dict) for way in ("httpGet", "tcpSocket")]
+    of_port = [target for target in targets if isinstance(target, dict) and target.get("port") in (port, *names)]
+    return tuple(dict.fromkeys(str(target.get("host") or "") for target in of_port))
+
+
+def words_of(container: dict[str, Any]) -> list[str]:
+    """Return a container's command and args as one list, with `$$` replaced by `$`.
+
+    Raises:
+        ValueError: one of them is not a list of strings; the message has one line.
+    """
+    words: list[str] = []
+    for key in ("command", "args"):
+        part = container.get(key) or []
+        if not isinstance(part, list) or not all(isinstance(word, str) for word in part):
+            raise ValueError(f"its {key} is not a list of strings")
+        words += part
+    return words
+
+
+def container_mounts(spec: dict[str, Any], container: dict[str, Any]) -> tuple[Mount, ...]:
+    """Return every mount of a container in a Pod, including those that only hide what is below their path."""
+    volumes = {
+        str(volume.get("name")): source["path"]
+        for volume in mappings_in(spec, "volumes")
+        if isinstance(source := volume.get("hostPath"), dict) and isinstance(source.get("path"), str)
+    }
+    mounts = []
+    for mount in mappings_in(container, "volumeMounts"):
+        path = mount.get("mountPath")
+        below = mount.get("subPath") or ""
+        if not isinstance(path, str) or not path.startswith("/"):
+            continue
+        host_path = volumes.get(str(mount.get("name")), "")
+        is_known = host_path and isinstance(below, str) and "subPathExpr" not in mount
+        host_path = posixpath.normpath(posixpath.join(host_path, below)) if is_known else ""
+        mounts.append(Mount(posixpath.normpath(path), host_path))
+    return tuple(mounts)
+
+
+def on_host(mounts: Iterable[Mount], path: str) -> str:
+    """Return the host's path of a path in a container; empty if it does not come from the host.
+
+    The mount with the longest path counts: it hides the others.
+    """
+    path = posixpath.normpath(posixpath.join("/", path)) if path else ""
+    above = [mount for mount in mounts if f"{path}/".startswith(f"{mount.path.rstrip('/')}/")]
+    nearest = max(above, key=lambda mount: len(mount.path), default=None)
+    if nearest is None or not nearest.host_path:
+        return ""
+    return posixpath.normpath(posixpath.join(nearest.host_path, posixpath.relpath(path, nearest.path)))
+
+
+def user_of(spec: dict[str, Any], container: dict[str, Any]) -> int:
+    """Return the user ID of a container in a Pod: its own setting, else the Pod's, else root."""
+    for part in (container, spec):
+        context = part.get("securityContext")
+        user = context.get("runAsUser") if isinstance(context, dict) else None
+        if isinstance(user, int):
+            return user
+    return 0
+
+
+def flags_of(words: Sequence[str], names: Iterable[str], program: str) -> dict[str, list[Flag]]:
+    """Return the positions of some flags.
+
+    Accepts `--name=value` and `--name value`, and `_` for `-`, like the API server (WordSepNormalizeFunc in
+    k8s.io/component-base/cli/flag). In a Pod's command, `$$` means one `$`.
+
+    Args:
+        words: the container's command and args.
+        names: names of the flags, without dashes. Those of an API server all take a value.
+        program: the program that the command starts, named like its container.
+
+    Raises:
+        ValueError: the flags cannot be read from the command; the message has one line.
+    """
+    flags: dict[str, list[Flag]] = {name: [] for name in names}
+    index = _first_flag(words, program)
+    while index < len(words):
+        name, equals, value = words[index].partition("=")
+        first = index
+        head = name + equals
+        flag = name[2:].replace("_", "-") if name.startswith("--") else ""
+        if words[index] == "--":
+            raise ValueError("its command has the argument --, which is not supported")
+        if flag in flags:
+            if program == "etcd" and not equals and "".join(words[index + 1 : index + 2])[:1] in {"", "-"}:
+                head = f"{name}="
+                value = "true"  # a boolean
+            elif not equals:
+                index = index + 1
+                head = ""
+                if index == len(words):
+                    raise ValueError(f"{name} has no value")
+                value = words[index]
+            flags[flag].append(Flag(index, value.replace("$$", "$"), head, first))
+        index += 1
+    return flags
+
+
+def _first_flag(words: Sequence[str], program: str) -> int:
+    """Return the index of a program's first flag: after its own name, or 0 if the command has only flags."""
+    for index, word in enumerate(words):
+        if posixpath.basename(word) in {program, _ALSO_CALLED.get(program)}:
+            return index + 1
+        if re.fullmatch(_SHELL, word):
+            break
+    if words and words[0].startswith("--"):  # the image's entrypoint starts the program
+        return 0
+    raise ValueError(f"its command does not start {program} directly: {' '.join(words[:2])[:60]!r}")
+
+
+def wrapper_of(words: Sequence[str], program: str) -> str:
+    """Return the shell or script that a container's command runs instead of a program; empty if it runs that."""
+    try:
+        _first_flag(words, program)
+    except ValueError:
+        return words[0] if words else ""
+    return ""

@@ -1,0 +1,150 @@
+"""Changes flags, annotations and the image in the manifest of a static Pod. Pure: no I/O.
+
+Another tool owns the manifest (usually kubeadm), so nothing else in it changes.
+"""
+
+import copy
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+import yaml
+
+from nornir_etcd.deployment.files.pod import container, flags_of, pod, words_of
+from nornir_etcd.util import yaml_text
+
+Flags = Mapping[str, str | None]
+"""Values by flag, without dashes. None removes a flag, with its line."""
+
+
+class _Changes(NamedTuple):
+    """How the arguments of a command change."""
+
+    changed: dict[int, str]  # by index
+    added: list[str]
+    removed: set[int]
+
+
+def edited_manifest(
+    text: str, *, flags: Flags, annotations: Mapping[str, str], image: str = "", name: str = "kube-apiserver"
+) -> str:
+    """Return the manifest with these flags, annotations and image. Every other byte stays the same.
+
+    New flags are added after the last one. The result is then parsed and compared with the original: if anything else
+    has changed, it raises an error.
+
+    Args:
+        text: the manifest.
+        flags: see `Flags`.
+        annotations: values by key.
+        image: the container's image; empty: as it is.
+        name: name of the container, which starts the program of this name.
+
+    Raises:
+        ValueError: it is not such a manifest, or has a form that cannot be edited; the message has one line.
+    """
+    before = pod(text)
+    expected = _expected(before, name, flags, annotations, image)
+    if expected == before:
+        return text
+    document = yaml_text.compose(text)
+    node = _container_node(document, name)
+    edits = [*_flag_edits(text, node, name, flags), *_annotation_edits(text, document, annotations)]
+    present = yaml_text.mapping_entry(node, "image")
+    if image and present and present[1].value != image:
+        edits.append(yaml_text.replace_scalar(present[1], image))
+    result = yaml_text.apply_edits(text, edits)
+    yaml_text.require_expected(pod(result), expected, "a manifest")
+    return result
+
+
+def _changes(words: Sequence[str], program: str, flags: Flags) -> _Changes:
+    changes = _Changes({}, [], set())
+    for name, present in flags_of(words, flags, program).items():
+        value = flags[name]
+        if value is None:
+            changes.removed.update(index for flag in present for index in range(flag.first, flag.at + 1))
+            continue
+        escaped = value.replace("$", "$$")
+        if len(present) > 1:
+            raise ValueError(f"cannot edit --{name}: it is set {len(present)} times")
+        if not present:
+            changes.added.append(f"--{name}={escaped}")
+        elif present[0].value != value:
+            changes.changed[present[0].at] = f"{present[0].head}{escaped}"
+    return changes
+
+
+def _expected(
+    manifest: dict[str, Any], name: str, flags: Flags, annotations: Mapping[str, str], image: str
+) -> dict[str, Any]:
+    """Return the expected content of an edited manifest."""
+    expected = copy.deepcopy(manifest)
+    edited_container = container(expected, name)
+    words = words_of(edited_container)
+    changed, added, removed = _changes(words, name, flags)
+    count = len(edited_container.get("command") or [])
+    kept = [(index, changed.get(index, word)) for index, word in enumerate(words) if index not in removed]
+    command = [word for index, word in kept if index < count]
+    args = [word for index, word in kept if index >= count]
+    (args or command).extend(added)
+    lists = {"command": command, "args": args}
+    edited_container |= {key: words for key, words in lists.items() if words or edited_container.get(key)}
+    if image:
+        edited_container["image"] = image
+    if annotations:
+        metadata = expected.get("metadata")
+        if not isinstance(metadata, dict):
+            raise ValueError("it has no metadata")
+        present = metadata.get("annotations")
+        if not isinstance(present, dict | None):
+            raise ValueError("its annotations are not a mapping")
+        metadata["annotations"] = {**(present or {}), **annotations}
+    return expected
+
+
+def _flag_edits(text: str, container_node: yaml.MappingNode, name: str, flags: Flags) -> Iterable[yaml_text.Edit]:
+    pairs = filter(None, (yaml_text.mapping_entry(container_node, key) for key in ("command", "args")))
+    lists = [node for _, node in pairs if isinstance(node, yaml.SequenceNode)]
+    arguments = [(node, index) for node in lists for index in range(len(node.value))]
+    changed, added, removed = _changes([node.value[index].value for node, index in arguments], name, flags)
+    for position, word in changed.items():
+        node, index = arguments[position]
+        yield yaml_text.replace_scalar(node.value[index], word, flow=bool(node.flow_style))
+    for position in removed:
+        yield yaml_text.remove_item(text, *arguments[position])
+    if added:
+        kept = [argument for position, argument in enumerate(arguments) if position not in removed]
+        if not kept:
+            raise ValueError("cannot replace all arguments of its container")
+        yield yaml_text.append_items(text, kept[-1][0], added, after=kept[-1][1])
+
+
+def _container_node(document: yaml.MappingNode, name: str) -> yaml.MappingNode:
+    """Return the container's position. `pod` has already found the container, unless it comes from a YAML merge key."""
+    containers = yaml_text.mapping_entry(document, "spec", "containers")
+    for node in containers[1].value if containers and isinstance(containers[1], yaml.SequenceNode) else ():
+        pair = yaml_text.mapping_entry(node, "name")
+        if pair and pair[1].value == name and isinstance(node, yaml.MappingNode):
+            return node
+    raise ValueError(f"cannot edit the container {name}: it comes from a YAML merge key")
+
+
+def _annotation_edits(
+    text: str, document: yaml.MappingNode, annotations: Mapping[str, str]
+) -> Iterable[yaml_text.Edit]:
+    metadata = yaml_text.mapping_entry(document, "metadata")
+    if not annotations or metadata is None or not isinstance(metadata[1], yaml.MappingNode):
+        return
+    present = yaml_text.mapping_entry(metadata[1], "annotations")
+    if present is None:
+        yield yaml_text.insert_entries(text, metadata, {"annotations": annotations})
+        return
+    missing = {}
+    for key, value in annotations.items():
+        pair = yaml_text.mapping_entry(present[1], key)
+        if pair is None:
+            missing[key] = value
+        elif pair[1].value != value or pair[1].tag != "tag:yaml.org,2002:str":
+            yield yaml_text.replace_scalar(pair[1], value, flow=bool(getattr(present[1], "flow_style", False)))
+    if missing:
+        yield yaml_text.insert_entries(text, present, missing)

@@ -1,0 +1,234 @@
+"""etcd as a service of systemd. Its text is described in `nornir_etcd.deployment.files.unit`."""
+
+import posixpath
+import re
+from collections.abc import Mapping
+
+from nornir_etcd.deployment.files import service
+from nornir_etcd.deployment.files.pod import Mount
+from nornir_etcd.deployment.files.process import ON_THE_HOST
+from nornir_etcd.deployment.files.unit import (
+    command_words,
+    has_parts,
+    joined,
+    parts,
+    with_drop_ins,
+    without_comments,
+    word,
+)
+from nornir_etcd.deployment.files.unit_edit import edited_unit
+from nornir_etcd.deployment.modes.base import Form, FormFile
+from nornir_etcd.deployment.runtimes import Runtime, runtime
+from nornir_etcd.deployment.runtimes.systemd import PROGRAMS, Systemd
+from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.settings.addresses import image_tag
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+
+PROGRAM = "/usr/local/bin/etcd"
+"""The program that new services start. Its tools are beside it."""
+TRUSTED_CA = "TrustedCA"
+IMAGE = "Image"
+"""What the units of this program note, so that a change of either restarts the member."""
+
+
+class Service(Form):
+    """A service. `Form` describes the methods."""
+
+    mode = "systemd"
+    other_mode = "manifest"
+    template = "etcd.service.j2"
+    template_values = {"program": PROGRAM}  # noqa: RUF012 - as in Form
+    noun = "service configuration"  # the unit, its drop-ins and its environment files
+    file_mode = 0o644
+    has_programs = True
+
+    @property
+    def file(self) -> str:
+        return self.settings.etcd_unit_path
+
+    @property
+    def staging(self) -> str:
+        return posixpath.dirname(posixpath.dirname(self.file))
+
+    def kept(self, suffix: str) -> str:
+        return f"{self.staging}/{self.unit}.{suffix}"
+
+    @property
+    def unit(self) -> str:
+        return posixpath.basename(self.file)
+
+    @property
+    def masks(self) -> tuple[str, ...]:
+        """Its own path, and those that systemd reads before it."""
+        permanent = f"/etc/systemd/system/{self.unit}"
+        return (permanent,) if self.file == permanent else (permanent, f"/run/systemd/system/{self.unit}", self.file)
+
+    @property
+    def title(self) -> str:
+        return f"the service {self.unit}"
+
+    @property
+    def starter(self) -> str:
+        return self.file
+
+    @property
+    def runtime(self) -> Runtime:
+        return Systemd(self.unit, runtime(self.settings.container_runtime))
+
+    @property
+    def find_process(self) -> tuple[str, ...]:
+        return ("unit_etcd", self.unit)
+
+    @property
+    def boot_units(self) -> tuple[str, ...]:
+        return (self.unit,)
+
+    @property
+    def start_remedy(self) -> str:
+        return f"read why systemd did not start it: {self.start_log}"
+
+    @property
+    def enable_command(self) -> str:
+        return f"systemctl daemon-reload && systemctl enable --now {self.unit}"
+
+    @property
+    def stop_command(self) -> str:
+        return f"systemctl disable --now {self.unit}"
+
+    @property
+    def start_command(self) -> str:
+        return f"systemctl daemon-reload && systemctl enable --now --no-block {self.unit}"
+
+    @property
+    def restart_command(self) -> str:
+        return f"systemctl daemon-reload && systemctl restart {self.unit}"
+
+    def release_remedy(self, text: str) -> str:
+        place = f" as {service.program_of(text)}" if service.release_of(text) else ""
+        return f"install etcd {parse_version(self.settings.etcd_version)}{place}"
+
+    @property
+    def disable_remedy(self) -> str:
+        return f"run `systemctl disable --now {self.unit}` on the host, and remove {self.file}"
+
+    @property
+    def move_remedy(self) -> str:
+        return f"the tool that made {self.unit} may start it again; run kubespray's playbooks with --skip-tags=etcd"
+
+    recognises = staticmethod(has_parts)
+    flags = staticmethod(service.started_flags)
+    content = staticmethod(without_comments)
+    with_additions = staticmethod(with_drop_ins)
+
+    @staticmethod
+    def strict_flags(text: str) -> frozenset[str]:
+        return frozenset(name for name, _ in service.flag_words(text))
+
+    @staticmethod
+    def mounts(text: str) -> tuple[Mount, ...]:
+        if options := service.docker_options(text):
+            return service.docker_mounts(options)
+        service.etcd_words(text)  # any other program may start it in a container
+        return ON_THE_HOST
+
+    @staticmethod
+    def has_host_network(text: str) -> bool:
+        return service.has_host_network(text)
+
+    @staticmethod
+    def image(text: str) -> str:
+        release = service.release_of(text)
+        return service.noted(text, IMAGE) or (f"etcd:{release}" if release else "")
+
+    @staticmethod
+    def trusted_ca(text: str) -> str:
+        return service.noted(text, TRUSTED_CA)
+
+    @staticmethod
+    def parts(text: str, path: str) -> dict[str, str]:  # noqa: ARG004 - as in Form
+        return parts(text)
+
+    @staticmethod
+    def flag_word(value: object, name: str) -> str:
+        return word(f"--{name}={value}")
+
+    def completed(self, rendered: str) -> str:
+        """Return the unit, and the release of its program."""
+        release = f"etcd Version: {parse_version(self.settings.etcd_version)}\n"
+        return joined({self.file: rendered.rstrip("\n") + "\n", PROGRAM: release})
+
+    def missing_safeguard(self, text: str, fingerprint: str) -> str:
+        guard = f"AssertPathIsDirectory={self.settings.etcd_data_dir}/member"
+        expected = {
+            "ExecStart={{ program }}": command_words(text)[0].value == PROGRAM,
+            guard: f"\n{guard}\n" in text,
+            f"{TRUSTED_CA}={{{{ trusted_ca }}}}": self.trusted_ca(text) == fingerprint,
+            f"{IMAGE}={{{{ settings.etcd_image }}}}": self.image(text) == self.settings.etcd_image,
+        }
+        missing = next((line for line, holds in expected.items() if not holds), "")
+        return missing and f"the line {missing} is missing; copy it from the template of this release"
+
+    @staticmethod
+    def edited(text: str, flags: Mapping[str, str | None], image: str) -> str:
+        return edited_unit(text, flags, image.rpartition(":")[2].partition("-")[0].removeprefix("v"))
+
+    def files(self, text: str) -> tuple[FormFile, ...]:
+        """Return the files with the settings, then the unit. `restart` installs the program.
+
+        A drop-in of all services belongs to its host, so a new member does not get it.
+        """
+        skipped = {service.program_of(text), *(path for path in parts(text) if "/service.d/" in path)}
+        files = [
+            FormFile(path, content, self.file_mode) for path, content in parts(text).items() if path not in skipped
+        ]
+        return tuple(sorted(files, key=lambda file: file.path == self.file))
+
+    def install(self, text: str) -> str:
+        """Return the script that installs the program of the text's release, if that is known."""
+        release = image_tag(self.image(text))
+        install = shell_call("install_release", release, _programs(text)) if release else ""
+        return f"{self._functions}\n{install}"
+
+    def can_install(self, text: str) -> str:
+        release = image_tag(self.image(text))
+        return f"{self._functions}\n{shell_call('can_install', release, _programs(text))}" if release else ""
+
+    def restart(self, text: str) -> str:
+        start = shell_call("start", self.settings.etcd_data_dir)
+        return "\n".join([self.install(text) if text else self._functions, start])
+
+    def by_hand(self, text: str) -> str:
+        """Write each part of the text to its path, except the program, whose release is installed again."""
+        has_spaces = any(re.search(r"[ \t]", path) for path in parts(text))
+        unescape = r'gsub(/[\\]040/," ",to);gsub(/[\\]011/,"\t",to);' if has_spaces else ""
+        heading = rf"/^### \//&&NF==2{{to=$2;{unescape}next}}"
+        write = f"awk '{heading} to!=\"{service.program_of(text)}\"{{print>to}}' {self.kept('former')}"
+        copy = f"cp --remove-destination {PROGRAMS}/{image_tag(self.image(text))}/etcd* {_programs(text)}"
+        return f"{write} && {copy} && systemctl daemon-reload && systemctl restart {self.unit}"
+
+    def keep(self, text: str) -> str:
+        """Return the script that keeps the programs beside those of other releases."""
+        return "\n".join([self._functions, shell_call("keep_release", _programs(text))])
+
+    def stop(self) -> str:
+        """Return the script that stops the service and disables it."""
+        return f"{self._functions}\nstop"
+
+    @property
+    def _functions(self) -> str:
+        return load_scripts(
+            "ssh/failing.sh", "deployment/modes/systemd.sh", work="service", unit=self.unit, releases=PROGRAMS
+        )
+
+
+class DockerService(Service):
+    """A service that starts etcd with `docker run`, as kubespray's may."""
+
+    mode = "docker"
+    takes_new_members = False
+    is_in_container = True
+
+
+def _programs(text: str) -> str:
+    """Return the folder with etcd's programs."""
+    return posixpath.dirname(service.program_of(text))

@@ -1,0 +1,162 @@
+"""Runs etcd as a service of systemd. Its runs count as containers, and the releases of its programs as images.
+
+The Pods on the same host, such as an API server, are those of the host's container runtime.
+"""
+
+import shlex
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import datetime, timezone
+
+from nornir_etcd.deployment.runtimes.base import Runtime
+from nornir_etcd.deployment.runtimes.container import Container
+from nornir_etcd.deployment.runtimes.identity import IDENTITY
+from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.util.shell_scripts import load_scripts, shell_call
+
+ETCD = "etcd"
+PROGRAMS = "/usr/local/lib/etcd"
+"""The folder on a host with a folder for each release: its programs, and the file `image` with the image's name."""
+_PODS = "\n### pods\n"
+"""Separates the service from the Pods in the output."""
+_SILENT = "### silent"
+"""Stands in place of the Pods if their runtime does not answer. The service does not depend on it."""
+NO_APISERVER = "### no apiserver"
+"""Follows that line if no process even has the name of an API server. Containers outlive a stopped runtime."""
+_RUN_ID = 32
+"""Length of a run's ID. IDs of containers have 64 digits, or 13 and more of another kind."""
+
+
+class Systemd(Runtime):
+    """The service `etcd`, and the host's container runtime for everything else.
+
+    Args:
+        unit: name of the unit.
+        pods: the container runtime.
+    """
+
+    name = "systemd"
+    client = "systemctl"
+    tools = ("systemctl", "systemd-run", "journalctl", "chown", "find", "gzip", "tar", "useradd")
+    ask_name = "systemctl --version"
+    version_command = ask_name
+    functions = "deployment/runtimes/systemd.sh"
+
+    def __init__(self, unit: str, pods: Runtime) -> None:
+        self.unit = unit
+        self.pods = pods
+
+    def list_containers(self) -> str:
+        """Return a script that shows the service, and lists the containers of an API server."""
+        silent = f"echo '{_SILENT}'; may_run kube-apiserver || echo '{NO_APISERVER}'"
+        listing = f"(\n{self.pods.list_containers()}\n) || {{ {silent}; }}"
+        pods = f"{{ ! command -v {self.pods.client} >/dev/null || {listing}; }}"
+        return f"{self._query('show_run')} && printf '{_PODS.encode('unicode_escape').decode()}' && {pods}"
+
+    def list_images(self) -> str:
+        """Return a command that lists the releases whose programs are on the host."""
+        return self._query("show_releases", PROGRAMS)
+
+    def pull(self, image: str) -> str:
+        """Return `list_images`: programs are uploaded from the controller, see `nornir_etcd.images.provide`."""
+        del image
+        return self.list_images()
+
+    def load(self, path: str) -> str:
+        """Return a command that loads an image for the host's Pods."""
+        return self.pods.load(path)
+
+    def run(self, image: str, name: str, folders: Sequence[str], *words: str, isolated: bool = False) -> str:
+        """Return a command that runs a program of a release on the host, in the last of the folders."""
+        tag = image.rpartition(":")[2]
+        values = {"releases": PROGRAMS, "tag": tag, "release": parse_version(tag), "unit": self.unit}
+        find = load_scripts(*IDENTITY, "deployment/runtimes/program.sh", **values)
+        network = ["--property=PrivateNetwork=yes"] if isolated else []
+        options = ["--quiet", "--pipe", "--wait", "--collect", f"--unit={name}", *network]
+        options += [f"--working-directory={folders[-1]}"]
+        program = f"program=$({shlex.join(['sh', '-c', find, words[0]])})"
+        return f'{program} && {shlex.join(["systemd-run", *options])} "$program" {shlex.join(words[1:])}'
+
+    def kill(self, name: str, signal: str = "SIGKILL") -> str:
+        """Return a command that signals the program that `run` has started under this name."""
+        return shlex.join(["systemctl", "kill", f"--signal={signal}", name])
+
+    def await_container(self, known_ids: Sequence[str], seconds: int, name: str = ETCD) -> str:
+        """Return a script that waits for a new run of the service, or for a new container."""
+        return (
+            super().await_container(known_ids, seconds)
+            if name == ETCD
+            else self.pods.await_container(known_ids, seconds, name)
+        )
+
+    def await_stop(self, seconds: int, name: str = ETCD) -> str:
+        """Return a script that waits until the service is stopped and disabled, or until no such container runs."""
+        return super().await_stop(seconds) if name == ETCD else self.pods.await_stop(seconds, name)
+
+    def log_command(self, container: str) -> str:
+        """Return the command with which an operator reads the service's log."""
+        del container
+        return f"journalctl --unit={self.unit}"
+
+    def last_lines(self, container: str, lines: int) -> str:
+        """Return a command that prints the last lines of a run's log, or of a container's log."""
+        if len(container) != _RUN_ID:
+            return self.pods.last_lines(container, lines)
+        return f"journalctl --quiet --output=cat --lines={lines} _SYSTEMD_INVOCATION_ID={container}"
+
+    def containers(self, text: str, name: str) -> Iterable[Container]:
+        """Return the service's present run, or the containers with this name."""
+        service, _, pods = text.partition(_PODS)
+        if name != ETCD:
+            if _SILENT in pods.splitlines():
+                runtime = self.pods.name
+                raise ValueError(f"{runtime} does not answer; if it is stopped, run `systemctl start {runtime}`")
+            return self.pods.containers(pods, name) if pods.strip() else ()
+        properties = dict(line.partition("=")[::2] for line in service.splitlines() if "=" in line)
+        if missing := [key for key in ("InvocationID", "ActiveState", "SubState") if key not in properties]:
+            raise ValueError(f"a service without {missing[0]}")
+        return [self._present_run(properties)] if properties["InvocationID"] else []
+
+    def images(self, text: str) -> Iterator[tuple[str, str, frozenset[str]]]:
+        """Return each release on the host under its image's name, with the SHA-256 of its program `etcd`.
+
+        The digest of the image's tag is the same for all architectures.
+        """
+        for line in text.splitlines():
+            image, *digests = line.split() or [""]
+            if not digests:
+                raise ValueError(f"expected an image and its digests, found {line[:60]!r}")
+            yield image, digests[-1], frozenset(digests)
+
+    def parse_name(self, text: str) -> str:
+        """Return the name that the runtime reports. Raises ValueError if there is none."""
+        if not text.startswith("systemd "):
+            raise ValueError(f"expected the version of systemd, found {text[:60]!r}")
+        return "systemd"
+
+    def _query(self, function: str, *arguments: str) -> str:
+        """Return a script that calls one of the runtime's own functions."""
+        return "\n".join([load_scripts(self.functions, unit=self.unit), shell_call(function, *arguments)])
+
+    def _script(self, function: str, *arguments: str) -> str:
+        return "\n".join([load_scripts("deployment/runtimes/await.sh"), self._query(function, *arguments)])
+
+    def _present_run(self, properties: Mapping[str, str]) -> Container:
+        """Return a run of the service in the form of a container."""
+        if properties["SubState"] == "auto-restart":
+            state = "CONTAINER_CREATED"
+        else:
+            state = "CONTAINER_EXITED" if properties["ActiveState"] in {"inactive", "failed"} else "CONTAINER_RUNNING"
+        created_ns = 0
+        if started := properties["ExecMainStartTimestamp"]:
+            time = datetime.strptime(started, "%a %Y-%m-%d %H:%M:%S UTC").replace(tzinfo=timezone.utc)
+            created_ns = int(time.timestamp()) * 10**9
+        return Container(
+            id=properties["InvocationID"],
+            state=state,
+            pod="",
+            attempt=int(properties["NRestarts"]),
+            image_id=properties["Program"],
+            created_ns=created_ns,
+            image=f"etcd:{properties['Release']}" if properties.get("Release") else "",
+            cgroup=self.unit,
+        )

@@ -1,0 +1,139 @@
+"""Reads how old the backups of a cluster are, while its hosts are observed."""
+
+from collections import Counter, deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from datetime import datetime
+from pathlib import Path
+from queue import Empty, SimpleQueue
+from threading import Condition, Thread
+
+from nornir_etcd.backups.folder import FolderStore
+from nornir_etcd.backups.local import is_local
+from nornir_etcd.backups.store import Store, backup_store
+from nornir_etcd.exceptions import BackupError
+from nornir_etcd.model.backup_manifest import Backup
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.lineage import Newest
+from nornir_etcd.report.figures import duration
+from nornir_etcd.report.model import BackupReport
+from nornir_etcd.report.usage.encryption import secrets_text
+from nornir_etcd.settings import Settings
+from nornir_etcd.settings.backups import S3
+from nornir_etcd.unknown import Maybe, Unknown
+
+STORE_WAIT_SECONDS = 5.0
+"""Seconds to wait for the store after the hosts have answered."""
+MOST_IDLE = 16
+TURN_SECONDS = 1.0
+"""Seconds for which a cluster waits for a store that another one is reading, before it opens its own."""
+
+
+class IdleStores:
+    """Stores that clusters of a run have finished reading. A folder has a process, which takes 60 ms to start.
+
+    Args:
+        workspace: a folder on its own disk is read without such a process.
+    """
+
+    def __init__(self, workspace: Path | None = None) -> None:
+        self._workspace = workspace
+        self._idle: deque[tuple[object, Store]] = deque(maxlen=MOST_IDLE)
+        self._readers: Counter[object] = Counter()
+        self._changed = Condition()
+
+    @contextmanager
+    def lent(self, settings: Settings, cluster: str) -> Iterator[Store]:
+        """Yield a store that no other cluster is reading. If it works, it is kept for the next one."""
+        root = Path(settings.etcd_backup_store).absolute()
+        is_folder = not settings.etcd_backup_store.startswith(S3)
+        if is_folder and self._workspace and is_local(root / cluster, self._workspace):
+            yield FolderStore(root)
+            return
+        place = settings.etcd_backup_store, settings.etcd_backup_endpoint
+        with self._changed:
+            self._changed.wait_for(lambda: self._idle_at(place) or not self._readers[place], TURN_SECONDS)
+            if entry := self._idle_at(place):
+                self._idle.remove(entry)
+            self._readers[place] += 1
+        working = []
+        try:
+            entry = entry or (place, backup_store(settings))
+            yield entry[1]
+            working.append(entry)
+        finally:
+            with self._changed:
+                self._idle += working
+                self._readers[place] -= 1
+                self._changed.notify_all()
+
+    def _idle_at(self, place: object) -> tuple[object, Store] | None:
+        return next((entry for entry in self._idle if entry[0] == place), None)
+
+
+def reading(
+    cluster: Cluster, stores: IdleStores | None = None, *, needed: bool = False
+) -> Callable[[], Maybe[Newest] | None]:
+    """Start to read the cluster's store. Return a function that returns the result, and waits for it if necessary.
+
+    The result is None if the store is a folder that this user may not read: such a user only verifies. If the
+    backups are `needed`, it is unknown.
+    """
+    settings = cluster.members[0].settings
+    answers: SimpleQueue[Maybe[Newest] | None] = SimpleQueue()
+
+    def read() -> Maybe[Newest] | None:
+        from nornir_etcd.backups.catalogue import newest  # noqa: PLC0415 - only verify needs it
+
+        try:
+            with (stores or IdleStores()).lent(settings, cluster.name) as store:
+                return newest(store, cluster.name, (member.peer_url for member in cluster.members))
+        except BackupError as error:
+            return None if isinstance(error.__cause__, PermissionError) and not needed else Unknown(str(error))
+
+    def answer() -> Maybe[Newest] | None:
+        try:
+            return answers.get(timeout=STORE_WAIT_SECONDS)
+        except Empty:
+            return Unknown(
+                f"{settings.etcd_backup_store}: the backup store did not answer within {STORE_WAIT_SECONDS:g} s"
+            )
+
+    # A thread of a pool would keep the program from ending, if the store hangs.
+    Thread(target=lambda: answers.put(read()), daemon=True, name="backups").start()
+    return answer
+
+
+def backup_report(newest: Maybe[Newest] | None) -> BackupReport | None:
+    """Return what the report shows of the backups."""
+    if newest is None or isinstance(newest, Unknown) or newest.begun is None:
+        return None
+    counts = newest.proof.encryption if newest.proof else None
+    return BackupReport(
+        newest_at=newest.begun,
+        id=Backup("", newest.begun).id,
+        path=newest.path,
+        size=newest.size,
+        proven_at=newest.proof.at if newest.proof else None,
+        restore_seconds=newest.proof.seconds if newest.proof else None,
+        encryption=None if counts is None else list(counts),
+    )
+
+
+def backup_line(report: BackupReport, now: datetime) -> str:
+    """Return the age of the newest backup, and the age and duration of the last test restore, in one line."""
+
+    def age(moment: datetime) -> str:
+        return duration(max(0.0, (now - moment).total_seconds()))
+
+    line = f"newest backup: saved {age(report.newest_at)} ago"
+    if report.proven_at is None or report.restore_seconds is None:
+        return f"{line}; no test restore yet"
+    return f"{line}; last test restore: {age(report.proven_at)} ago, took {duration(report.restore_seconds)}"
+
+
+def backup_lines(report: BackupReport, now: datetime) -> Iterator[str]:
+    """Yield `backup_line`, and how Secrets are stored if the last test restore has found any."""
+    yield backup_line(report, now)
+    if secrets := secrets_text(report.encryption):
+        yield f"the last test restore counted {secrets}"

@@ -1,0 +1,281 @@
+"""Plans the changes of a command on one cluster, and carries them out. Commands that change nothing do not load it."""
+
+import time
+from collections.abc import Callable, Generator, Iterable
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field, replace
+
+from nornir.core import Nornir
+
+from nornir_etcd.apply.applied import Applied
+from nornir_etcd.apply.deployment.writable import write_refusals
+from nornir_etcd.apply.gate import RESTARTS
+from nornir_etcd.apply.locks.cluster import ClusterLocks, cluster_locks, hold_refusal
+from nornir_etcd.apply.steps import Context
+from nornir_etcd.apply.turns import Turn, finished, list_in_turns
+from nornir_etcd.apply.waves import JOINS, apply_in_turns, undo
+from nornir_etcd.engine.command import Command, Locks
+from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.lineage import guarded, record_start
+from nornir_etcd.engine.preflight import Preflight, preflighted
+from nornir_etcd.engine.reading import read_again, read_cluster
+from nornir_etcd.engine.situation import Progress, Situation
+from nornir_etcd.exceptions import LocksRefused, NornirEtcdError
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.observe.containers import observe_registry
+from nornir_etcd.pki.store_content import StoreContent
+from nornir_etcd.plan.access import tls_refusal
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.outcome import harm, is_repeated, no_progress_reason
+from nornir_etcd.plan.planner import Planner, plan
+from nornir_etcd.plan.setbacks import setbacks
+from nornir_etcd.plan.step import Plan, Step
+from nornir_etcd.plan.upgrade.rollback import by_hand
+from nornir_etcd.report.model import Finding, StepStatus
+
+LOCK_PAUSE = 3.0
+"""Seconds between two attempts of a run that waits for locks."""
+SETTLES = 3.0
+"""Seconds after which the effect of a step shows, or an election is over."""
+STOPPED = "stopped between two steps, as requested; run the same command again to continue"
+
+
+@dataclass
+class Change:
+    """The run of a command that plans, on one cluster: first `prepare`, then `carry_out`.
+
+    Attributes:
+        command: what runs.
+        planner: its planner.
+        locks: those that it holds now.
+        confirmed: kind and subject of what the operator has confirmed, which is not asked again.
+    """
+
+    command: Command
+    planner: Planner
+    locks: ClusterLocks = field(default_factory=lambda: ClusterLocks({}))
+    confirmed: set[tuple[str, str]] = field(default_factory=set)
+
+    def run(self, nr: Nornir, cluster: Cluster, run: RunContext) -> Progress:
+        """Prepare, and carry out without a break. Unless this is a dry run, the result has all that the checks need."""
+        return finished(self.carry_out(self.prepare(nr, cluster, run)))
+
+    def prepare(self, nr: Nornir, cluster: Cluster, run: RunContext) -> Progress:
+        """Observe, plan, and ask the operator. Nothing is locked or changed.
+
+        Args:
+            nr: Nornir with exactly the hosts of the cluster.
+            cluster: the cluster as defined in the inventory.
+            run: the data that all clusters of the run share.
+        """
+        command = self.command
+        remedy = (command.preflight or Preflight()).without_tls
+        if remedy is not None and (refusal := tls_refusal(cluster, command.name, remedy)):
+            situation = read_cluster(command, nr, cluster, run, deep=command.deep == "always")
+            refused = Plan(refusals=(refusal, *situation.blocked), final=True)
+            return Progress(situation, self._with_instructions(refused, situation), is_unsupported=True)
+        # A dry run does not check at its end.
+        deep = command.deep == "always" or (command.deep == "for checks" and not run.dry_run)
+        situation = read_cluster(command, nr, cluster, run, deep=deep)
+        planned, findings = self.planned_for(situation)
+        if planned.steps and command.locks and (refusal := held(situation, command.locks)):  # also in a dry run
+            planned = Plan(refusals=(refusal,))
+        for ask in command.asks:
+            situation = ask(planned, situation)
+        return Progress(situation, planned if run.dry_run else self._with_consent(run, planned), findings)
+
+    def carry_out(self, prepared: Progress) -> Generator[Turn, None, Progress]:
+        """Lock, plan again and apply; in a dry run, list the steps. Yield before and after each member's turn."""
+        situation = prepared.situation
+        run = situation.run
+        if run.dry_run:
+            return replace(prepared, applied=(yield from list_in_turns(situation.cluster, prepared.plan)))
+        end = time.monotonic() + run.options.lock_seconds
+        progress = yield from self._attempt(prepared)
+        while progress.is_locked_out and time.monotonic() < end and not run.interrupted():
+            time.sleep(LOCK_PAUSE)
+            progress = yield from self._attempt(self.prepare(situation.nr, situation.given, run))
+        return progress
+
+    def planned_for(self, situation: Situation) -> tuple[Plan, list[Finding]]:
+        """Return the plan for an observed cluster, and the findings of preflight."""
+        desired = situation.desired
+        observation = situation.observation
+        if situation.blocked:
+            planned = Plan(refusals=situation.blocked)
+        else:
+            planned = plan(self.planner, desired, observation, situation.content)
+        pods = {member.name for member in situation.cluster.members if not member.form.has_programs}
+        if pulling := pods & {step.host for step in planned.steps if step.action is Action.PULL_IMAGE}:
+            observation = observe_registry(situation.nr, situation.cluster, observation, pulling)
+        planned, findings = preflighted(self.command.preflight or Preflight(), desired, observation, planned)
+        if refusals := write_refusals(situation.nr, situation.state, planned, desired.definitions):
+            planned = Plan(refusals=tuple(refusals), notes=planned.notes)
+        planned = self._with_instructions(guarded(planned, situation), situation)
+        steps = () if planned.again and planned.horizon is None else tuple(step.id for step in planned.steps)
+        situation.announce("planned", status="refused" if planned.refusals else "", steps=steps)
+        return planned, findings
+
+    def _with_instructions(self, planned: Plan, situation: Situation) -> Plan:
+        if not planned.refusals:
+            return planned
+        from nornir_etcd.engine.instructions import instructing_refusal  # noqa: PLC0415 - it loads other planners
+
+        refusals = (instructing_refusal(refusal, self.command, situation) for refusal in planned.refusals)
+        return planned._replace(refusals=tuple(refusals))
+
+    def _with_consent(self, run: RunContext, planned: Plan) -> Plan:
+        """Return the plan. It is refused if the operator does not confirm it."""
+        refusals = []
+        for consent in planned.consents if planned.steps else ():
+            if (consent.kind, consent.subject) in self.confirmed:
+                continue
+            if refusal := run.options.confirmations.refusal(consent):
+                refusals.append(refusal)
+            else:
+                self.confirmed.add((consent.kind, consent.subject))
+        return Plan(refusals=tuple(refusals), notes=planned.notes) if refusals else planned
+
+    def _attempt(self, prepared: Progress) -> Generator[Turn, None, Progress]:
+        situation = prepared.situation
+        if not prepared.plan.steps:
+            return prepared
+        if self.command.locks is None:
+            applied = yield from apply_in_turns(self._context(situation), prepared.plan, situation.observation)
+            return self._with_setbacks(replace(prepared, applied=applied, notes=applied.notes))
+        try:
+            with locked(situation, self.command.locks) as self.locks:
+                situation.announce("locked")
+                progress = yield from self._rounds(situation)
+        except LocksRefused as error:
+            return replace(prepared, plan=Plan(refusals=Refusal.all_of("lock.failed", error)), is_locked_out=True)
+        progress = replace(progress, notes=(*self.locks.notes, *progress.notes))
+        if self._checks_deeply and not progress.situation.deep:  # another run has made the changes in the meantime
+            progress = replace(progress, situation=read_again(self.command, progress.situation, deep=True))
+        return _with_rollback_note(progress)
+
+    def _with_setbacks(self, done: Progress) -> Progress:
+        """Read the cluster after a run without locks. Its work, such as a backup, stays done if that fails."""
+        before = done.situation
+        if before.run.interrupted():
+            return done
+        try:
+            after = read_again(self.command, before, deep=False)
+        except NornirEtcdError as error:
+            return replace(done, notes=(*done.notes, f"the cluster could not be read after the last step: {error}"))
+        return replace(done, situation=after, setbacks=setbacks(before.state, after.state))
+
+    @property
+    def _checks_deeply(self) -> bool:
+        return self.command.deep != "never"
+
+    def _context(self, situation: Situation) -> Context:
+        return step_context(situation, self.locks.lost)
+
+    def _rounds(self, before: Situation) -> Generator[Turn, None, Progress]:
+        """Plan and apply until there are no differences, a step fails or the operator stops the run."""
+        deep = self._checks_deeply
+        situation = read_again(self.command, before, deep=self.command.deep == "always")
+        first_state = situation.state
+        applied = Applied()
+        planned = Plan()
+        findings: list[Finding] = []
+        last_steps: tuple[Step, ...] = ()
+        history: list[tuple[Plan, StoreContent]] = []
+        for _ in range(self.planner.rounds):
+            last_steps = planned.steps
+            situation, planned, findings = self._next_plan(situation, history)
+            planned = self._with_consent(situation.run, planned)
+            if planned.steps:
+                history.append((planned, situation.content))
+                applied.notes += tuple(note for note in record_start(planned, situation) if note not in applied.notes)
+                applied.add((yield from apply_in_turns(self._context(situation), planned, situation.observation)))
+                # This observation also has what the final checks need, which saves another round trip to the hosts.
+                situation = read_again(self.command, situation, deep=deep)
+            if not planned.again or applied.has_ended:
+                break
+        notes = [*applied.notes, *lasting_notes([earlier for earlier, _ in history], planned, applied)]
+        joins = [step for step in last_steps if step.host == applied.learner and step.action in JOINS]
+        if planned.refusals and joins:  # the learner that this run has added may not start, or may not become a voter
+            if reason := self.locks.lost() or undo(self._context(situation), joins[0], applied):
+                notes.append(f"{applied.learner}: its learner was not removed: {reason}")
+            situation = read_again(self.command, situation, deep=deep)
+        if applied.stopped and not applied.failed:
+            notes.append(STOPPED)
+        if applied.steps and not applied.failed:
+            situation = settled(self.command, first_state, situation)
+        worse = harm(first_state, situation.state) if applied.steps else ""
+        troubles = setbacks(first_state, situation.state)
+        return Progress(situation, planned, findings, applied, tuple(notes), harm=worse, setbacks=troubles)
+
+    def _next_plan(
+        self, situation: Situation, history: list[tuple[Plan, StoreContent]]
+    ) -> tuple[Situation, Plan, list[Finding]]:
+        """Plan the next round. If the run has carried out this plan before, also after a second reading, refuse it."""
+        planned, findings = self.planned_for(situation)
+        if is_repeated(planned, situation.content, history):
+            time.sleep(SETTLES)
+            situation = read_again(self.command, situation, deep=situation.deep)
+            planned, findings = self.planned_for(situation)
+        if is_repeated(planned, situation.content, history):
+            planned = Plan(refusals=(no_progress_reason(planned, situation.cluster.name),), notes=planned.notes)
+        return situation, planned, findings
+
+
+def lasting_notes(plans: Iterable[Plan], last: Plan, applied: Applied) -> list[str]:
+    """Return the notes of a run's plans about the steps that are done, without those that its last plan has."""
+    done = {(step.host, step.action) for step in applied.steps if step.status is StepStatus.DONE}
+    notes = [note for planned in plans for step, note in planned.lasting if (step.host, step.action) in done]
+    return [note for note in dict.fromkeys(notes) if note not in last.notes]
+
+
+def held(situation: Situation, locks: Locks) -> Refusal | None:
+    """Return why a hold of `safe-to-stop` forbids the run; None if none does."""
+    if not locks.respects_hold or situation.state.life != "live":
+        return None
+    return hold_refusal(situation.nr, situation.cluster, situation.state.healthy)
+
+
+def locked(situation: Situation, locks: Locks) -> AbstractContextManager[ClusterLocks]:
+    """Return a block that holds the cluster's locks. It raises LocksRefused if they cannot be taken."""
+    return cluster_locks(
+        situation.nr,
+        situation.cluster,
+        runbook=situation.run.name,
+        etcd=locks.etcd is not None and locks.etcd(situation.state),
+        hosts=[name for name, host in situation.observation.hosts.items() if host.error is None],
+        beside_hold=not locks.respects_hold,
+    )
+
+
+def step_context(situation: Situation, lost: Callable[[], str]) -> Context:
+    """Return what steps need. `lost` returns why a lock may be lost."""
+    run = situation.run
+    return Context(
+        situation.nr,
+        situation.desired,
+        situation.announce,
+        lost,
+        run.interrupted,
+        pause=run.options.pause,
+        ssh=run.options.ssh and situation.cluster.declared,
+    )
+
+
+def settled(command: Command, first_state: ClusterState, situation: Situation) -> Situation:
+    """Return the last situation of a run. If the cluster seems worse off, read it again: it may be electing."""
+    if not harm(first_state, situation.state):
+        return situation
+    time.sleep(SETTLES)
+    return read_again(command, situation, deep=situation.deep)
+
+
+def _with_rollback_note(progress: Progress) -> Progress:
+    """Return the progress with a note on how to take its restarts back by hand, if that needs one."""
+    steps = progress.applied.steps
+    restarted = [step.host for step in steps if step.action in RESTARTS and step.status is StepStatus.DONE]
+    if restarted and not progress.applied.failed and (rollback := by_hand(progress.situation.state, restarted)):
+        return replace(progress, notes=(*progress.notes, rollback))
+    return progress

@@ -1,0 +1,30 @@
+"""Logs in to the hosts of a small inventory while the command line loads its remaining modules.
+
+A login takes five round trips, and these modules a quarter of the CPU time of `verify` on three hosts. So this module
+imports only what the inventory has needed.
+"""
+
+from collections.abc import Mapping
+from contextlib import suppress
+
+from nornir.core import Nornir
+
+from nornir_etcd.engine.inventory import clusters_in
+from nornir_etcd.engine.mistakes import check_access
+from nornir_etcd.exceptions import NornirEtcdError
+from nornir_etcd.ssh.session import begin_login
+
+MOST_HOSTS = 9
+"""With more hosts, reading their settings twice costs more than the early logins save."""
+
+
+def begin_logins(nr: Nornir, overrides: Mapping[str, str]) -> None:
+    """Start to log in to the hosts of all members. If there is a mistake on the controller, leave it to the run."""
+    if len(nr.inventory.hosts) > min(MOST_HOSTS, getattr(nr.runner, "num_workers", 1)):
+        return
+    with suppress(NornirEtcdError):
+        clusters, _ = clusters_in(nr.inventory, overrides)
+        members = {nr.inventory.hosts[member.name]: member for cluster in clusters for member in cluster.members}
+        check_access(members, nr.config)
+        for host in members:
+            begin_login(host, nr.config)

@@ -1,0 +1,46 @@
+"""Gives the findings and refusals of a cluster that cannot be changed the commands to type."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from nornir_etcd.checks.advice import with_commands
+from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.situation import Situation
+from nornir_etcd.etcd_client.connection import FILE_EXTRAS
+from nornir_etcd.etcd_client.route import connection_extras
+from nornir_etcd.exceptions import PkiError
+from nornir_etcd.model.new_texts import JOIN
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.instructions.deployment import change_flags
+from nornir_etcd.plan.instructions.etcdctl import ControllerFiles
+from nornir_etcd.plan.instructions.members import change_members
+from nornir_etcd.report.model import Finding
+
+
+def instructing_findings(findings: Sequence[Finding], situation: Situation) -> list[Finding]:
+    """Return the findings with complete remedies."""
+    desired = _with_controller_files(situation)
+    return [with_commands(finding, desired, situation.state) if finding.remedy else finding for finding in findings]
+
+
+def instructing_refusal(refusal: Refusal, command: Command, situation: Situation) -> Refusal:
+    """Return a refusal with the steps that do the command's work, if only this program cannot take them."""
+    instead = command.instead if refusal.code in {"tls.not_mutual", "member.read_only"} else None
+    if refusal.remedy == JOIN and command.instead in {change_members, change_flags}:
+        instead = change_members
+    if instead is None or situation.blocked:
+        return refusal
+    return replace(refusal, remedy=instead(_with_controller_files(situation), situation.state) or refusal.remedy)
+
+
+def _with_controller_files(situation: Situation) -> Desired:
+    paths = {}
+    for member in situation.state.hosts:
+        with suppress(PkiError, KeyError):  # errors are reported when the controller connects
+            extras = connection_extras(situation.nr.inventory.hosts[member.name], member)
+            files = {name: Path(str(extras[name])).expanduser() for name in FILE_EXTRAS if extras.get(name)}
+            paths[member.name] = {name: str(path.absolute()) for name, path in files.items()}
+    return situation.desired.with_inputs(ControllerFiles(paths))

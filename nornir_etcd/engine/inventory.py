@@ -1,0 +1,169 @@
+"""Converts Nornir's inventory to clusters."""
+
+from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from nornir.core import Nornir
+from nornir.core.inventory import Host, Hosts, Inventory
+from nornir.init_nornir import load_inventory
+
+from nornir_etcd.backups.local import in_workspace
+from nornir_etcd.engine import log
+from nornir_etcd.engine.groups import check_groups
+from nornir_etcd.etcd_client.connection import CONNECTION_NAME, load_pem_file
+from nornir_etcd.etcd_client.plugin import variables_of
+from nornir_etcd.exceptions import InventoryError, PkiError, argument, one_line
+from nornir_etcd.model.cluster import Cluster, endpoint_cluster, load_clusters
+from nornir_etcd.pki.certificate import only_certificates
+from nornir_etcd.signers.private_files import SNAPSHOTS, ignore
+from nornir_etcd.signers.store import store_of
+from nornir_etcd.workspace import workspace_folder
+
+GROUP = "etcd"
+"""Hosts in this group are members."""
+_MOST_NAMES = 30
+
+
+class _KnownInventory(Inventory):
+    """An inventory whose filtered copies know all hosts."""
+
+    unfiltered: Inventory | None = None
+    config_file: Path | None = None
+    """The configuration from which it was loaded."""
+
+    def filter(self, *rules: Any, **values: Any) -> Inventory:
+        """Return some of the hosts, as Nornir does."""
+        part = _KnownInventory(super().filter(*rules, **values).hosts, self.groups, self.defaults)
+        part.config_file = self.config_file
+        part.unfiltered = self if self.unfiltered is None else self.unfiltered
+        return part
+
+
+class WholeInventory(_KnownInventory):
+    """An inventory that is known to be complete, so it is not loaded again, not even after a filter.
+
+    Use it for an inventory created in memory: `nr.inventory = WholeInventory(hosts, groups, defaults)`.
+    """
+
+
+class EndpointInventory(WholeInventory):
+    """An inventory with only endpoints: one cluster of which only the addresses are known.
+
+    Created by `nornir_etcd.cli.endpoints.nornir_for`.
+    """
+
+
+def whole_inventory(nr: Nornir) -> Inventory:
+    """Return the inventory, including the members that a filter has removed.
+
+    Otherwise, a plan for the filtered hosts would treat them as a whole cluster. Hosts that are already in Nornir are
+    kept, including changes made in memory.
+
+    Raises:
+        InventoryError: the inventory cannot be loaded again, so it is unknown which hosts a filter has removed.
+    """
+    if isinstance(nr.inventory, WholeInventory):
+        return nr.inventory
+    try:
+        loaded = getattr(nr.inventory, "unfiltered", None) or load_inventory(nr.config)
+    except Exception as error:  # an inventory plugin may raise anything
+        raise InventoryError(
+            "a Nornir filter may have removed hosts, and the whole inventory cannot be loaded again: "
+            f"{one_line(error)}; make its source readable, or use nornir_etcd.WholeInventory as nr.inventory if you "
+            "created it in memory"
+        ) from error
+    if loaded.hosts.keys() <= nr.inventory.hosts.keys():
+        return nr.inventory
+    ordered = {**loaded.hosts, **nr.inventory.hosts}
+    whole = _KnownInventory(Hosts(ordered), nr.inventory.groups, nr.inventory.defaults)
+    whole.config_file = getattr(nr.inventory, "config_file", None)
+    return whole
+
+
+def clusters_in(
+    inventory: Inventory, overrides: Mapping[str, str] | None = None
+) -> tuple[tuple[Cluster, ...], tuple[str, ...]]:
+    """Return the clusters of an inventory, and warnings. From then on, Git ignores their secrets in the workspace.
+
+    Raises:
+        InventoryError: with every problem in the inventory.
+    """
+    log.shorten_our_tasks()  # every runbook, and every task that gets a cluster, begins here
+    if isinstance(inventory, EndpointInventory):
+        # Here, a member's name is its address and port, which an inventory does not allow as a host name.
+        hosts = []
+        for number, host in enumerate(inventory.hosts.values(), 1):
+            extras = host.connection_options[CONNECTION_NAME].extras or {}
+            hosts.append((variables_of(host)._replace(name=f"endpoint-{number}"), extras["port"]))
+        ca = load_pem_file("", extras["cacert"], only_certificates) if "cacert" in extras else None
+        cluster, warnings = endpoint_cluster(hosts, ca, overrides)
+        return (cluster,), warnings
+    check_groups(inventory)
+    members = [variables_of(host) for host in inventory.hosts.values() if host.has_parent_group(GROUP)]
+    clusters, warnings = load_clusters(members, overrides or {})
+    for cluster in clusters:
+        with suppress(PkiError):  # a user who may not write there only reads the workspace
+            _ignore_secrets(cluster, workspace_folder(inventory.defaults.data))
+    return tuple(replace(cluster, ca=_trusted_ca(inventory, cluster)) for cluster in clusters), warnings
+
+
+def _ignore_secrets(cluster: Cluster, workspace: Path) -> None:
+    """Add the rules that workspaces of 927b9dc lack. Otherwise `git add` takes the CA's key, and snapshots."""
+    settings = cluster.members[0].settings
+    ignore(Path(settings.generate_certs_dir))
+    for folder in (Path(settings.etcd_backup_store), workspace / "snapshots" / cluster.name):
+        if in_workspace(folder.absolute(), workspace) and any(folder.glob(SNAPSHOTS)):
+            ignore(folder, f"{SNAPSHOTS}\n".encode())
+
+
+def named_ca(inventory: Inventory, cluster: Cluster) -> Path | None:
+    """Return the CA file in the inventory with which the controller verifies the members, if there is one."""
+    extras = inventory.hosts[cluster.members[0].name].get_connection_parameters(CONNECTION_NAME).extras or {}
+    return Path(str(extras["cacert"])).expanduser() if "cacert" in extras else None
+
+
+def _trusted_ca(inventory: Inventory, cluster: Cluster) -> bytes | None:
+    """Return the CAs with which the controller verifies the members. Errors are reported when it connects."""
+    with suppress(PkiError):
+        return load_pem_file("", str(named_ca(inventory, cluster) or store_of(cluster).cacert()), only_certificates)
+    return None
+
+
+def host_names(hosts: object, name: str = "hosts") -> list[str]:
+    """Return the names of hosts: one or several, each a name or a host of Nornir; or those of a Nornir object.
+
+    Args:
+        hosts: what the user has passed.
+        name: the argument, for errors.
+
+    Raises:
+        InventoryError: it is something else.
+    """
+    if isinstance(hosts, Nornir):
+        hosts = hosts.inventory.hosts
+    is_several = isinstance(hosts, Iterable) and not isinstance(hosts, str | bytes | Host)  # a host iterates its data
+    names = [host.name if isinstance(host, Host) else host for host in (hosts if is_several else [hosts])]  # type: ignore[attr-defined]  # as just tested
+    if wrong := [type(host).__name__ for host in names if not isinstance(host, str)]:
+        expected = "a host's name, a host of Nornir, an iterable of these, or a Nornir object"
+        raise InventoryError(f"{argument(name)}: expected {expected}, found {wrong[0]}")
+    return list(dict.fromkeys(map(str, names)))
+
+
+def check_selection(inventory: Inventory, hosts: Collection[str], option: str = "hosts") -> None:
+    """Check that the hosts that an argument has selected exist, and that there is at least one.
+
+    Raises:
+        InventoryError: lists every name that is not a member.
+    """
+    check_groups(inventory)
+    members = [name for name, host in inventory.hosts.items() if host.has_parent_group(GROUP)]
+    some = f"{', '.join(members[:_MOST_NAMES])}{', ...' if len(members) > _MOST_NAMES else ''}"
+    known = f"in the group {GROUP}; it contains {some}"
+    names = set(members)
+    if unknown := [name for name in hosts if name not in names]:
+        raise InventoryError(*(f"{argument(option)}: {name} is not {known}" for name in unknown))
+    if not hosts:
+        raise InventoryError(f"the selection matches no host {known}")

@@ -1,0 +1,158 @@
+"""Reports problems in the files of a SimpleInventory with their location.
+
+Nornir itself checks little: it silently ignores a variable beside `data` instead of inside it, and a group that does
+not exist causes a bare KeyError.
+"""
+
+from collections.abc import Callable, Iterator, Mapping
+from itertools import islice
+from pathlib import Path
+from typing import Any
+
+from pydantic import BaseModel, ConfigDict, StrictInt, StrictStr, ValidationError
+from pydantic_core import ErrorDetails
+
+from nornir_etcd.engine.groups import group_problem
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.settings.problems import shown_name
+from nornir_etcd.util import textfile
+
+
+class _Place(BaseModel):
+    """The connection keys that SimpleInventory reads everywhere."""
+
+    model_config = ConfigDict(extra="forbid", defer_build=True)  # only _Files is used by itself
+
+    hostname: StrictStr | None = None
+    port: StrictInt | None = None
+    username: StrictStr | None = None
+    password: StrictStr | None = None
+    platform: StrictStr | None = None
+
+
+class _Connection(_Place):
+    """The keys of an entry in connection_options that SimpleInventory reads."""
+
+    extras: dict[Any, Any] | None = None
+
+
+class _Defaults(_Place):
+    """The keys of the defaults that SimpleInventory reads."""
+
+    data: dict[Any, Any] | None = None
+    connection_options: dict[StrictStr, _Connection] = {}
+
+
+class _Element(_Defaults):
+    """The keys of a host or group that SimpleInventory reads."""
+
+    groups: list[StrictStr] | None = None
+
+
+class _Files(BaseModel):
+    """The files of a SimpleInventory, by the names of its options."""
+
+    host_file: dict[StrictStr, _Element]
+    group_file: dict[StrictStr, _Element]
+    defaults_file: _Defaults
+
+
+FILES = {"host_file": "hosts.yaml", "group_file": "groups.yaml", "defaults_file": "defaults.yaml"}
+"""SimpleInventory's options, with the default path of each file."""
+EXPECTED = {
+    "dict_type": "a mapping",
+    "model_type": "a mapping",
+    "list_type": "a list",
+    "string_type": "text",
+    "int_type": "a number",
+}
+KINDS = {
+    "dict": "a mapping",
+    "list": "a list",
+    "str": "text",
+    "NoneType": "nothing",
+    "int": "a number",
+    "float": "a number",
+    "bool": "true or false",
+    "date": "a date",
+    "datetime": "a date",
+}
+_REMEDIES = {
+    ("int_type", "str"): "; remove the quotes",
+    **dict.fromkeys(
+        (("string_type", kind) for kind in ("int", "float", "bool", "date", "datetime")), "; put it in quotes"
+    ),
+}
+"""What to do about a value, by pydantic's problem and the value's type."""
+_MOST_NAMES = 30
+
+
+def check_files(options: Mapping[str, Any], folder: Path, warn: Callable[[str], None]) -> None:
+    """Check the files of a SimpleInventory. Their paths are relative to a folder.
+
+    Raises:
+        InventoryError: with every problem in them.
+    """
+    paths = {option: folder / Path(options.get(option, default)).expanduser() for option, default in FILES.items()}
+    encoding = options.get("encoding", "utf-8")
+    content: dict[str, object] = {option: {} for option in paths}
+    problems: list[str] = []
+    for option, path in paths.items():
+        if not path.exists() and option != "host_file":  # Nornir then has no groups or defaults
+            missing = f"{path}: this file ({option}) does not exist"
+            if option in options and (similar := textfile.nearest(path)):
+                problems.append(f"{missing}{similar}")
+            elif option in options:  # Nornir's own examples name files that need not exist
+                warn(f"{missing}; create it, or remove {option} from the configuration")
+            continue
+        try:
+            content[option] = _content(path, encoding)
+        except InventoryError as error:
+            problems += error.problems
+    try:
+        files = _Files.model_validate(content)
+        problems += [] if problems else _group_faults(files.host_file, files.group_file, paths)
+    except ValidationError as error:
+        problems += (_fault(paths, error_details) for error_details in error.errors(include_url=False))
+    if problems:
+        raise InventoryError(*problems)
+
+
+def _content(path: Path, encoding: str) -> object:
+    """Return the content of a file, if Nornir can read it too."""
+    if textfile.is_device(path) and not path.is_char_device():  # /dev/null is an empty file each time
+        raise InventoryError(f"{path}: expected a file, found a pipe, which can only be read once; save it in a file")
+    content = textfile.read_yaml(path, encoding)
+    try:
+        textfile.read_bytes(path).decode(encoding)  # Nornir does not look for a byte-order mark
+    except UnicodeDecodeError:
+        raise InventoryError(f"{path}: expected {encoding} text, found UTF-16; save the file as UTF-8") from None
+    return content or {}
+
+
+def _fault(paths: Mapping[str, Path], error: ErrorDetails) -> str:
+    """Return a description of a problem. It shows only the type of the value, which may be a password."""
+    option, *keys = (shown_name(str(part)) for part in error["loc"] if part != "[key]")
+    place = ": ".join([str(paths[option]), *keys])
+    if error["type"] == "extra_forbidden":
+        return f"{place}: no such key; variables belong under data"
+    kind = type(error["input"]).__name__
+    remedy = _REMEDIES.get((error["type"], kind), "")
+    return f"{place}: expected {EXPECTED.get(error['type'], error['msg'])}, found {KINDS.get(kind, kind)}{remedy}"
+
+
+def _group_faults(
+    hosts: Mapping[str, _Element], groups: Mapping[str, _Element], paths: Mapping[str, Path]
+) -> Iterator[str]:
+    """Yield groups that do not exist, and groups that Nornir cannot follow to their end."""
+    names = ", ".join(map(shown_name, islice(groups, _MOST_NAMES)))
+    existing = names + (", ..." if len(groups) > _MOST_NAMES else "") or "none"
+    expected = f"expected a group of the inventory ({existing})"
+    for kind, elements in (("host", hosts), ("group", groups)):
+        for name, element in elements.items():
+            for group in element.groups or ():
+                if group not in groups:
+                    yield f"{kind} {shown_name(name)}: groups: {expected}, found {group!r}"
+    parents = ({name: element.groups or () for name, element in elements.items()} for elements in (hosts, groups))
+    if problem := group_problem(*parents):
+        yield f"{problem}; correct {paths['group_file']}"

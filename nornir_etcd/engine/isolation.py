@@ -1,0 +1,54 @@
+"""Separates a run from what the caller's tasks have left in Nornir, and the other way round."""
+
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from copy import copy
+
+from nornir.core import Nornir
+from nornir.core.inventory import Host, Hosts, Inventory
+from nornir.core.plugins.runners import RunnerPlugin
+from nornir.core.state import GlobalState
+from nornir.core.task import AggregatedResult, Task
+
+from nornir_etcd.ssh.session import BEGUN_LOGIN, usable_session
+from nornir_etcd.ssh.session import CONNECTION_NAME as SSH
+from nornir_etcd.util.threads import in_this_context
+
+
+class _ContextRunner:
+    """The caller's runner, whose threads get the context variables of the run."""
+
+    def __init__(self, runner: RunnerPlugin) -> None:
+        self._runner = runner
+
+    def run(self, task: Task, hosts: list[Host]) -> AggregatedResult:
+        task = task.copy()
+        task.task = in_this_context(task.task)
+        return self._runner.run(task, hosts)
+
+
+@contextmanager
+def isolated(nr: Nornir, hosts: Iterable[Host], *, dry_run: bool = False) -> Iterator[Nornir]:
+    """Yield a Nornir object with copies of these hosts, and a state of its own.
+
+    An earlier task may have left failed hosts, a tunnel or a dead session, each of which would change what a run
+    sees. So it only borrows SSH sessions that work. It closes its own connections at the end; the caller's stay open.
+    """
+    copies = Hosts()
+    borrowed = {}
+    for host in hosts:
+        copies[host.name] = copy(host)
+        session = borrowed[host.name] = usable_session(host)
+        copies[host.name].connections = {SSH: session} if session else {}
+        if BEGUN_LOGIN in host.connections:  # it was begun for this run
+            copies[host.name].connections[BEGUN_LOGIN] = host.connections.pop(BEGUN_LOGIN)
+    inventory = Inventory(copies, nr.inventory.groups, nr.inventory.defaults)
+    config = copy(nr.config)
+    config.core = copy(config.core)
+    config.core.raise_on_error = False  # a host that fails is a result, for the report
+    try:
+        yield Nornir(inventory, config, GlobalState(dry_run=dry_run), nr.processors, _ContextRunner(nr.runner))
+    finally:
+        for host in copies.values():
+            for name in [name for name, plugin in host.connections.items() if plugin is not borrowed[host.name]]:
+                host.close_connection(name)

@@ -1,0 +1,67 @@
+"""Reads and continues the line of a cluster's backups, for runs that change the cluster."""
+
+from datetime import datetime
+
+from nornir_etcd.backups.catalogue import backups, history_of, save_start
+from nornir_etcd.engine.backup_ages import IdleStores
+from nornir_etcd.engine.situation import Situation
+from nornir_etcd.exceptions import BackupError
+from nornir_etcd.model.lineage import History, present_of
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.plan.data.lineage import asking_first, start_of, starts_cluster, starts_empty
+from nornir_etcd.plan.step import Plan
+from nornir_etcd.unknown import Maybe, Unknown
+
+
+def own_backups(state: ClusterState, stores: IdleStores | None = None) -> tuple[datetime, ...]:
+    """Return the times of a cluster's backups; none if they are those of a cluster that it has replaced.
+
+    Raises:
+        BackupError: the store does not work.
+    """
+    stores = stores or IdleStores()
+    with stores.lent(state.members[0].settings, state.name) as store:
+        times = tuple(backup.time for backup in backups(store, state.name))
+    present = present_of(state)
+    if not times or present is None:
+        return times
+    history = _history(state, stores)
+    # An account may be allowed to save and list backups, but not to read them.
+    return times if isinstance(history, Unknown) or not history.manifests or history.is_backed_up(present) else ()
+
+
+def guarded(planned: Plan, situation: Situation) -> Plan:
+    """Return the plan. If it starts an empty cluster where backups may exist, it must be confirmed."""
+    if not starts_empty(planned, situation.desired, situation.state):
+        return planned
+    history = _history(situation.state, situation.run.stores or IdleStores())
+    return asking_first(planned, situation.state, history, dry_run=situation.run.dry_run)
+
+
+def record_start(planned: Plan, situation: Situation) -> tuple[str, ...]:
+    """Record beside the backups that a plan starts a cluster, if it does. Return a note if that has failed.
+
+    A store that does not work must not prevent a restore or a recovery.
+    """
+    state = situation.state
+    if not starts_cluster(planned, situation.desired, state):
+        return ()
+    try:
+        with (situation.run.stores or IdleStores()).lent(state.members[0].settings, state.name) as store:
+            history = history_of(store, state.name, (member.peer_url for member in state.members))
+            if history.manifests:
+                save_start(store, state.name, start_of(situation.desired, state, history))
+    except BackupError as error:
+        return (f"{state.name}: this start is not recorded, so the next backup may report a data reset: {error}",)
+    return ()
+
+
+def _history(state: ClusterState, stores: IdleStores) -> Maybe[History]:
+    try:
+        with stores.lent(state.members[0].settings, state.name) as store:
+            history = history_of(store, state.name, (member.peer_url for member in state.members))
+            if not history.manifests and backups(store, state.name):
+                return Unknown(f"{store.place}: the manifests of its backups are damaged")
+    except BackupError as error:
+        return Unknown(str(error))
+    return history

@@ -1,0 +1,85 @@
+"""Runs a command on one cluster: observe, plan, apply, check, report."""
+
+import logging
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from datetime import datetime, timezone
+
+from nornir.core import Nornir
+from nornir.core.inventory import Inventory
+
+from nornir_etcd.checks.data import backups
+from nornir_etcd.engine.backup_ages import reading
+from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.isolation import isolated
+from nornir_etcd.engine.outcome import cluster_report
+from nornir_etcd.engine.reading import read_cluster, with_encryption
+from nornir_etcd.engine.situation import Progress
+from nornir_etcd.exceptions import NornirEtcdError
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.report.members import member_reports
+from nornir_etcd.report.model import ClusterReport, Outcome
+from nornir_etcd.unknown import NOT_ASKED
+
+logger = logging.getLogger(__name__)
+
+
+def run_command(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:
+    """Run a command, or its sequence, on one cluster of an inventory. Errors only affect its own report."""
+    if run.interrupted():  # it has waited for a thread
+        return unfinished(cluster, f"{cluster.name}: not started: the run was interrupted")
+    sequence = command.sequence or run_alone
+    return reported(command, cluster, lambda: sequence(command, nr, inventory, cluster, run))
+
+
+def run_alone(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:
+    """Run a command without its sequence.
+
+    Raises:
+        NornirEtcdError: the cluster could not be processed at all.
+    """
+    with nornir_of(command, nr, inventory, cluster, run) as limited:
+        return run_cluster(command, limited, cluster, run)
+
+
+@contextmanager
+def nornir_of(
+    command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
+) -> Iterator[Nornir]:
+    """Yield Nornir with exactly those hosts of the cluster that the command reads."""
+    hosts = [inventory.hosts[member.name] for member in command.hosts_in(cluster)]
+    with isolated(nr, hosts, dry_run=run.dry_run) as limited:
+        yield limited
+
+
+def run_cluster(command: Command, nr: Nornir, cluster: Cluster, run: RunContext) -> ClusterReport:
+    """Run a command with Nornir that has exactly the hosts of the cluster, and return its report."""
+    if command.plans is not None:
+        from nornir_etcd.engine.changes import Change  # noqa: PLC0415 - 50 modules that verify does without
+
+        progress = Change(command, command.plans).run(nr, cluster, run)
+    else:
+        ages = reading(cluster, run.stores) if backups.check in command.checks and cluster.declared else None
+        situation = read_cluster(command, nr, cluster, run, deep=command.deep != "never")
+        progress = Progress(with_encryption(command, replace(situation, backups=ages and ages())))
+    return cluster_report(command, progress)
+
+
+def reported(command: Command, cluster: Cluster, work: Callable[[], ClusterReport]) -> ClusterReport:
+    """Return the report of some work on a cluster, or one with the error that it raises."""
+    try:
+        return work()
+    except NornirEtcdError as error:
+        report = unfinished(cluster, str(error))
+        return report if command.hosts_in(cluster) else report.model_copy(update={"members": []})
+    except Exception as error:  # a bug must not prevent the reports of the other clusters
+        logger.exception("cluster %s", cluster.name)
+        return unfinished(cluster, f"{cluster.name}: internal error: {type(error).__name__}: {error}; see the log")
+
+
+def unfinished(cluster: Cluster, reason: str, outcome: Outcome = Outcome.FAILED) -> ClusterReport:
+    """Return the report of a cluster about which nothing is known."""
+    members = member_reports(cluster, None, changed=(), now=datetime.now(tz=timezone.utc), error=NOT_ASKED)
+    return ClusterReport(name=cluster.name, outcome=outcome, members=members, error=reason)

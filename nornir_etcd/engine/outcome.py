@@ -1,0 +1,177 @@
+"""Checks a cluster at the end of a run, and makes its report."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from datetime import datetime, timedelta, timezone
+
+from nornir_etcd.checks import KINDS, SUBJECTS, plugins, waivers
+from nornir_etcd.checks.causes import RANKS, explained
+from nornir_etcd.checks.data import backups
+from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.checks.members import consensus
+from nornir_etcd.checks.onset import with_onset
+from nornir_etcd.checks.security import without_security
+from nornir_etcd.engine.backup_ages import backup_lines, backup_report, reading
+from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.situation import Progress, Situation
+from nornir_etcd.etcd.versions import parse_version
+from nornir_etcd.exceptions import argument
+from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.deployment.releases import running_releases
+from nornir_etcd.plan.desired import Renewal
+from nornir_etcd.report.authority import authority_report
+from nornir_etcd.report.members import connection_notes, controller_certificates, member_reports
+from nornir_etcd.report.mesh import mesh
+from nornir_etcd.report.model import ClusterReport, Finding, Outcome, Severity, StepStatus
+from nornir_etcd.report.problems import SPLIT
+from nornir_etcd.report.refusal import refusal_fields
+from nornir_etcd.report.summary import only_rehearsed, unreached
+from nornir_etcd.signers.store import store_of
+
+
+def cluster_report(command: Command, progress: Progress) -> ClusterReport:
+    """Run the command's final checks, and return the cluster's report."""
+    if progress.is_unsupported:
+        command = command._replace(checks=(), notes=())
+    progress = replace(progress, situation=_with_needed_backups(progress.situation))
+    is_only_planned = progress.situation.run.dry_run and command.plans is not None
+    findings = [] if is_only_planned else _final_findings(command, progress.situation)
+    situation = progress.situation
+    now = datetime.now(tz=timezone.utc)
+    cluster = situation.cluster
+    observation = situation.observation
+    situation.run.refused.update({name: host.refusal for name, host in observation.hosts.items() if host.refusal})
+    selected = _selected_findings(situation, [*progress.preflight, *findings], now)
+    shows = situation.run.selection.shows
+    report = ClusterReport(
+        name=cluster.name,
+        outcome=_outcome(command, progress),
+        authority=authority_report(cluster, situation.content, observation),
+        certificates=controller_certificates(store_of(cluster).controller_files(situation.content))
+        if cluster.declared
+        else [],
+        members=member_reports(cluster, observation, changed=progress.applied.changed, now=now),
+        plan=progress.applied.steps,
+        **refusal_fields(progress.plan.refusals, cluster.name),
+        notes=list(_notes(command, progress)),
+        findings=[finding for finding in selected if shows(finding)],
+        hidden=[finding for finding in selected if not shows(finding)],
+        backup=progress.applied.backup or backup_report(situation.backups),
+        restored_backup=_restored_backup(situation),
+        mesh=mesh(cluster, observation) if cluster.declared else [],  # the peer ports of endpoints are unknown
+        setbacks=list(progress.setbacks),
+    )
+    report = report.model_copy(update={"renewal_due_at": _renewal_due_at(report, situation, now)})
+    return with_harm(report, progress.harm)
+
+
+def _restored_backup(situation: Situation) -> str:
+    restoration = situation.desired.find(Restoration)
+    return restoration.manifest.backup.id if restoration and restoration.manifest else ""
+
+
+def _renewal_due_at(report: ClusterReport, situation: Situation, now: datetime) -> datetime | None:
+    """Return when a renewal next has work; None for other commands, or if a certificate is due and was kept."""
+    renewal = situation.desired.find(Renewal)
+    ends = [certificate.not_after for _, certificate in report.owned if not certificate.is_ca]
+    if renewal is None or not ends or any(map(unreached, report.members)):
+        return None
+    days = max(renewal.days(member.settings) for member in situation.cluster.members)
+    return min(ends) - timedelta(days=days) if days < (min(ends) - now).days else None
+
+
+def with_harm(report: ClusterReport, harm: str) -> ClusterReport:
+    """Return a failed report if the run has done harm: whichever checks it has, and whatever is waived."""
+    if not harm or without_security(report).exit_code:
+        return report
+    error = f"{report.name}: worse off than before this run: {harm}; see `nornir-etcd verify`"
+    return report.model_copy(update={"outcome": Outcome.FAILED, "error": error})
+
+
+def _with_needed_backups(situation: Situation) -> Situation:
+    """Return the situation with the backups of a cluster that has no data: the advice depends on them."""
+    if situation.backups is None and backups.has_no_data(situation.state):
+        return replace(situation, backups=reading(situation.cluster, situation.run.stores, needed=True)())
+    return situation
+
+
+def _final_findings(command: Command, situation: Situation) -> list[Finding]:
+    findings = [finding for check in command.checks for finding in check(situation.evidence)]
+    situation.announce("verified")
+    return findings
+
+
+def _selected_findings(situation: Situation, findings: list[Finding], now: datetime) -> list[Finding]:
+    """Return the findings to report, with their causes and waivers. A split cluster is always reported."""
+    selection = situation.run.selection
+    cluster = situation.cluster
+
+    def shipped_checks(
+        evidence: ClusterFacts,
+    ) -> list[Finding]:  # the checks of users may do more than read the evidence
+        every = (finding for check in SUBJECTS[:-1] for finding in check(evidence) if not selection.skips(finding.code))
+        return [finding for finding in every if situation.run.options.ssh or finding.code != "host.unreachable"]
+
+    if not any(finding.code == SPLIT for finding in findings):
+        splits = consensus.clusters(situation.evidence)
+        findings = [*findings, *(finding for finding in splits if finding.severity is Severity.CRITICAL)]
+    findings = [finding for finding in findings if selection.selects(finding.code)]
+    if any(finding.severity in RANKS for finding in findings):
+        findings = explained(findings, situation.evidence, (*KINDS, *plugins.check.kinds), shipped_checks)
+    if situation.backups is not None:
+        findings = backups.advising_restore(findings, situation.evidence)
+    expired = (finding for finding in waivers.expired_waivers(cluster, now.date()) if selection.selects(finding.code))
+    findings = [*waivers.waive(findings, cluster, now.date()), *expired]
+    # A cause that was not selected is only shown with what it explains.
+    explained_by = [finding.cause for finding in findings if finding.cause and not finding.waiver]
+    causes = {(cause.code, cause.subject) for cause in explained_by}
+    is_changeable = cluster.declared and cluster.has_mutual_tls and all(host.form.can_start for host in cluster.hosts)
+    if not is_changeable and any(finding.remedy for finding in findings):
+        from nornir_etcd.engine.instructions import instructing_findings  # noqa: PLC0415 - it loads the planners
+
+        findings = instructing_findings(findings, situation)
+    return [
+        with_onset(finding, situation.state)
+        for finding in findings
+        if selection.selects(finding.code) or (finding.code, finding.subject) in causes
+    ]
+
+
+def _notes(command: Command, progress: Progress) -> Iterator[str]:
+    """Yield other information for the operator about the cluster and this run."""
+    situation = progress.situation
+    run = progress.situation.run
+    version = situation.cluster.members[0].settings.etcd_version if situation.desired.names_version else None
+    in_inventory = situation.nr.inventory.hosts[situation.cluster.members[0].name].get("etcd_version")
+    differs = (
+        in_inventory != version if in_inventory else situation.cluster.managed
+    )  # others' clusters keep their release
+    if version and differs and set(running_releases(situation.state).values()) == {parse_version(version)}:
+        yield f"set etcd_version to {version} in the inventory as well: all commands use it"
+    yield from situation.notes
+    yield from progress.notes
+    yield from progress.plan.notes
+    for lines in command.notes:
+        yield from lines(situation.state)
+    if backup := backup_report(situation.backups):
+        yield from backup_lines(backup, datetime.now(tz=timezone.utc))
+    yield from connection_notes(situation.observation)
+    if command.checks and (left_out := run.selection.left_out):
+        yield f"not checked without access to the hosts ({argument('ssh', '=False')}): {', '.join(left_out)}"
+
+
+def _outcome(command: Command, progress: Progress) -> Outcome:
+    run = progress.situation.run
+    plan = progress.plan
+    applied = progress.applied
+    if applied.failed or (plan.refusals and applied.steps):
+        return Outcome.FAILED
+    if plan.refusals:
+        return Outcome.REFUSED
+    if command.plans is None:
+        return Outcome.CHECKED
+    if all(step.status is StepStatus.SKIPPED for step in applied.steps):  # also if there are none
+        return Outcome.UNCHANGED
+    if only_rehearsed(applied.steps):
+        return Outcome.CHECKED
+    return Outcome.PLANNED if run.dry_run else Outcome.CHANGED

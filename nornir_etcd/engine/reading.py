@@ -1,0 +1,101 @@
+"""Observes a cluster for a command: the usual, then what the command reads beyond it."""
+
+from dataclasses import replace
+
+from nornir.core import Nornir
+
+from nornir_etcd.checks.certificates import exposure
+from nornir_etcd.checks.data import encryption
+from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.situation import Situation, desired_state
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.observation import ApiServerState, ClusterObservation
+from nornir_etcd.model.state import cluster_state
+from nornir_etcd.observe.cluster import observe
+from nornir_etcd.observe.peers import observe_unlisted
+from nornir_etcd.signers.store import store_of
+
+
+def read_cluster(  # noqa: PLR0913 - the run, and how much to read
+    command: Command,
+    nr: Nornir,
+    cluster: Cluster,
+    run: RunContext,
+    *,
+    deep: bool,
+    before: Situation | None = None,
+) -> Situation:
+    """Observe a cluster, and determine its expected state.
+
+    Args:
+        command: what runs.
+        nr: Nornir with exactly the hosts of the cluster.
+        cluster: the cluster as defined in the inventory.
+        run: the data that all clusters of the run share.
+        deep: read everything that the checks need.
+        before: the run's last situation. Its inputs and notes are kept.
+
+    Raises:
+        NornirEtcdError: something on the controller cannot be read, such as the store of the backups.
+    """
+    content = store_of(cluster).read()
+    observation = _observed(command, nr, cluster, run, deep=deep)
+    surveyed = [run.surveyed[cluster.name]] if cluster.name in run.surveyed else []
+    inputs = before.desired.inputs if before else (*command.inputs, *surveyed)
+    desired = desired_state(nr, cluster, run, content, observation).with_inputs(*inputs)
+    situation = Situation(nr, run, content, observation, desired, cluster, deep, notes=before.notes if before else ())
+    situation.announce("observed")
+    for read in command.reads:
+        situation = read(situation)
+    return situation
+
+
+def read_again(command: Command, before: Situation, *, deep: bool) -> Situation:
+    """Observe the cluster again, with the same expectations."""
+    return read_cluster(command, before.nr, before.cluster, before.run, deep=deep, before=before)
+
+
+def with_encryption(command: Command, situation: Situation) -> Situation:
+    """Return the situation with what the checks of encryption need, if one of them is to run."""
+    is_selected = any(situation.run.selection.selects(kind.code) for kind in encryption.check.kinds)
+    has_apiserver = any(isinstance(host.apiserver, ApiServerState) for host in situation.observation.hosts.values())
+    if encryption.check not in command.checks or not is_selected or not has_apiserver:
+        return situation
+    from nornir_etcd.observe.encryption import observe_encryption  # noqa: PLC0415 - only with an API server
+
+    counts = encryption.counts_of(situation.backups)
+    return replace(situation, encryption=observe_encryption(situation.nr, situation.state, counts))
+
+
+def _observed(command: Command, nr: Nornir, cluster: Cluster, run: RunContext, *, deep: bool) -> ClusterObservation:
+    ssh = run.options.ssh and cluster.declared
+    only_reads = command.plans is None  # after a change, a member's start would be measured, not its disk
+    has_former = command.hosts == "with former"
+    exposes = only_reads and exposure.check in command.checks and any(map(run.selection.selects, exposure.CODES))
+    observation = observe(
+        nr,
+        cluster,
+        host_details=True,
+        deep=deep,
+        ssh=ssh,
+        measure=only_reads,
+        earlier=run.options.scrapes,
+        sockets=exposes,
+    )
+    if has_former:
+        observation = replace(observation, unlisted=observe_unlisted(nr, cluster, observation))
+    if (deep or has_former) and any(host.has_crashed for host in observation.hosts.values()):
+        from nornir_etcd.observe.containers import observe_crash_logs  # noqa: PLC0415 - only if a member is down
+
+        observation = replace(observation, crash_logs=observe_crash_logs(nr, cluster, observation))
+    if deep and only_reads and observation.witnesses:
+        from nornir_etcd.observe.logs import observe_milestones  # noqa: PLC0415 - only if there is trouble
+
+        observation = replace(observation, milestones=observe_milestones(nr, cluster, observation))
+    if exposes:
+        from nornir_etcd.observe.exposure import observe_exposures  # noqa: PLC0415 - only verify needs it
+
+        exposures = observe_exposures(nr, cluster_state(cluster, observation), ssh=ssh)
+        observation = replace(observation, exposures=exposures)
+    return observation

@@ -1,0 +1,216 @@
+"""A cluster at one moment of a run: what was observed, what is expected, and what was planned and done."""
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timezone
+from functools import cached_property
+
+from nornir.core import Nornir
+
+from nornir_etcd.apply.applied import Applied
+from nornir_etcd.apply.deployment.render import definitions_of
+from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.inventory import named_ca
+from nornir_etcd.etcd_client.connection import load_pem_file
+from nornir_etcd.etcd_client.route import connection_extras
+from nornir_etcd.exceptions import PkiError
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.encryption import EncryptionState
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.model.in_place import as_found, newest_tag
+from nornir_etcd.model.lineage import Newest
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.observation import ClusterObservation
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.state import ClusterState, cluster_state
+from nornir_etcd.pki.certificate import only_certificates
+from nornir_etcd.pki.store_content import StoreContent
+from nornir_etcd.plan.deployment.releases import with_present_releases
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.step import Plan
+from nornir_etcd.report.authority import authority_report
+from nornir_etcd.report.events import Announcer
+from nornir_etcd.report.model import Finding
+from nornir_etcd.unknown import Maybe, Unknown
+
+
+@dataclass(frozen=True)
+class Situation:
+    """A cluster's state at one moment of a run.
+
+    Attributes:
+        nr: Nornir with exactly the hosts of the cluster.
+        run: the data that all clusters of the run share.
+        content: content of the controller's folder.
+        observation: the state of hosts and members.
+        desired: the expected state.
+        given: the cluster before its hosts have added what only they show.
+        deep: whether the observation has everything that the checks need.
+        blocked: why nothing can be planned, as a reading has found.
+        notes: what readings have found for the operator.
+        keeps_releases: whether the checks accept the release that a member still has.
+        backups: the newest backups; None if the store was not read.
+        encryption: the API servers' keys and a sample of values; None if they were not read.
+    """
+
+    nr: Nornir
+    run: RunContext
+    content: StoreContent
+    observation: ClusterObservation
+    desired: Desired
+    given: Cluster
+    deep: bool
+    blocked: tuple[Refusal, ...] = ()
+    notes: tuple[str, ...] = ()
+    keeps_releases: bool = False
+    backups: Maybe[Newest] | None = None
+    encryption: EncryptionState | None = None
+
+    @property
+    def cluster(self) -> Cluster:
+        """The expected cluster."""
+        return self.desired.cluster
+
+    @cached_property
+    def state(self) -> ClusterState:
+        """The cluster's observed state."""
+        return cluster_state(self.cluster, self.observation)
+
+    @property
+    def announce(self) -> Announcer:
+        """The function that reports the stages of the run."""
+        return self.run.announcer(self.cluster)
+
+    def with_inputs(self, *values: object) -> "Situation":
+        """Return it with these inputs for planners and actions."""
+        return replace(self, desired=self.desired.with_inputs(*values))
+
+    def expecting(self, cluster: Cluster) -> "Situation":
+        """Return it with another expected cluster."""
+        desired = desired_state(self.nr, cluster, self.run, self.content, self.observation)
+        return replace(self, given=cluster, desired=desired.with_inputs(*self.desired.inputs))
+
+    @cached_property
+    def evidence(self) -> ClusterFacts:
+        """The input of the checks."""
+        cluster = with_present_releases(self.state, upgrades=self.keeps_releases)
+        content = self.content
+        observation = self.observation
+        inventory = self.nr.inventory
+        issued = {name: pair.certificate for name, pair in content.leaves.items() if pair.certificate is not None}
+        definitions, uneditable = self._accepted_definitions(cluster)
+        authority = authority_report(cluster, content, observation)
+        member = next((member for member in cluster.members if member.tls("client") == "mutual"), cluster.members[0])
+        client = None
+        with suppress(PkiError, KeyError):  # errors are reported when the controller connects
+            client = load_pem_file(
+                "", str(connection_extras(inventory.hosts[member.name], member)["cert"]), only_certificates
+            )
+        if cluster.declared and content.trusted is not None and not named_ca(inventory, cluster):
+            cluster = replace(cluster, ca=content.trusted)  # the CAs with which the controller now verifies its members
+        state = cluster_state(cluster, observation)
+        now = datetime.now(tz=timezone.utc)
+        left_out = frozenset(self.run.selection.left_out)
+        return ClusterFacts(
+            state,
+            issued,
+            now,
+            definitions,
+            authority,
+            client,
+            backups=self.backups,
+            uneditable=uneditable,
+            left_out=left_out,
+            has_selection=bool(self.run.selection.check),
+            encryption=self.encryption,
+        )
+
+    def _accepted_definitions(self, cluster: Cluster) -> tuple[Mapping[str, str], Mapping[str, Fault]]:
+        """Return `definitions_of` for the checks. Usually, they are the desired ones."""
+        if cluster == self.cluster and self.content.trusted:
+            return self.desired.definitions, self.desired.uneditable
+        return _definitions(self.nr, cluster, self.run, self.content, self.observation, trusting_hosts=True)
+
+
+@dataclass(frozen=True)
+class Progress:
+    """The progress of a run on its cluster.
+
+    Attributes:
+        situation: the latest one.
+        plan: the latest plan.
+        preflight: the findings of preflight for that plan.
+        applied: the results of all plans so far.
+        notes: other information for the operator.
+        is_locked_out: whether the plan was refused because the locks could not be taken.
+        is_unsupported: whether the command does not work on such a cluster. Its refusal is then all that is reported.
+        harm: in what the cluster is worse off than before the run's steps; empty if it is not.
+        setbacks: what has gone wrong on hosts, disks and links meanwhile.
+    """
+
+    situation: Situation
+    plan: Plan = field(default_factory=Plan)
+    preflight: Sequence[Finding] = ()
+    applied: Applied = field(default_factory=Applied)
+    notes: tuple[str, ...] = ()
+    is_locked_out: bool = False
+    is_unsupported: bool = False
+    harm: str = ""
+    setbacks: Sequence[str] = ()
+
+
+def with_host_details(cluster: Cluster, observation: ClusterObservation) -> Cluster:
+    """Return the cluster with what only its hosts show, if it is known.
+
+    That is the addresses that the members' peers see: etcd compares a peer's certificate with the address that it
+    connects from (https://etcd.io/docs/v3.5/op-guide/security/), and a host with several addresses may use another one
+    than the member's. And in clusters that others built, the release and the image that the inventory does not set; a
+    new host gets those of another one.
+    """
+    states = [MemberState.of(member, observation.hosts[member.name]) for member in cluster.members]
+    newest = newest_tag(states)
+    members = []
+    any_text = next((state.present for state in states if state.present), "")
+    for member, state in zip(cluster.members, states, strict=True):
+        known = () if isinstance(state.host.sources, Unknown) else state.host.sources
+        sources = tuple(address for address in known if address != member.address)
+        members.append(replace(member, sources=sources, settings=as_found(member, state.present or any_text, newest)))
+    return replace(cluster, members=tuple(members))
+
+
+def desired_state(
+    nr: Nornir, cluster: Cluster, run: RunContext, content: StoreContent, observation: ClusterObservation
+) -> Desired:
+    """Return the expected state of a cluster, with the CAs that are now in the controller's folder.
+
+    Raises:
+        InventoryError: the manifest's template cannot be rendered.
+    """
+    cluster = with_host_details(cluster, observation)
+    definitions, uneditable = _definitions(nr, cluster, run, content, observation)
+    return Desired(
+        cluster,
+        definitions,
+        run.scope,
+        datetime.now(tz=timezone.utc),
+        accept_downtime=run.options.accept_downtime,
+        names_version="etcd_version" in (run.options.overrides or {}),
+        uneditable=uneditable,
+    )
+
+
+def _definitions(  # noqa: PLR0913 - those of `definitions_of`
+    nr: Nornir,
+    cluster: Cluster,
+    run: RunContext,
+    content: StoreContent,
+    observation: ClusterObservation,
+    *,
+    trusting_hosts: bool = False,
+) -> tuple[dict[str, str], dict[str, Fault]]:
+    """Return `definitions_of`, unless there are none on the hosts to compare them with."""
+    if not run.options.ssh:
+        return {}, {}
+    return definitions_of(nr, cluster, run.templates, content, observation, trusting_hosts=trusting_hosts)

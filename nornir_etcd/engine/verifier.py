@@ -1,0 +1,112 @@
+"""Creates the workspace for a user who only verifies. Its only private key is the client's."""
+
+import os
+import re
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from nornir.core import Nornir
+
+from nornir_etcd.engine.inventory import clusters_in
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.pki import keys
+from nornir_etcd.pki.store_content import CA_KEYS
+from nornir_etcd.signers.store import store_of
+from nornir_etcd.ssh.options import merged_options
+from nornir_etcd.util import textfile
+
+PARTS = (Path("schedule"), Path("templates"))
+_NO_INVENTORY = (
+    r"^\.|^(host_vars|group_vars|vars_plugins|credentials|artifacts)$"
+    r"|(\.(pyc|pyo|swp|bak|rpm|md|txt|rst|orig|cfg|retry|creds|pem|key|crt)|~)$"
+)
+"""Files that Ansible ignores in a folder (INVENTORY_IGNORE_EXTS), and Kubespray's folder for passwords and keys."""
+VARIABLES = ("group_vars", "host_vars")
+"""Folders beside an Ansible inventory that belong to it."""
+SESSION_FILES = ("alt_key_file", "ssh_config_file")
+
+
+def files_of(config: Path, nr: Nornir) -> tuple[dict[Path, bytes], list[Path]]:
+    """Return the files that verify needs, by their path in the workspace, and those outside of the workspace.
+
+    Args:
+        config: Nornir's configuration in the current workspace, which is the working directory.
+        nr: Nornir, loaded from this configuration.
+
+    Raises:
+        InventoryError: lists every problem of the inventory, or the files with a private key.
+        PkiError: the controller's certificates cannot be read, or it has no client certificate yet.
+    """
+    sources = {config, *PARTS, *_of_the_inventory(nr), *_of_sessions(nr)}
+    contents = {path: _content(path) for source in sources for path in _files(source)}
+    # Binary data may be a key in DER or PKCS#12 format. Verify needs no binary files.
+    if with_keys := [path for path, content in contents.items() if keys.contains_key(content) or b"\0" in content]:
+        text = "contains a private key or binary data; keep that in a separate file"
+        raise InventoryError(*(f"{path}: {text}" for path in with_keys))
+    for cluster in clusters_in(nr.inventory)[0]:
+        contents |= store_of(cluster).for_client()
+    inside = {relative: content for path, content in contents.items() if (relative := _inside(path))}
+    return inside, sorted(path for path in contents if not _inside(path))
+
+
+def _content(path: Path) -> bytes:
+    with textfile.errors_named(path):
+        return textfile.read_bytes(path)
+
+
+def write_verifier_workspace(directory: Path, files: Mapping[Path, bytes]) -> None:
+    """Write the files, readable only by their owner. Replaces existing files, because certificates expire.
+
+    The folder may belong to the user who verifies, so links of that user are not followed.
+
+    Raises:
+        InventoryError: it is a workspace with other private keys, or cannot be written.
+    """
+    folders = {path.parent for path in files if path.name == "client-key.pem"}
+    keys = {path for folder in folders for name in ("*-key.pem", *CA_KEYS) for path in (directory / folder).rglob(name)}
+    if other_keys := sorted(keys - {directory / path for path in files}):
+        raise InventoryError(*(f"{path}: contains a private key that is not the client's" for path in other_keys))
+    try:
+        for path, content in files.items():
+            textfile.make_folder((directory / path).parent)
+            textfile.write(directory / path, content, 0o600)
+    except OSError as error:
+        raise InventoryError(f"{directory}: cannot write to this folder: {error.strerror}") from error
+
+
+def _inside(path: Path) -> Path | None:
+    """Return a path relative to the working directory; None if it is elsewhere."""
+    here = Path.cwd()
+    there = Path(os.path.normpath(path.expanduser().absolute()))
+    return there.relative_to(here) if there.is_relative_to(here) else None
+
+
+def _of_the_inventory(nr: Nornir) -> Iterator[Path]:
+    """Yield the files in the inventory's options, and the variables beside them."""
+    for value in nr.config.inventory.options.values():
+        for name in value if isinstance(value, list) else [value]:
+            path = Path(str(name)).expanduser()
+            if path.exists():
+                yield from _sources(path)
+                yield from ((path if path.is_dir() else path.parent) / folder for folder in VARIABLES)
+
+
+def _sources(path: Path) -> Iterator[Path]:
+    """Yield the files in a folder that Ansible reads as an inventory, without the secrets beside them."""
+    if path.is_file():
+        yield path
+    else:
+        for entry in path.iterdir():
+            if not re.search(_NO_INVENTORY, entry.name):
+                yield from _sources(entry)
+
+
+def _of_sessions(nr: Nornir) -> Iterator[Path]:
+    """Yield the files that SSH sessions read, except for keys."""
+    for host in nr.inventory.hosts.values():
+        extras = merged_options(host).extras or {}
+        yield from (Path(str(extras[name])).expanduser() for name in SESSION_FILES if extras.get(name))
+
+
+def _files(path: Path) -> list[Path]:
+    return [path] if path.is_file() else sorted(file for file in path.rglob("*") if file.is_file())

@@ -1,0 +1,240 @@
+"""Runs clusters in other processes, which may be on other machines.
+
+A worker gets names, options and a digest, and returns a report as JSON. It reads inventory, keys and passwords from its
+own copy of the workspace. The digest shows whether that copy describes the cluster as this one does.
+"""
+
+import hashlib
+import os
+import re
+import secrets
+import threading
+from collections.abc import Mapping
+from concurrent.futures import Executor, Future
+from functools import lru_cache
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from nornir.core import Nornir
+from nornir.core.inventory import Host, Hosts, Inventory
+
+from nornir_etcd.checks import SUBJECTS
+from nornir_etcd.engine.checks_list import added_kinds
+from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.context import RunContext, never, tool
+from nornir_etcd.engine.fleet import AGAIN
+from nornir_etcd.engine.interruption import interruptible
+from nornir_etcd.engine.inventory import EndpointInventory, clusters_in
+from nornir_etcd.engine.mistakes import check_access
+from nornir_etcd.engine.nornir_config import load_workspace
+from nornir_etcd.engine.one_cluster import run_command, unfinished
+from nornir_etcd.engine.options import Confirmations
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument, one_line
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.report.events import Event
+from nornir_etcd.report.model import ClusterReport
+from nornir_etcd.settings.load import CONTROLLER_PATHS, NAMES
+from nornir_etcd.spelling import current_options, spelled_as_options
+from nornir_etcd.ssh.options import merged_options
+from nornir_etcd.workspace import templates, workspace_folder
+
+WORKSPACE_VARIABLE = "NORNIR_ETCD_WORKSPACE"
+"""A worker's workspace, if its path is not that on the controller."""
+LOCK_SECONDS = 75
+"""How long a worker waits for the locks of a cluster. Those of a lost worker expire after 60 s."""
+
+_LOADING = threading.Lock()
+
+Answer = tuple[str, list[Event]]
+"""A cluster's report as JSON, and the events of its run."""
+
+
+class Job(NamedTuple):
+    """One cluster of a run, as plain data.
+
+    Attributes:
+        tool: name and version of the program.
+        token: the same for all clusters of a run, so that a worker loads its workspace once for them.
+        config: path of the configuration file on the controller.
+        hosts: the names of the cluster's hosts.
+        site: where they are; empty if the inventory does not say so.
+        digests: see `_digests`.
+        command: what runs, without its checks.
+        run: the run, without functions and templates.
+        checks: the positions of its checks in `SUBJECTS`.
+        option_names: what messages call the arguments.
+    """
+
+    tool: str
+    token: str
+    config: str
+    hosts: tuple[str, ...]
+    site: str
+    digests: dict[str, str]
+    command: Command
+    run: RunContext
+    checks: tuple[int, ...]
+    option_names: dict[str, str]
+
+
+class OtherProcesses:
+    """Hands the clusters of a run to an executor.
+
+    Raises:
+        InventoryError: the run cannot leave this process.
+    """
+
+    def __init__(self, executor: Executor, command: Command, inventory: Inventory, run: RunContext) -> None:
+        config = getattr(inventory, "config_file", None) or workspace_folder(inventory.defaults.data) / "config.yaml"
+        if problem := _problem(executor, inventory, config, run):
+            raise InventoryError(f"{argument('executor')}: {problem}")
+        self._executor = executor
+        self._command = command
+        self._inventory = inventory
+        self._run = run
+        self._config = str(config)
+        self._token = secrets.token_hex(8)
+
+    def start(self, cluster: Cluster) -> Future[Answer]:
+        """Start a cluster."""
+        self._run.announcer(cluster)("cluster-sent", status="may-change" if self._run.changes_hosts else "")
+        try:
+            return self._executor.submit(work, self._job(cluster))
+        except (RuntimeError, OSError) as error:  # an executor that is broken, or was shut down
+            failed: Future[Answer] = Future()
+            failed.set_exception(error)
+            return failed
+
+    def report(self, cluster: Cluster, future: Future[Answer], /) -> ClusterReport:
+        """Return the report of a cluster that has ended, and pass on its events."""
+        try:
+            text, events = future.result()
+        except NornirEtcdError as error:
+            return unfinished(cluster, f"{cluster.name}: {error}")
+        except Exception as error:  # noqa: BLE001 - each executor has its own
+            found = f"{type(error).__name__}: {one_line(error)}".removesuffix(": ")
+            return unfinished(cluster, f"{cluster.name}: the worker returned no report: {found}; {AGAIN}")
+        for event in events:
+            if self._run.options.events:
+                self._run.options.events(event)
+        return ClusterReport.model_validate_json(text)
+
+    def _job(self, cluster: Cluster) -> Job:
+        run = self._run
+        names = tuple(member.name for member in cluster.hosts)
+        confirmed = run.options.confirmations
+        scrapes = run.options.scrapes or {}
+        options = run.options._replace(
+            hosts=None,
+            overrides=dict(run.options.overrides or {}),
+            events=None,
+            confirmations=Confirmations(
+                confirmed.accept_no_margin, confirmed.repair, accept_empty=confirmed.accept_empty
+            ),
+            scrapes={name: scrapes[name] for name in names if name in scrapes},
+            lock_seconds=LOCK_SECONDS,
+        )
+        plain = run._replace(
+            options=options,
+            scope=run.scope & set(names),
+            templates={},
+            refused={},
+            interrupted=never,
+            stores=None,
+            surveyed={name: value for name, value in run.surveyed.items() if name == cluster.name},
+            clusters=(),
+        )
+        site = site_of(self._inventory.hosts[cluster.members[0].name])
+        checks = tuple(map(SUBJECTS.index, self._command.checks))
+        digests = _digests(cluster, self._inventory, run.templates)
+        command = self._command._replace(checks=())
+        return Job(
+            tool(), self._token, self._config, names, site, digests, command, plain, checks, dict(current_options())
+        )
+
+
+def _problem(executor: Executor, inventory: Inventory, config: Path, run: RunContext) -> str:
+    context = getattr(executor, "_mp_context", None)  # of a ProcessPoolExecutor
+    if context and context.get_start_method() == "fork":
+        remedy = "pass mp_context=multiprocessing.get_context('spawn')"
+        return f"its processes are forked, and gRPC may hang in them; {remedy}"
+    if isinstance(inventory, EndpointInventory) or not config.is_file():
+        return "workers cannot load this inventory; get Nornir from load_workspace"
+    return f"cannot be used with {argument('pause')}, since workers cannot ask" if run.options.pause else ""
+
+
+def work(job: Job) -> Answer:
+    """Run a cluster. This is what an executor calls.
+
+    Raises:
+        NornirEtcdError: the worker cannot do what the controller would. Nothing was changed.
+    """
+    try:
+        if job[0] != tool():  # with another version, the other fields may mean something else
+            raise InventoryError(f"expected {job[0]}, found {tool()}; install the same version")
+        with spelled_as_options(job.option_names):
+            nr, cluster, texts = _loaded(job)
+    except NornirEtcdError as error:
+        raise NornirEtcdError(f"worker on {os.uname().nodename}: {error}") from None
+    events: list[Event] = []
+    command = job.command._replace(checks=tuple(SUBJECTS[position] for position in job.checks))
+    with spelled_as_options(job.option_names), interruptible() as interrupted:
+        run = job.run._replace(
+            options=job.run.options._replace(events=events.append),
+            templates=texts,
+            interrupted=interrupted.is_set,
+        )
+        return run_command(command, nr, nr.inventory, cluster, run).model_dump_json(), events
+
+
+def _loaded(job: Job) -> tuple[Nornir, Cluster, dict[str, str]]:
+    """Return the worker's Nornir, the cluster in it, and its templates.
+
+    Raises:
+        InventoryError: they cannot be read, or differ from the controller's.
+    """
+    path = os.environ.get(WORKSPACE_VARIABLE) or job.config
+    remedy = "give it the same files"
+    with _LOADING:  # loading changes the working directory
+        nr = _workspace(path, job.token)
+    inventory = nr.inventory
+    if missing := [name for name in job.hosts if name not in inventory.hosts]:
+        raise InventoryError(f"{path}: the worker's inventory lacks the host {missing[0]}; {remedy}")
+    own = Inventory(Hosts({name: inventory.hosts[name] for name in job.hosts}), inventory.groups, inventory.defaults)
+    cluster = clusters_in(own, job.run.options.overrides)[0][0]
+    texts = templates(workspace_folder(inventory.defaults.data))
+    if other := [name for name, digest in _digests(cluster, own, texts).items() if job.digests[name] != digest]:
+        raise InventoryError(
+            f"{path}: the worker does not have the same {' and '.join(other)} as the controller; {remedy}"
+        )
+    members = {own.hosts[member.name]: member for member in job.command.hosts_in(cluster)}
+    check_access(members, nr.config, ssh=job.run.options.ssh)
+    return nr, cluster, texts
+
+
+@lru_cache(maxsize=1)
+def _workspace(path: str, _token: str) -> Nornir:
+    return load_workspace(path)
+
+
+def site_of(host: Host) -> str:
+    """Return the variable `site` of a host. NetBox's inventory puts its whole record of the site there."""
+    site = host.get("site")
+    return str((site.get("slug") if isinstance(site, Mapping) else site) or "")
+
+
+def _digests(cluster: Cluster, inventory: Inventory, texts: Mapping[str, str]) -> dict[str, str]:
+    """Return a digest of each thing that decides what a run does, by its name. Paths on the machine may differ."""
+    logins = (merged_options(inventory.hosts[member.name]) for member in cluster.hosts)
+    # A template may use any other variable of a host: `host.rack`.
+    words = sorted(set(re.findall(r"\w+", "\n".join(texts.values()))).difference(NAMES))
+    host_data = [inventory.hosts[member.name].extended_data() for member in cluster.members]
+    in_templates = [(word, data[word]) for data in host_data for word in words if word in data]
+    settings = [member.settings.model_dump(exclude=set(CONTROLLER_PATHS)) for member in cluster.hosts]
+    parts: dict[str, Any] = {
+        "hosts": [(login.hostname, login.port) for login in logins],
+        "variables": (settings, in_templates),
+        "templates": texts,
+        "checks": sorted(kind.code for kind in added_kinds()),
+    }
+    return {name: hashlib.sha256(repr(part).encode()).hexdigest() for name, part in parts.items()}

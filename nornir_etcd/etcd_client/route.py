@@ -1,0 +1,232 @@
+"""The route to a member: directly from the controller, or through its host's SSH session."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
+
+from nornir.core.configuration import Config
+from nornir.core.inventory import Host
+from nornir.core.plugins.connections import ConnectionPlugin
+
+from nornir_etcd.etcd.http_ports import HttpPort
+from nornir_etcd.etcd.transport import WITH_FILES
+from nornir_etcd.etcd_client import https, tls
+from nornir_etcd.etcd_client.connection import CONNECTION_NAME, FILE_EXTRAS, Etcd
+from nornir_etcd.model.cluster import Member
+from nornir_etcd.signers.store import CertificateStore
+from nornir_etcd.ssh.tunnel import Tunnel, open_tunnel, opened_tunnel
+from nornir_etcd.unknown import Unknown, maybe
+from nornir_etcd.util.memo import remembered
+
+if TYPE_CHECKING:
+    from etcd3 import MultiEndpointEtcd3Client
+
+CONNECT_SHARE = 2 / 3
+"""Share of `etcd_timeout` for one gRPC connection attempt."""
+DIRECT_SHARE = 0.5
+"""Share of `etcd_timeout` for the attempt that decides `etcd_via: auto`. With 3 s, this is enough to resend a lost
+packet after 1 s (RFC 6298)."""
+
+
+class KeptSession:
+    """The HTTPS connection that all requests of one observation of a member share.
+
+    It must end with the observation: an etcd that is stopped waits for connections that have sent nothing yet.
+    """
+
+    def __init__(self) -> None:
+        self.session: https.Session | None = None
+        self._opened = ExitStack()
+
+    def open(self, opening: AbstractContextManager[https.Session]) -> https.Session:
+        """Keep a new session."""
+        self.close()
+        self.session = self._opened.enter_context(opening)
+        return self.session
+
+    def close(self) -> None:
+        """Close the session, if there is one."""
+        self.session = None
+        self._opened.close()
+
+
+class Route(NamedTuple):
+    """The connection to one member.
+
+    Args:
+        host: its connection options are used, and it stores the gRPC connection.
+        config: Nornir's configuration.
+        member: its settings have address and time limits.
+        tunnel: a tunnel through the host's SSH session; None to connect directly from the controller.
+        kept: where the HTTPS connection is kept; None if each request gets its own.
+    """
+
+    host: Host
+    config: Config
+    member: Member
+    tunnel: Tunnel | None
+    kept: KeptSession | None = None
+
+    @property
+    def address(self) -> str:
+        """The member's address: from its own manifest, if the tunnel knows it."""
+        return (self.tunnel.address if self.tunnel else "") or self.member.address
+
+    @property
+    def dial(self) -> tls.Dial:
+        """The function that connects to a port."""
+        return self.tunnel.dial if self.tunnel else tls.dial
+
+    @property
+    def timeout(self) -> float:
+        """Seconds for one request."""
+        return float(self.member.settings.etcd_timeout)
+
+    @property
+    def certificate(self) -> str | None:
+        """The path of the client certificate with which the member is asked; None if there is none."""
+        path = connection_extras(self.host, self.member).get("cert")
+        return str(path) if path else None
+
+    @property
+    def port(self) -> int:
+        """The port at which the member is asked."""
+        extras = self.host.get_connection_parameters(CONNECTION_NAME).extras or {}
+        return int(extras.get("port", self.member.client_port))
+
+    def session(
+        self, dial: tls.Dial | None = None, port: HttpPort | None = None
+    ) -> AbstractContextManager[https.Session]:
+        """Connect for HTTP requests.
+
+        Args:
+            dial: replaces the route's own function.
+            port: replaces the client port. It has the same certificate, which need not contain its address.
+        """
+        extras = connection_extras(self.host, self.member)
+        files = {name: str(extras[name]) for name in FILE_EXTRAS if extras.get(name)}
+        server_name = str(extras.get("server_name") or self.address)
+        dial = dial or self.dial
+        port = port or HttpPort(self.address, self.port, has_tls=extras.get("tls") != "none")
+        if not port.has_tls:
+            return https.plain_session(port.address, port.number, timeout=self.timeout, dial=dial)
+        verify = extras.get("tls") not in {"auto", "none"}
+        return https.session(
+            port.address, port.number, files, timeout=self.timeout, server_name=server_name, verify=verify, dial=dial
+        )
+
+    def client(self) -> MultiEndpointEtcd3Client:
+        """Return the host's gRPC connection, opened if necessary."""
+        if CONNECTION_NAME not in self.host.connections:
+            self.host.connections[CONNECTION_NAME] = cast("ConnectionPlugin", self.open_plugin())
+        return self.host.connections[CONNECTION_NAME].connection
+
+    def open_plugin(self) -> Etcd:
+        """Return a new gRPC connection."""
+        extras = {
+            # This is shorter than the time for the request, so that the error shows the connection's problem.
+            "connect_timeout": self.timeout * CONNECT_SHARE,
+            "port": self.member.client_port,
+            "timeout": self.timeout,
+            **connection_extras(self.host, self.member),
+        }
+        if self.tunnel is not None and "target" not in extras:
+            target = self.tunnel.listen(self.address, int(extras["port"]))
+            extras = {"server_name": self.address, **extras, "target": target}
+        plugin = Etcd()
+        plugin.open(self.address, extras=extras)
+        return plugin
+
+
+def reroute(host: Host, config: Config) -> Tunnel:
+    """Return the host's tunnel. From now on, RPCs use it."""
+    disconnect(host)
+    return open_tunnel(host, config)
+
+
+def etcd_client(host: Host, config: Config, member: Member) -> MultiEndpointEtcd3Client:
+    """Return the host's etcd connection, opened if necessary: see `route_to`.
+
+    Raises:
+        PkiError: the controller has no client certificate.
+        InventoryError: an option is invalid.
+        RemoteError: the configured tunnel cannot be opened.
+    """
+    return route_to(host, config, member).client()
+
+
+def route_to(host: Host, config: Config, member: Member) -> Route:
+    """Return how to connect to a member: as in the last observation. Without an observation, this is decided now."""
+    tunnel = opened_tunnel(host)
+    via = member.settings.etcd_via
+    if tunnel is None and CONNECTION_NAME not in host.connections:
+        timeout = member.settings.etcd_timeout * DIRECT_SHARE
+        is_open = partial(tls.port_open, member.address, member.client_port, timeout=timeout)
+        if via == "ssh" or (via == "auto" and isinstance(maybe(is_open), Unknown)):
+            tunnel = reroute(host, config)
+    return Route(host, config, member, tunnel)
+
+
+@contextmanager
+def separate_client(host: Host, config: Config, member: Member) -> Iterator[MultiEndpointEtcd3Client]:
+    """Yield a separate etcd connection for another thread, with the current certificate files, and close it.
+
+    It connects directly or through SSH, as in the last observation; without an observation, directly unless `etcd_via`
+    is `ssh`.
+
+    Args:
+        host: a host of the inventory.
+        config: Nornir's configuration.
+        member: the host's member.
+
+    Raises:
+        PkiError: the controller has no client certificate.
+        InventoryError: an option is invalid.
+        RemoteError: the configured tunnel cannot be opened.
+    """
+    tunnel = opened_tunnel(host) or (open_tunnel(host, config) if member.settings.etcd_via == "ssh" else None)
+    with closing(Route(host, config, member, tunnel).open_plugin()) as plugin:
+        yield plugin.connection
+
+
+def disconnect(host: Host) -> None:
+    """Close the host's gRPC connection, if there is one."""
+    if CONNECTION_NAME in host.connections:
+        host.close_connection(CONNECTION_NAME)
+
+
+def ask_again(host: Host, address: str) -> None:
+    """Make the next call open a new connection, because the member restarts, maybe with other files or another address.
+
+    Args:
+        host: the member's host.
+        address: its address after the restart.
+    """
+    disconnect(host)
+    if tunnel := opened_tunnel(host):
+        tunnel.aim(address)
+
+
+def connection_extras(host: Host, member: Member) -> Mapping[str, Any]:
+    """Return the certificate files to use, and the inventory's other connection options.
+
+    Raises:
+        PkiError: the controller has no client certificate.
+    """
+    extras = host.get_connection_parameters(CONNECTION_NAME).extras or {}
+    client_tls = extras.get("tls", member.tls("client"))
+    if client_tls not in WITH_FILES:  # the files may be set for a group whose other members need them
+        return {name: value for name, value in extras.items() if name not in FILE_EXTRAS} | {"tls": client_tls}
+    if "cacert" in extras:
+        return extras
+    return {**extras, **_stored_files(member.settings.generate_certs_dir, is_mutual=client_tls == "mutual")}
+
+
+@remembered
+def _stored_files(directory: str, *, is_mutual: bool) -> Mapping[str, str]:
+    store = CertificateStore(Path(directory))
+    return store.client_files() if is_mutual else {"cacert": str(store.cacert())}

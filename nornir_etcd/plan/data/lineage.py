@@ -1,0 +1,63 @@
+"""What the line of a cluster's backups means for a plan. Pure: no I/O."""
+
+from nornir_etcd.model.backup_manifest import Break
+from nornir_etcd.model.ids import bootstrap_ids, hexadecimal
+from nornir_etcd.model.lineage import EMPTIED, History, Present, Start
+from nornir_etcd.model.state import ClusterState, restored_cluster_id
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.recovery import Recovery, source_of
+from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.step import Consent, Plan
+from nornir_etcd.unknown import Maybe, Unknown
+
+
+def starts_empty(planned: Plan, desired: Desired, state: ClusterState) -> bool:
+    """Whether a plan starts a cluster without any data, also one whose first start was interrupted."""
+    has_data = state.live is not None or any(member.has_data for member in state.members)
+    brings_data = desired.find(Restoration) is not None
+    return not has_data and not brings_data and any(step.action.starts for step in planned.steps)
+
+
+def asking_first(planned: Plan, state: ClusterState, history: Maybe[History], *, dry_run: bool) -> Plan:
+    """Return a plan that starts an empty cluster. It must be confirmed unless it is certain that there is no backup."""
+    if isinstance(history, Unknown):
+        backups = f"it is unknown whether it has backups ({history.reason})"
+    elif history.manifests:
+        backups = f"it has backups, the newest is {history.manifests[-1].backup.id}"
+    else:
+        return planned
+    text = f"this starts an empty cluster, and {backups}; to get its data back, run `nornir-etcd restore` instead"
+    if dry_run:  # it asks nothing
+        return planned._replace(notes=(f"{state.name}: {text}", *planned.notes))
+    return planned._replace(consents=(*planned.consents, Consent("empty", state.name, text)))
+
+
+def starts_cluster(planned: Plan, desired: Desired, state: ClusterState) -> bool:
+    """Whether a plan starts a cluster that does not simply continue the present one."""
+    actions = {step.action for step in planned.steps}
+    if desired.find(Recovery) is not None:  # later, the disks no longer show which cluster was lost
+        return Action.REPLACE_DATA in actions
+    return bool(actions) if desired.find(Restoration) else starts_empty(planned, desired, state)
+
+
+def start_of(desired: Desired, state: ClusterState, history: History) -> Start:
+    """Return the record of the cluster that a plan starts. There must be a backup.
+
+    A restore or a recovery continues the line that its data belongs to. It makes no break, and closes only those that
+    came after its backup.
+    """
+    restoration = desired.find(Restoration)
+    if restoration is None:
+        emptied = Break(after=history.manifests[-1].backup.id, reason=EMPTIED)
+        return history.start(hexadecimal(bootstrap_ids(state.cluster)[0]), (*history.breaks, emptied))
+    recovery = desired.find(Recovery)
+    if recovery is not None and (source := source_of(state, recovery)):
+        lost = Present(hexadecimal(source.disk.log.cluster_id), frozenset({source.member.peer_url}))
+        recovered = restored_cluster_id([source.member], source.token)
+        return history.start(hexadecimal(recovered), history.breaks_for(lost))
+    breaks = history.breaks
+    manifest = restoration.manifest
+    if manifest is not None and manifest.cluster == state.name:
+        breaks = tuple(gap for gap in breaks if gap.after < manifest.backup.id)
+    return history.start(hexadecimal(restored_cluster_id(state.members, restoration.token)), breaks)

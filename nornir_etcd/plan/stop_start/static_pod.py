@@ -1,0 +1,64 @@
+"""Stops a static Pod by taking its manifest out, and starts it by putting that back."""
+
+from __future__ import annotations
+
+import secrets
+from typing import TYPE_CHECKING
+
+from nornir_etcd.deployment.modes import form_of
+from nornir_etcd.model.definition import image_of
+from nornir_etcd.model.fault import Fault
+from nornir_etcd.plan.stop_start.base import Offline, tools_of
+from nornir_etcd.util.shell_scripts import load_scripts
+
+if TYPE_CHECKING:
+    from nornir_etcd.etcd.versions import Version
+    from nornir_etcd.model.member_state import MemberState
+    from nornir_etcd.model.rows import Rows
+
+
+class OfflinePod(Offline):
+    """A static Pod. Its tool is that of the image that runs."""
+
+    def reading(self, member: MemberState, release: Version) -> str:  # noqa: ARG002 - as in Offline
+        """Return the functions that look into the container's image."""
+        image = member.host.container.image_id if member.host.container else ""
+        name = f"etcd-PROGRAM-{secrets.token_hex(4)}"
+        ask = member.form.runtime.run(image, name, (), "PROGRAM", "version", isolated=True)
+        return load_scripts("plan/stop_start/static_pod.sh", ask=ask, image=image)
+
+    def tool_fault(self, member: MemberState, release: Version) -> Fault:
+        """The runtime's own client runs the image, because crictl cannot."""
+        tools = " or ".join(tools_of(release))
+        image = image_of(member.definition or "")
+        client = member.form.runtime.run("", "", (), "").split()[0]
+        remedy = f"make sure that `{client} run` works on the host; if the image has no such program, upgrade etcd"
+        return Fault(f"no {tools} of {release} could be run from {image}", remedy)
+
+    def can_get_tool(self, member: MemberState) -> bool:  # noqa: ARG002
+        """Only its image has them."""
+        return False
+
+    def tool(self, member: MemberState, reading: Rows, name: str, folder: str, *arguments: str) -> str:
+        """Return the command for a program of the image."""
+        words = (reading.first("tool"), *arguments)
+        return member.form.runtime.run(reading.first("image"), name, [folder], *words, isolated=True)
+
+    def stop(self, member: MemberState) -> str:
+        """Return the script that takes the manifest out, and waits until the kubelet has forgotten the Pod."""
+        settings = member.settings
+        return load_scripts(
+            "plan/stop_start/end_watches.sh",
+            "plan/stop_start/take_out.sh",
+            manifest=member.paths.definition,
+            out=member.paths.taken_out,
+            port=member.client_port,
+            pause=f"{settings.etcd_restart_pause_ms / 1000:g}",
+            await_stop=form_of(settings).runtime.await_stop(settings.etcd_start_timeout),
+        )
+
+    def start(self, member: MemberState) -> str:
+        """Return the script that puts the manifest back."""
+        paths = member.paths
+        aside = f"{paths.staging}/etcd.yaml.next"
+        return load_scripts("plan/stop_start/put_back.sh", manifest=paths.definition, out=paths.taken_out, next=aside)

@@ -1,0 +1,132 @@
+"""Which webhooks keep objects from coming back, and the way around each. Pure: no I/O.
+
+https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/
+"""
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId
+from nornir_etcd.plan.undelete.commands import undelete_command
+from nornir_etcd.plan.undelete.item import AGAIN, BINDINGS, WEBHOOKS, Item, field_at, kubectl
+from nornir_etcd.plan.undelete.versions import definition_of
+from nornir_etcd.plan.undelete.webhook_rules import is_asked, selects
+
+_Bodies = Mapping[ObjectId, Body]
+
+
+class Webhook(NamedTuple):
+    """An admission webhook, and the configuration that has it."""
+
+    configuration: ObjectId
+    fields: Body
+
+    @property
+    def service(self) -> ObjectId | None:
+        """The Service that it calls; None if it has a URL."""
+        return _service(self.fields)
+
+    def bypass(self, then: str = AGAIN) -> str:
+        """Return how the operator lets objects pass while it does not answer."""
+        patch = {"webhooks": [{"name": self.fields["name"], "failurePolicy": "Ignore"}]}
+        command = kubectl("patch", self.configuration, "-p", json.dumps(patch, separators=(",", ":")))
+        return f"skip it with {command}, {then}, and set it back to Fail"
+
+    def way_out(self) -> str:
+        """Return the remedy for an object that it blocks."""
+        return f"when it answers, {AGAIN}; if it cannot start, {self.bypass()}"
+
+    def checks_pods_of(self, bodies: _Bodies) -> bool:
+        """Whether it would be asked about the Pods behind its own Service, which then never start."""
+        service = self.service
+        selector = field_at(bodies.get(service), "spec", "selector") if service else None
+        if not service or not selector:
+            return False
+        workloads = (
+            body for name, body in bodies.items() if name.namespace == service.namespace and not name.is_custom
+        )
+        pods = (field_at(body, "spec", "template") or {} for body in workloads)
+        name = service._replace(resource="pods")
+        return any(
+            selects({"matchLabels": selector}, pod) and is_asked(self.fields, {"CREATE"}, name, pod, bodies)
+            for pod in pods
+        )
+
+
+def required_webhooks(configurations: _Bodies) -> Iterator[Webhook]:
+    """Yield the webhooks without whose answer the API server refuses a request."""
+    for name, body in configurations.items():
+        yield from (
+            Webhook(name, entry) for entry in body.get("webhooks") or () if entry.get("failurePolicy") != "Ignore"
+        )
+
+
+def conversion_service(definition: Body) -> ObjectId | None:
+    """Return the Service of a definition's conversion webhook."""
+    return _service(field_at(definition, "spec", "conversion", "webhook") or {})
+
+
+def conversion_remedy(definition: Body, *, has_service: bool) -> str:
+    """Return the remedy for a conversion webhook that fails. To skip it would store objects unconverted."""
+    service = conversion_service(definition)
+    if service is None:
+        return f"when that webhook answers, {AGAIN}"
+    wait = f"when the Pods of the Service {service.namespace}/{service.name} are ready, {AGAIN}"
+    if has_service:
+        return wait
+    return f"bring it back with {undelete_command([ObjectId(NAMESPACES, '', service.namespace)])}; {wait}"
+
+
+def with_warnings(items: Sequence[Item], webhooks: Sequence[Webhook], existing: _Bodies) -> list[Item]:
+    """Return the items, with a warning for each that needs a webhook whose Service does not exist.
+
+    They stay planned: that Service may come back and answer in time. matchConditions are not evaluated, so a webhook
+    with some causes no warning.
+    """
+    bodies = {item.id: item.body for item in items if item.state == "planned"} | dict(existing)
+    down = [hook for hook in webhooks if hook.service and hook.service not in existing]
+    down = [hook for hook in down if not hook.fields.get("matchConditions")]
+
+    def warned(item: Item) -> Item:
+        for hook in down:
+            if hook.service == item.id and hook.checks_pods_of(bodies):
+                reason = f"the webhook {hook.fields['name']} calls it, and so blocks its Pods"
+                item = item.noting(reason, hook.bypass("wait for these Pods"))
+        accepted = item
+        for hook in down:
+            if is_asked(hook.fields, {"CREATE"}, item.id, item.body, bodies):
+                item = item.noting(f"it needs the webhook {hook.fields['name']}, whose Service is gone", hook.way_out())
+        definition = bodies.get(definition_of(item.id), {})
+        service = conversion_service(definition)
+        if service and service not in existing and _is_converted(item, definition):
+            remedy = conversion_remedy(definition, has_service=service in bodies)
+            item = item.noting("it needs a conversion webhook, whose Service is gone", remedy)
+        return item if item is accepted else replace(item, if_accepted=accepted)
+
+    return [warned(item) if item.state == "planned" else item for item in items]
+
+
+def would_block(guard: Item, missing: Item, bodies: _Bodies) -> bool:
+    """Whether a webhook configuration or a policy's binding would judge an object that a later run has to create."""
+    matchers = []
+    if guard.id.resource in WEBHOOKS:
+        matchers = [hook.fields for hook in required_webhooks({guard.id: guard.body})]
+    elif guard.id.resource in BINDINGS and "Deny" in guard.body["spec"].get("validationActions", ["Deny"]):
+        policy = ObjectId(guard.id.resource.replace("policybindings", "policies"), "", guard.body["spec"]["policyName"])
+        constraints = field_at(bodies.get(policy), "spec", "matchConstraints") or {}
+        matcher = {**constraints, **(guard.body["spec"].get("matchResources") or {})}
+        anything = [{"operations": ["*"], "apiGroups": ["*"], "resources": ["*"]}]
+        matchers = [{**matcher, "rules": matcher.get("resourceRules") or anything}]
+    return any(is_asked(matcher, {"CREATE", "UPDATE"}, missing.id, missing.body, bodies) for matcher in matchers)
+
+
+def _is_converted(item: Item, definition: Body) -> bool:
+    version = item.body["apiVersion"].rpartition("/")[2]
+    return any(entry.get("storage") and entry["name"] != version for entry in definition["spec"]["versions"])
+
+
+def _service(webhook: Body) -> ObjectId | None:
+    service = field_at(webhook, "clientConfig", "service")
+    return ObjectId("services", service["namespace"], service["name"]) if service else None

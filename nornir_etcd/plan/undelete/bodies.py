@@ -1,0 +1,135 @@
+"""Turns a stored object into one that the API creates: without what the server has set. Pure: no I/O."""
+
+from collections.abc import Callable, Iterable
+from copy import deepcopy
+
+from nornir_etcd.model.objects import Body, Stored, metadata
+from nornir_etcd.plan.undelete.finished import has_finished, is_run
+from nornir_etcd.plan.undelete.item import field_at
+from nornir_etcd.plan.undelete.managers import managers_at, managers_of
+
+PENDING_OWNERS = "nornir-etcd/owners"
+"""The annotation with the owners of an object that precedes them. With it, an interrupted run can be continued."""
+TOKEN = "kubernetes.io/service-account-token"  # noqa: S105 - the type of a Secret
+_SET_BY_SERVER = (
+    "uid",
+    "resourceVersion",
+    "generation",
+    "creationTimestamp",
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+    "managedFields",
+    "selfLink",
+    "ownerReferences",
+)
+_JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
+_BINDING = ("pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller")
+_PROVISIONING = (
+    "volume.kubernetes.io/selected-node",
+    "volume.kubernetes.io/storage-provisioner",
+    "volume.beta.kubernetes.io/storage-provisioner",
+)
+
+
+def as_new(stored: Stored) -> Body:
+    """Return the body that creates an object again, without its owners."""
+    body = deepcopy(stored.body)
+    _remove(metadata(body), _SET_BY_SERVER)
+    if not stored.id.is_custom:  # without the subresource, its status is content
+        body.pop("status", None)
+    _remove(metadata(body).get("annotations"), (PENDING_OWNERS,))
+    if edit := _EDITS.get(stored.id.resource):
+        edit(body, stored.body)
+    return body
+
+
+def side_effect(stored: Stored) -> tuple[str, str]:
+    """Return in what an object differs because it is created again, and what to do about that."""
+    resource = stored.id.resource
+    body = stored.body
+    if resource == "secrets" and body.get("type") == TOKEN:
+        return "it gets a new token", "give the new token to those who used the former one"
+    if resource == "persistentvolumes" and field_at(body, "spec", "persistentVolumeReclaimPolicy") != "Retain":
+        return "its reclaim policy was not Retain", "check that its storage still exists"
+    if resource == "services" and field_at(body, "status", "loadBalancer", "ingress"):
+        return "its load balancer may get another address", "check the address, and the DNS names that point to it"
+    return _effect_on_runs(stored)
+
+
+def _effect_on_runs(stored: Stored) -> tuple[str, str]:
+    """Return what a controller does again, or skips, because an object comes back without its status."""
+    resource = stored.id.resource
+    body = stored.body
+    is_active = not field_at(body, "spec", "suspend")
+    if has_finished(stored):
+        return "it had finished", "create it only if it may run again"
+    if resource == "cronjobs" and is_active:
+        # Without a status, its controller counts from the new creationTimestamp. So no run is repeated either.
+        return "it skips the runs that were due while it was deleted", ""
+    has_status = any(entry.get("subresource") == "status" for entry in managers_of(body))
+    if is_active and (resource == "jobs" or (stored.id.is_custom and has_status and is_run(stored))):
+        return "it had not finished, and runs from its beginning", ""
+    # A former status would report as ready what does not run yet, and refer to a former generation and UIDs.
+    return "its status is left to its operator" if stored.id.is_custom and has_status else "", ""
+
+
+def without_volume(claim: Body) -> Body:
+    """Return a claim that asks for any volume."""
+    claim = deepcopy(claim)
+    claim["spec"].pop("volumeName", None)
+    _remove(metadata(claim).get("annotations"), _PROVISIONING)
+    return claim
+
+
+def without_cluster_ip(service: Body) -> Body:
+    """Return a Service that asks for any address."""
+    service = deepcopy(service)
+    _remove(service["spec"], ("clusterIP", "clusterIPs"))
+    return service
+
+
+def _remove(fields: Body | None, names: Iterable[str]) -> None:
+    if fields:
+        for name in names:
+            fields.pop(name, None)
+
+
+def _job(body: Body, _former: Body) -> None:
+    spec = body["spec"]
+    if not spec.get("manualSelector"):  # the server makes selector and labels from the UID
+        spec.pop("selector", None)
+        _remove(metadata(body).get("labels"), _JOB_LABELS)
+        _remove(metadata(spec["template"]).get("labels"), _JOB_LABELS)
+
+
+def _pod(body: Body, former: Body) -> None:
+    # The scheduler's binding is not in managedFields. Its node may be full by now.
+    is_pinned = managers_at(former, "spec", "nodeName")
+    _remove(body["spec"], ("ephemeralContainers", *(() if is_pinned else ("nodeName",))))
+
+
+def _claim(body: Body, _former: Body) -> None:
+    # With these, the controller would take the claim for bound already, and mark it as Lost.
+    _remove(metadata(body).get("annotations"), _BINDING)
+
+
+def _volume(body: Body, _former: Body) -> None:
+    spec = body["spec"]
+    _remove(spec.get("claimRef"), ("uid", "resourceVersion"))
+
+
+def _secret(body: Body, _former: Body) -> None:
+    if body.get("type") != TOKEN:
+        return
+    # The token controller removes a Secret that names the former UID of its account.
+    _remove(metadata(body).get("annotations"), ("kubernetes.io/service-account.uid",))
+    _remove(body.get("data"), ("token",))
+
+
+_EDITS: dict[str, Callable[[Body, Body], None]] = {
+    "jobs": _job,
+    "pods": _pod,
+    "persistentvolumeclaims": _claim,
+    "persistentvolumes": _volume,
+    "secrets": _secret,
+}

@@ -1,0 +1,188 @@
+"""Decides for each stored object whether it comes back, in which form and when. Pure: no I/O."""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+
+from nornir_etcd.model.objects import NAMESPACES, Body, ObjectId, Stored, metadata
+from nornir_etcd.plan.undelete.bodies import as_new, side_effect, without_cluster_ip
+from nornir_etcd.plan.undelete.commands import undelete_command
+from nornir_etcd.plan.undelete.existing import (
+    changed_fields,
+    is_blank_account,
+    is_default_account,
+    is_incomplete,
+    still_deleted,
+    with_remedy,
+)
+from nornir_etcd.plan.undelete.finished import is_run
+from nornir_etcd.plan.undelete.item import (
+    AGAIN,
+    CLAIMS,
+    DATA,
+    FOLDER,
+    REVISIONS,
+    Item,
+    Present,
+    field_at,
+    kubectl,
+    stage_of,
+)
+from nornir_etcd.plan.undelete.left_out import (
+    CONTROLLED,
+    FINISHED,
+    UNFINISHED,
+    is_controlled,
+    snapshot_content,
+    why_left_out,
+)
+from nornir_etcd.plan.undelete.managers import managers_of
+from nornir_etcd.plan.undelete.owners import owners_of, with_controller, with_owners
+from nornir_etcd.plan.undelete.rollouts import is_superseded, pods_to_keep, with_rollout
+from nornir_etcd.plan.undelete.versions import definition_of, in_served_version
+from nornir_etcd.plan.undelete.volumes import with_volume
+
+
+def choose(objects: Iterable[Stored], present: Present, *, creates: bool = True) -> list[Item]:
+    """Return what becomes of each object, in the order in which they are created.
+
+    Args:
+        objects: those that were found. The body of one that exists is its former state.
+        present: what the cluster has.
+        creates: whether they are created, and not written to files. A file cannot name an owner that is not there yet.
+    """
+    by_id = {stored.id: stored for stored in objects}
+    pods = pods_to_keep(by_id)
+    items = {name: _alone(stored, by_id, present, pods, creates=creates) for name, stored in by_id.items()}
+    bodies = {name: item.body for name, item in items.items() if item.state == "planned"} | dict(present.objects)
+    for name, item in items.items():
+        if item.is_begun and not by_id[name].body:
+            by_id[name] = replace(by_id[name], body=present.objects[name])
+        elif item.state == "planned" and not item.is_begun:
+            items[name] = _in_accepted_form(item, by_id[name], bodies, creates=creates)
+    items = _following_owners(items, by_id, present, creates=creates)
+    for name, item in items.items():
+        if item.state == "exists" and item.differences:
+            items[name] = with_remedy(item, by_id[name].body, items, present)
+        elif item.state == "planned" and not item.is_begun:
+            items[name] = with_volume(item, items, present, creates=creates)
+    return sorted(_with_needs(items, by_id, present), key=lambda item: (item.stage, item.id))
+
+
+def _alone(
+    stored: Stored, others: Mapping[ObjectId, Stored], present: Present, pods: set[ObjectId], *, creates: bool
+) -> Item:
+    """Return what becomes of an object, whatever becomes of its owners. `pods` are those that a rollout needs."""
+    name = stored.id
+    item = Item(name, stored.source, "planned", stage=(stage_of(name.resource), 0), managers=managers_of(stored.body))
+    if stored.skipped:
+        return item.left_out(stored.skipped)
+    if stored.problem:
+        return replace(item, state="unreadable", reason=stored.problem)
+    is_terminating = bool(field_at(present.objects.get(name), "metadata", "deletionTimestamp"))
+    if stored.exists and not is_terminating:
+        return _existing(item, stored, others, present, creates=creates)
+    reason = why_left_out(stored, others)
+    is_in_rollout = reason == CONTROLLED and (name.resource in REVISIONS or name in pods)
+    if reason and not is_in_rollout and (creates or not stored.is_named):
+        return item.left_out(reason, _to_get_anyway(stored, reason))
+    if is_terminating and (creates or not stored.body):
+        return item.refused(*still_deleted(name, present))
+    item = replace(item, body=as_new(stored), is_early=name.resource in DATA or is_controlled(stored))
+    if is_superseded(stored, others):
+        item.body["spec"]["replicas"] = 0
+    return item.noting("it keeps its revision") if name in pods else item.noting(*side_effect(stored))
+
+
+def _to_get_anyway(stored: Stored, reason: str) -> str:
+    """Return the remedy for a run that is left out. A name does not start a finished one: it may stand for hundreds."""
+    if content := snapshot_content(stored):
+        return (
+            f"if the VolumeSnapshotContent {content} was retained, import its snapshotHandle as a pre-provisioned one"
+        )
+    if reason == UNFINISHED:
+        return f"to start it again, run {undelete_command([stored.id])}"
+    if reason == FINISHED and (stored.is_named or not is_run(stored)):
+        return file_remedy(stored.id)
+    return ""
+
+
+def file_remedy(name: ObjectId) -> str:
+    """Return how the operator gets an object that `undelete` does not create."""
+    return f"to get it anyway, run {undelete_command([name], '--to-folder', FOLDER)} and create it with kubectl"
+
+
+def _existing(
+    item: Item, stored: Stored, others: Mapping[ObjectId, Stored], present: Present, *, creates: bool
+) -> Item:
+    body = present.objects.get(item.id, {})
+    if creates and is_incomplete(body):
+        reason = "an earlier run has created it, and this one completes it"
+        return replace(item, reason=reason, body=as_new(replace(stored, body=body)), is_begun=True, is_early=True)
+    paths = changed_fields(stored, others, present) if body else ()
+    is_named = stored.is_named and item.id.resource != NAMESPACES  # The name of a namespace stands for its content.
+    if not creates and stored.body and (paths or is_named):
+        former = as_new(stored)
+        if body and item.id.resource == "services" and "spec.clusterIP" not in paths:
+            former = former if former["spec"].get("clusterIP") == "None" else without_cluster_ip(former)
+        return replace(item, reason="it exists, and its file has the former state", body=former, differences=paths)
+    namespace = present.objects.get(ObjectId(NAMESPACES, "", item.id.namespace), {})
+    if paths and is_blank_account(item.id, body) and is_incomplete(namespace):
+        return replace(item, reason="it gets its former settings", body=as_new(stored))
+    if item.id in present.unread:
+        item = item.noting("it cannot be read, and was not compared", f"when {kubectl('get', item.id)} works, {AGAIN}")
+    return replace(item, state="exists", differences=paths)
+
+
+def _in_accepted_form(item: Item, stored: Stored, bodies: Mapping[ObjectId, Body], *, creates: bool) -> Item:
+    name = definition_of(item.id)
+    if not creates and is_default_account(item.id) and not (stored.exists or is_blank_account(item.id, item.body)):
+        return item.noting("Kubernetes creates it first, without its settings", "pass its file to kubectl replace")
+    if name not in bodies:
+        return with_rollout(item, stored, bodies, creates=creates)
+    if creates and metadata(bodies[name]).get("deletionTimestamp"):
+        return item.refused("its definition is still being deleted", f"see {undelete_command([name], '--dry-run')}")
+    return in_served_version(item, bodies[name], creates=creates)
+
+
+def _following_owners(
+    items: Mapping[ObjectId, Item], objects: Mapping[ObjectId, Stored], present: Present, *, creates: bool
+) -> dict[ObjectId, Item]:
+    decided: dict[ObjectId, Item] = {}
+
+    def decide(name: ObjectId, dependents: tuple[ObjectId, ...]) -> Item:
+        if name not in decided:
+            stored = objects[name]
+            line = (*dependents, name)
+            names = (owner for owner, _ in owners_of(stored.body, name.namespace, present.catalogue) if owner)
+            owners = {owner: decide(owner, line) for owner in names if owner in items and owner not in line}
+            item = with_controller(items[name], stored, owners, present)
+            decided[name] = with_owners(item, stored, owners, present, creates=creates)
+        return decided[name]
+
+    return {name: decide(name, ()) for name in items}
+
+
+def _with_needs(items: Mapping[ObjectId, Item], objects: Mapping[ObjectId, Stored], present: Present) -> list[Item]:
+    """Return the items, each with the objects that it would replace by other ones if they were missing."""
+    claimants = {
+        (item.id.namespace, f"{metadata(template).get('name')}-{item.id.name}"): item.id
+        for item in items.values()
+        if item.id.resource == "statefulsets"
+        for template in field_at(item.body, "spec", "volumeClaimTemplates") or ()
+    }
+    needs = defaultdict(list)
+    for name, item in items.items():
+        stored = objects[name]
+        is_early = item.is_early or name.resource in DATA or is_controlled(stored)
+        is_idle = name.resource == "replicasets" and not field_at(stored.body, "spec", "replicas")
+        if not is_early or is_idle or item.state in {"exists", "left-out"}:
+            continue
+        makers = {owner for owner, _ in owners_of(stored.body, name.namespace, present.catalogue)}
+        if name.resource == CLAIMS:
+            makers.add(claimants.get((name.namespace, re.sub(r"-\d+$", "", name.name))))
+        for maker in filter(None, makers):
+            if maker in items and item.stage < items[maker].stage:
+                needs[maker].append(name)
+    return [replace(item, needs=tuple(needs[name])) for name, item in items.items()]

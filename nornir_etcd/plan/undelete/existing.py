@@ -1,0 +1,147 @@
+"""What to report about an object whose name is taken: it was made again, or is still being deleted. Pure: no I/O."""
+
+from collections.abc import Mapping, Sequence
+
+from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, ObjectId, Stored, metadata, owner_references
+from nornir_etcd.plan.undelete.bodies import PENDING_OWNERS
+from nornir_etcd.plan.undelete.differences import differences
+from nornir_etcd.plan.undelete.item import (
+    AGAIN,
+    CLAIMS,
+    FOLDER,
+    TO_FOLDER,
+    VOLUMES,
+    Item,
+    Present,
+    field_at,
+    file_name,
+    kubectl,
+)
+from nornir_etcd.plan.undelete.left_out import why_left_out
+from nornir_etcd.plan.undelete.managers import has_own_manager
+from nornir_etcd.plan.undelete.rollouts import PENDING_ROLLOUT, has_lost_revision
+from nornir_etcd.plan.undelete.versions import definition_of, has_conversion
+from nornir_etcd.plan.undelete.volumes import is_retained, retain_command, volume_of, where_data_is
+
+_OWNERS = "metadata.ownerReferences"
+_REVISION = "status.currentRevision"
+_IMMUTABLE = {
+    "secrets": ("type",),
+    "services": ("spec.clusterIP", "spec.healthCheckNodePort", "spec.loadBalancerClass"),
+    "rolebindings": ("roleRef",),
+    "clusterrolebindings": ("roleRef",),
+    "deployments": ("spec.selector",),
+    "daemonsets": ("spec.selector",),
+    "replicasets": ("spec.selector",),
+    "statefulsets": ("spec.selector", "spec.serviceName", "spec.volumeClaimTemplates", "spec.podManagementPolicy"),
+    "jobs": ("spec",),
+    "pods": ("spec",),
+    "storageclasses": ("parameters", "provisioner", "reclaimPolicy", "volumeBindingMode"),
+    "priorityclasses": ("value", "preemptionPolicy"),
+    "ingressclasses": ("spec.controller",),
+    "runtimeclasses": ("handler",),
+}
+"""How the paths begin that the API server refuses to update."""
+_OWN_FINALIZERS = ("foregroundDeletion", "orphan", "kubernetes.io/pvc-protection", "kubernetes.io/pv-protection")
+_MAX_NAMES = 3
+
+
+def is_incomplete(body: Body) -> bool:
+    """Whether a run has created an object, and has not yet given it its owners, its rollout or its field managers."""
+    annotations = metadata(body).get("annotations") or {}
+    return has_own_manager(body) or PENDING_OWNERS in annotations or PENDING_ROLLOUT in annotations
+
+
+def is_default_account(name: ObjectId) -> bool:
+    """Whether an object is the ServiceAccount that Kubernetes makes in each namespace."""
+    return (name.resource, name.name) == ("serviceaccounts", "default")
+
+
+def is_blank_account(name: ObjectId, body: Body) -> bool:
+    """Whether an object is that ServiceAccount, and has no settings."""
+    return is_default_account(name) and not differences(name, {"metadata": {}}, body)
+
+
+def changed_fields(stored: Stored, others: Mapping[ObjectId, Stored], present: Present) -> tuple[str, ...]:
+    """Return the paths in which the present object differs because of a deletion. Later edits are no accident."""
+    former = stored.body
+    body = present.objects[stored.id]
+    if not former or why_left_out(stored, others):
+        return ()
+    paths: tuple[str, ...] = ()
+    if metadata(former).get("uid") != metadata(body).get("uid"):
+        paths = differences(stored.id, former, body)
+    definition = present.objects.get(definition_of(stored.id), {})
+    if former.get("apiVersion") != body.get("apiVersion") and has_conversion(definition):
+        paths = tuple(path for path in paths if path.startswith("metadata."))
+    if stored.id.resource == CLAIMS and not volume_of(stored.id, former):
+        paths = tuple(path for path in paths if path != "spec.volumeName")
+    if stored.id.resource == "statefulsets" and not paths and has_lost_revision(former, body):
+        paths = (_REVISION,)
+    before, now = (
+        {present.catalogue.owner(reference, stored.id.namespace) for reference in owner_references(state)}
+        for state in (former, body)
+    )
+    for owner in filter(None, before - now):
+        other = others.get(owner)
+        if owner in present.uids or (other and other.body and not other.skipped and not why_left_out(other, others)):
+            return (*paths, _OWNERS)
+    return paths
+
+
+def with_remedy(item: Item, former: Body, items: Mapping[ObjectId, Item], present: Present) -> Item:
+    """Return an item that exists with differences, with the way to its former state."""
+    paths = item.differences
+    volume = volume_of(item.id, former)
+    if volume and "spec.volumeName" in paths:
+        return item.noting(*where_data_is(item.id, volume, items, present))
+    if _REVISION in paths:
+        remedy = f"check that their data suits it; {kubectl('rollout history', item.id)} shows the revisions"
+        return item.noting("it was made again, and the Pods below its partition have another revision", remedy)
+    reason = "it has lost its owner" if paths == (_OWNERS,) else "it was made again, and differs"
+    return item.noting(
+        reason, f"to get the former one, {TO_FOLDER}, then {_replacement(item, present.objects[item.id])}"
+    )
+
+
+def _replacement(item: Item, body: Body) -> str:
+    file = f"{FOLDER}/{file_name(item.id)}"
+    content = [path for path in item.differences if not path.startswith("metadata.")]
+    # To replace these would unbind a volume, drop a stored version, or change a generated selector.
+    if item.id.resource in {CLAIMS, VOLUMES, DEFINITIONS} or (item.id.resource in {"jobs", "pods"} and not content):
+        return f"copy the fields from {file} with {kubectl('edit', item.id)}"
+    if any(body.get("immutable") is True or path.startswith(_IMMUTABLE.get(item.id.resource, ())) for path in content):
+        keeping_claims = " --cascade=orphan" if item.id.resource == "statefulsets" else ""
+        return f"`kubectl replace --force{keeping_claims} -f {file}`"
+    return f"`kubectl replace -f {file}`"
+
+
+def still_deleted(name: ObjectId, present: Present) -> tuple[str, str]:
+    """Return what holds an object whose deletion has begun, and the remedy. A deletion cannot be taken back."""
+    body = present.objects[name]
+    hold, remedy = _hold(name, body, present.users.get(name, ()))
+    volume = name if name.resource == VOLUMES else volume_of(name, body)
+    if volume and volume in present.objects and not is_retained(present.objects[volume]):
+        remedy = f"first keep its data with {retain_command(volume)}; {remedy}"
+    return ": ".join(filter(None, ("it is still being deleted", hold))), f"{remedy}, then {AGAIN}"
+
+
+def _hold(name: ObjectId, body: Body, users: Sequence[str]) -> tuple[str, str]:
+    finalizers = [entry for entry in metadata(body).get("finalizers") or () if entry not in _OWN_FINALIZERS]
+    if users:
+        return f"it is used by Pod {', '.join(users[:_MAX_NAMES])}", "stop the Pods that use it"
+    if name.resource == VOLUMES and field_at(body, "status", "phase") == "Bound":
+        claim = body["spec"]["claimRef"]
+        hold = f"the claim {claim.get('namespace')}/{claim.get('name')} holds it, and keeps working"
+        return hold, "when its Pods may stop, delete that claim and name it too"
+    if name.resource == DEFINITIONS and "customresourcecleanup.apiextensions.k8s.io" in finalizers:
+        return "it waits for its objects", f"clear the finalizers of what `kubectl get {name.name} -A` lists"
+    if finalizers and name.resource != NAMESPACES:
+        clear = kubectl("patch", name, "--type=merge", "-p", '{"metadata":{"finalizers":null}}')
+        return (
+            f"the finalizer {', '.join(finalizers)} holds it",
+            f"let its controller finish, or skip that with {clear}",
+        )
+    if "foregroundDeletion" in (metadata(body).get("finalizers") or ()):
+        return "it waits for the objects that it owns", "let their deletion finish"
+    return "", "wait until it is gone"

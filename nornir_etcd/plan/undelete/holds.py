@@ -1,0 +1,263 @@
+"""What holds a namespace that is being deleted, and how to release it. Pure: no I/O.
+
+The namespace controller reports its errors in the namespace's conditions. A webhook may quote an object there, so they
+are searched and never shown.
+"""
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import NamedTuple
+
+from nornir_etcd.exceptions import argument
+from nornir_etcd.model.commands import quoted
+from nornir_etcd.model.objects import DEFINITIONS, NAMESPACES, Body, Catalogue, ObjectId, metadata
+from nornir_etcd.plan.undelete.commands import undelete_command
+from nornir_etcd.plan.undelete.item import VOLUMES, WEBHOOKS
+from nornir_etcd.plan.undelete.webhook_rules import is_asked
+
+API_SERVICES = "apiservices.apiregistration.k8s.io"
+OVERDUE_SECONDS = 300
+"""After this, a deletion is no longer merely in progress. The namespace controller tries at least once a minute."""
+_MOST_NAMED = 3
+_BUILT_IN_FINALIZERS = frozenset(
+    {"kubernetes", "kubernetes.io/pvc-protection", "batch.kubernetes.io/job-tracking", "foregroundDeletion", "orphan"}
+)
+"""kube-controller-manager removes these when other objects are gone."""
+_CONTENT_FAILURE = "NamespaceDeletionContentFailure"
+_DISCOVERY_FAILURE = "NamespaceDeletionDiscoveryFailure"
+_IF_GONE = "if its controller is gone, skip its cleanup (what it manages elsewhere stays)"
+
+
+@dataclass(frozen=True)
+class Terminating:
+    """A namespace that is being deleted.
+
+    Attributes:
+        body: the namespace.
+        now: when it was read.
+        catalogue: the resources of the cluster.
+        objects: what is left in it, with its nodes, volumes and definitions, and all APIServices and webhooks.
+    """
+
+    body: Body = field(repr=False)
+    now: datetime
+    catalogue: Catalogue = field(repr=False)
+    objects: Mapping[ObjectId, Body] = field(repr=False)
+
+    @property
+    def name(self) -> str:
+        """Its name."""
+        return str(metadata(self.body)["name"])
+
+    @property
+    def remaining(self) -> dict[ObjectId, Body]:
+        """What is left in it, and the namespace itself."""
+        content = {name: body for name, body in self.objects.items() if name.namespace}
+        return content | {ObjectId(NAMESPACES, "", self.name): self.body}
+
+    def of(self, *resources: str) -> list[tuple[ObjectId, Body]]:
+        """Return the objects of some resources."""
+        return [(name, body) for name, body in self.objects.items() if name.resource in resources]
+
+    def error(self, kind: str) -> str:
+        """Return the message of one of its conditions; empty if that does not apply."""
+        condition = _condition(self.body, kind)
+        return condition.get("message", "") if condition.get("status") == "True" else ""
+
+    def had_service(self, client: Body) -> bool:
+        """Whether a webhook or an APIService calls a Service in it that is gone, or whose Pods are."""
+        service = client.get("service") or {}
+        name = ObjectId("services", service.get("namespace", ""), service.get("name", ""))
+        has_pods = any(not metadata(pod).get("deletionTimestamp") for _, pod in self.of("pods"))
+        return name.namespace == self.name and not (has_pods and name in self.objects)
+
+    def is_overdue(self, body: Body) -> bool:
+        """Whether an object should be gone by now. The time of a Pod includes its grace period."""
+        due = metadata(body).get("deletionTimestamp") or metadata(self.body)["deletionTimestamp"]
+        return (self.now - datetime.fromisoformat(due.replace("Z", "+00:00"))).total_seconds() > OVERDUE_SECONDS
+
+
+class Hold(NamedTuple):
+    """One line of the refusal."""
+
+    problem: str
+    remedy: str
+
+
+def holds(namespace: Terminating) -> list[Hold]:
+    """Return what the operator must do until a namespace is gone, in that order."""
+    causes = [
+        *_api_services(namespace),
+        *_conversions(namespace),
+        *_webhooks(namespace),
+        *_pods(namespace),
+        *_finalizers(namespace),
+        *_spec_finalizers(namespace),
+    ] or [*_unexplained(namespace)]
+    problem = f"namespace {namespace.name} is still being deleted"
+    backup = "first run `nornir-etcd backup create`, which keeps etcd's history"
+    then = "release it as follows" if causes else "wait until it is gone"
+    remedy = f"{backup}; then {then}, and run this command again ({argument('to_folder')} saves the objects now)"
+    return [Hold(problem, remedy), *_volumes(namespace), *causes]
+
+
+def _volumes(namespace: Terminating) -> Iterator[Hold]:
+    """Yield the data that is lost when the deletion continues."""
+    volumes = namespace.of(VOLUMES)
+    if names := [name for name, body in volumes if body["spec"].get("persistentVolumeReclaimPolicy") == "Delete"]:
+        retain = _patch(names, {"spec": {"persistentVolumeReclaimPolicy": "Retain"}})
+        problem = f"the data of {_named(names)} will be erased with the claims in {namespace.name}"
+        yield Hold(problem, f"to keep it, run {retain} now")
+
+
+def _api_services(namespace: Terminating) -> Iterator[Hold]:
+    for name, body in namespace.of(API_SERVICES):
+        spec = body["spec"]
+        is_reported = f" {spec.get('group')}/{spec['version']}:" in namespace.error(_DISCOVERY_FAILURE)
+        problem = f"{namespace.name} waits for the APIService {name.name}"
+        removal = f"run {_kubectl('delete', [name])}, which removes that API until you run {undelete_command([name])}"
+        if is_reported and namespace.had_service(spec):
+            yield Hold(f"{problem}, whose Service was in it", removal)
+        elif is_reported and _condition(body, "Available").get("status") == "False":
+            yield Hold(f"{problem}, which is not available", f"repair its server, or {removal}")
+
+
+def _conversions(namespace: Terminating) -> Iterator[Hold]:
+    for name, body in namespace.of(DEFINITIONS):
+        webhook = (body["spec"].get("conversion") or {}).get("webhook") or {}
+        if namespace.error(_CONTENT_FAILURE) and namespace.had_service(webhook.get("clientConfig") or {}):
+            off = _patch([name], {"spec": {"conversion": {"strategy": "None", "webhook": None}}})
+            yield Hold(
+                f"the conversion webhook of {name.name} was in {namespace.name}, whose objects cannot be deleted",
+                f"keep the output of {_kubectl('get', [name], '-o', 'yaml')}, and run {off}; until you put "
+                "spec.conversion back, these objects are not converted in any namespace, and a write can lose fields",
+            )
+
+
+def _webhooks(namespace: Terminating) -> Iterator[Hold]:
+    error = namespace.error(_CONTENT_FAILURE)
+    for name, body in namespace.of(*WEBHOOKS):
+        for webhook in body.get("webhooks") or ():
+            subject = f"the webhook {webhook['name']}"
+            if f'admission webhook "{webhook["name"]}" denied' in error:
+                yield Hold(f"{subject} of {name} denies a deletion in {namespace.name}", _describe(namespace))
+            if webhook.get("failurePolicy") == "Ignore":
+                continue
+            has_failed = f'failed calling webhook "{webhook["name"]}"' in error
+            ignore, fail = (
+                _patch([name], {"webhooks": [{"name": webhook["name"], "failurePolicy": policy}]}, "strategic")
+                for policy in ("Ignore", "Fail")
+            )
+            remedy = f"run {ignore}, which lets requests pass unchecked in all namespaces; when it is back, run {fail}"
+            if namespace.had_service(webhook["clientConfig"]) and (has_failed or _blocks_patch(namespace, webhook)):
+                yield Hold(f"{subject} blocks changes in {namespace.name}, where its Service was", remedy)
+            elif has_failed:
+                yield Hold(f"{subject} fails, and blocks a deletion in {namespace.name}", f"repair it, or {remedy}")
+
+
+def _blocks_patch(namespace: Terminating, webhook: Body) -> bool:
+    """Whether a webhook is asked when a finalizer is removed."""
+    itself = {ObjectId(NAMESPACES, "", namespace.name): namespace.body}
+    return any(
+        is_asked(webhook, {"UPDATE"}, name, {**body, "apiVersion": resource.api_version}, itself)
+        for name, body in namespace.remaining.items()
+        if metadata(body).get("finalizers") and (resource := namespace.catalogue.named(name.resource))
+    )
+
+
+def _pods(namespace: Terminating) -> Iterator[Hold]:
+    by_node: dict[str, list[ObjectId]] = {}
+    for name, body in namespace.of("pods"):
+        if metadata(body).get("deletionGracePeriodSeconds"):  # The kubelet sets it to 0 when the Pod has stopped.
+            by_node.setdefault(body["spec"].get("nodeName", ""), []).append(name)
+    for node, pods in by_node.items():
+        problem = f"{namespace.name} waits for {_named(pods)} on node {node}"
+        ready = _condition(namespace.objects.get(ObjectId("nodes", "", node), {}), "Ready")
+        if ready.get("status") == "Unknown":
+            force = _kubectl("delete", pods, "--force", "--wait=false")
+            remedy = f"bring the node back, or switch it off and run {force}; if it still runs, two Pods may share data"
+            yield Hold(f"{problem}, which does not report", remedy)
+        elif any(namespace.is_overdue(namespace.objects[pod]) for pod in pods):
+            yield Hold(f"{problem}, long after the grace period", "see the log of the kubelet there")
+
+
+def _finalizers(namespace: Terminating) -> Iterator[Hold]:
+    """Yield the finalizers of other controllers. Nothing in a cluster shows which program removes one."""
+    groups: dict[tuple[str, tuple[str, ...]], list[ObjectId]] = {}
+    remaining = namespace.remaining
+    for name, body in remaining.items():
+        finalizers = tuple(metadata(body).get("finalizers") or ())
+        if metadata(body).get("deletionTimestamp") and not _BUILT_IN_FINALIZERS.issuperset(finalizers):
+            groups.setdefault((name.resource, finalizers), []).append(name)
+    for (resource, finalizers), names in groups.items():
+        kept = [finalizer for finalizer in finalizers if finalizer in _BUILT_IN_FINALIZERS]
+        changes = {"metadata": {"finalizers": kept}}
+        command = _patch(names, changes)
+        if _MOST_NAMED < len(names) == len(namespace.of(resource)):
+            kubectl = f"kubectl -n {quoted(namespace.name)}"
+            patch = f"patch -f - --type=merge -p {quoted(_json(changes))}"
+            command = f"`{kubectl} get {quoted(resource)} -o json | {kubectl} {patch}`"
+        since = min(metadata(remaining[name])["deletionTimestamp"] for name in names)
+        problem = f"{namespace.name} has waited since {since} for {_foreign(finalizers)} of {_named(names)}"
+        yield Hold(problem, f"{_IF_GONE}: {command}")
+
+
+def _spec_finalizers(namespace: Terminating) -> Iterator[Hold]:
+    """Yield the finalizers that only the subresource `finalize` changes.
+
+    The finalizer `kubernetes` stays: without it, the remaining objects would be left in etcd.
+    """
+    finalizers = (namespace.body.get("spec") or {}).get("finalizers") or ()
+    if not _BUILT_IN_FINALIZERS.issuperset(finalizers):
+        name = ObjectId(NAMESPACES, "", namespace.name)
+        patch = quoted(_json({"spec": {"finalizers": ["kubernetes"]}}))
+        changed = f"kubectl patch {quoted(str(name))} --type=merge -p {patch} --dry-run=client -o json"
+        command = f"`{changed} | kubectl replace --raw {name.url('v1')}/finalize -f -`"
+        yield Hold(f"{namespace.name} waits for {_foreign(finalizers)} in its spec", f"{_IF_GONE}: {command}")
+
+
+def _unexplained(namespace: Terminating) -> Iterator[Hold]:
+    if namespace.error(_DISCOVERY_FAILURE) or _has_failed(namespace):
+        yield Hold(f"the last attempt to empty {namespace.name} has failed", _describe(namespace))
+    elif all(map(namespace.is_overdue, namespace.remaining.values())):
+        problem = f"the deletion of {_named(list(namespace.remaining))} began over {OVERDUE_SECONDS // 60} minutes ago"
+        yield Hold(problem, "check that kube-controller-manager runs, and see its log")
+
+
+def _has_failed(namespace: Terminating) -> bool:
+    """Whether the controller reports an error. It also reports Pods that only need longer than it has estimated."""
+    error = namespace.error(_CONTENT_FAILURE)
+    return bool(error) and "1 remaining: unexpected items still remain" not in error
+
+
+def _describe(namespace: Terminating) -> str:
+    return f"`kubectl describe namespace {quoted(namespace.name)}` shows the reason"
+
+
+def _condition(body: Body, kind: str) -> Body:
+    conditions = (body.get("status") or {}).get("conditions") or ()
+    return next((condition for condition in conditions if condition.get("type") == kind), {})
+
+
+def _foreign(finalizers: Sequence[str]) -> str:
+    return " and ".join(f"the finalizer {name}" for name in finalizers if name not in _BUILT_IN_FINALIZERS)
+
+
+def _named(names: Sequence[ObjectId]) -> str:
+    first = ", ".join(map(str, names[:_MOST_NAMED])).replace("`", "'")  # A backtick would begin a command.
+    return first if len(names) <= _MOST_NAMED else f"{first} and {len(names) - _MOST_NAMED} more"
+
+
+def _patch(names: Sequence[ObjectId], changes: Body, kind: str = "merge") -> str:
+    return _kubectl("patch", names, f"--type={kind}", "-p", _json(changes))
+
+
+def _kubectl(verb: str, names: Sequence[ObjectId], *options: str) -> str:
+    namespace = ["-n", names[0].namespace] if names[0].namespace else []
+    return f"`{' '.join(map(quoted, ['kubectl', *namespace, verb, *map(str, names), *options]))}`"
+
+
+def _json(changes: Body) -> str:
+    return json.dumps(changes, separators=(",", ":"))

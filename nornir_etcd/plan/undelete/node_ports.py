@@ -1,0 +1,36 @@
+"""Finds the Service that has taken a node port of a deleted one. Pure: no I/O."""
+
+from collections.abc import Iterable
+
+from nornir_etcd.model.objects import Body, ObjectId, metadata
+from nornir_etcd.plan.undelete.item import AGAIN, TO_FOLDER, Item, kubectl
+
+_HEALTH = "healthCheckNodePort"
+
+
+def node_ports(service: Body) -> dict[int, str]:
+    """Return the node ports of a Service, each with the name of its field."""
+    spec = service.get("spec") or {}
+    ports = {port["nodePort"]: "nodePort" for port in spec.get("ports") or () if port.get("nodePort")}
+    if spec.get(_HEALTH):
+        ports[spec[_HEALTH]] = _HEALTH
+    return ports
+
+
+def with_free_ports(item: Item, services: Iterable[Body]) -> Item:
+    """Return a Service as refused if one of its ports is taken. Clients outside depend on it, so it gets no other."""
+    ports = node_ports(item.body)
+    reasons = []
+    edits = {}
+    for service in services:
+        holder = ObjectId("services", metadata(service)["namespace"], metadata(service)["name"])
+        for port, field in node_ports(service).items():
+            if port in ports and holder != item.id:
+                reasons.append(f"its {ports[port]} {port} is taken by the Service {holder.namespace}/{holder.name}")
+                # A health check port cannot be changed, only given up.
+                change = "set externalTrafficPolicy to Cluster" if field == _HEALTH else "change that port"
+                edits[holder, field] = f"{change} with {kubectl('edit', holder)}"
+    if not reasons:
+        return item
+    other_port = f"{TO_FOLDER}, remove the port from its file, and create it with kubectl"
+    return item.refused("; ".join(reasons), f"{', '.join(edits.values())} and {AGAIN}; or {other_port}")

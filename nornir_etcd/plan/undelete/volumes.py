@@ -1,0 +1,93 @@
+"""Decides whether a claim gets its data again. Pure: no I/O."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from nornir_etcd.model.objects import Body, ObjectId, metadata
+from nornir_etcd.plan.undelete.bodies import without_volume
+from nornir_etcd.plan.undelete.item import (
+    AGAIN,
+    CLAIMS,
+    FOLDER,
+    TO_FOLDER,
+    VOLUMES,
+    Item,
+    Present,
+    field_at,
+    file_name,
+    kubectl,
+)
+
+_NO_DATA = "its data does not come back, and it asks for a new volume"
+_FROM_BACKUP = "restore its data from a backup of the volume"
+
+
+def volume_of(name: ObjectId, body: Body) -> ObjectId | None:
+    """Return the volume of an object, if that is a claim with one."""
+    volume = field_at(body, "spec", "volumeName") if name.resource == CLAIMS else None
+    return ObjectId(VOLUMES, "", volume) if volume else None
+
+
+def is_retained(volume: Body) -> bool:
+    """Whether the storage of a volume outlives its claim."""
+    return bool(volume["spec"].get("persistentVolumeReclaimPolicy") == "Retain")
+
+
+def retain_command(volume: ObjectId) -> str:
+    """Return the command that keeps the storage of a volume."""
+    return kubectl("patch", volume, "-p", '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}')
+
+
+def with_volume(item: Item, items: Mapping[ObjectId, Item], present: Present, *, creates: bool) -> Item:
+    """Return a planned claim with what becomes of its volume. Other items stay as they are."""
+    name = volume_of(item.id, item.body)
+    if name is None or (name not in present.objects and _returns(name, items)):
+        return item
+    volume = present.objects.get(name, {})
+    claim_uid = field_at(volume, "spec", "claimRef", "uid")
+    if claim_uid and claim_uid == field_at(present.objects.get(item.id), "metadata", "uid"):
+        return item
+    if obstacle := _obstacle(item.id, name, volume):
+        return replace(item, body=without_volume(item.body)).noting(f"{obstacle[0]}: {_NO_DATA}", obstacle[1])
+    if not claim_uid:
+        return item.noting(f"it gets its volume {name.name} again")
+    if creates:
+        return replace(item, volume=volume).noting(f"it gets its volume {name.name} again, whose claimRef is changed")
+    return item.noting(f"its volume {name.name} is reserved for the former claim", f"run {_release_command(name)}")
+
+
+def where_data_is(claim: ObjectId, name: ObjectId, items: Mapping[ObjectId, Item], present: Present) -> tuple[str, str]:
+    """Return reason and remedy for a claim that was made again without its former volume, which has this name."""
+    if not _returns(name, items) and (obstacle := _obstacle(claim, name, present.objects.get(name, {}))):
+        return f"it was made again without its data: {obstacle[0]}", obstacle[1]
+    steps = [TO_FOLDER, "stop its Pods"]
+    new = volume_of(claim, present.objects[claim])
+    if new and new in present.objects and not is_retained(present.objects[new]):
+        steps.append(f"keep its new data with {retain_command(new)}")
+    steps.append(f"then run `kubectl replace --force -f {FOLDER}/{file_name(claim)}` and {_release_command(name)}")
+    return f"it was made again: its former data is on the volume {name.name}", ", ".join(steps)
+
+
+def _returns(volume: ObjectId, items: Mapping[ObjectId, Item]) -> bool:
+    return volume in items and items[volume].state == "planned"
+
+
+def _release_command(volume: ObjectId) -> str:
+    return kubectl("patch", volume, "-p", '{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}')
+
+
+def _obstacle(claim: ObjectId, name: ObjectId, volume: Body) -> tuple[str, str] | None:
+    """Return why a claim cannot have its former volume, and the remedy."""
+    subject = f"its volume {name.name}"
+    if not volume:
+        return f"{subject} is gone", _FROM_BACKUP
+    reference = volume["spec"].get("claimRef") or {}
+    if reference and (reference.get("namespace"), reference.get("name")) != (claim.namespace, claim.name):
+        holder = f"{reference.get('namespace')}/{reference.get('name')}"
+        return f"{subject} belongs to another claim now", f"look for its data in the claim {holder}"
+    if reference.get("uid") and not is_retained(volume):
+        remedy = f"run {retain_command(name)} at once; if its storage is still there, {AGAIN}"
+        return f"{subject} is being deleted by its reclaim policy", remedy
+    if metadata(volume).get("deletionTimestamp"):
+        return f"{subject} is being deleted", f"when it is gone, {AGAIN}"
+    return None

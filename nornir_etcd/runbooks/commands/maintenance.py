@@ -1,0 +1,80 @@
+"""What maintenance reads beyond the usual, and how it finds out what had filled the database."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from functools import partial
+
+from nornir.core import Nornir
+from nornir.core.inventory import Inventory
+
+from nornir_etcd.apply.trial_start.run import try_starts
+from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.engine.command import Command, has_quorum
+from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.one_cluster import run_alone, run_command
+from nornir_etcd.engine.situation import Situation
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.state import ClusterState
+from nornir_etcd.observe.apiserver import is_compacted_by_clients
+from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.observe.offline_tool import find_tool
+from nornir_etcd.plan.actions import Action
+from nornir_etcd.plan.data.compaction import is_crowded
+from nornir_etcd.plan.data.maintenance import Maintenance, hosts_to_stop
+from nornir_etcd.plan.data.space import nospace_alarms
+from nornir_etcd.plan.start.verdict import needed_trial
+from nornir_etcd.report.model import ClusterReport, Finding
+from nornir_etcd.report.usage.text import usage_sentence
+from nornir_etcd.runbooks.commands.saved_usage import counting_backup
+from nornir_etcd.runbooks.commands.usage import counting_live
+
+
+def who_compacts(situation: Situation) -> Situation:
+    """Read whether clients compact the cluster, if its database is near the quota."""
+    by_clients = is_crowded(situation.state) and is_compacted_by_clients(situation.nr, situation.state)
+    return situation.with_inputs(situation.desired.get(Maintenance)._replace(is_compacted_by_clients=by_clients))
+
+
+def how_members_start(situation: Situation) -> Situation:
+    """Read the hosts whose members would be stopped, so that the plan and a dry run show what prevents that."""
+    unread = situation.desired.get(Maintenance)._replace(tools={}, trials={})
+    hosts = hosts_to_stop(situation.desired.with_inputs(unread), situation.state)
+    state = situation.state
+    tools = run_on_hosts(situation.nr, find_tool, hosts=hosts, state=state)
+    starts = [start for member in state.on(hosts) if (start := needed_trial(member, state, "offline"))]
+    return situation.with_inputs(unread._replace(tools=tools, trials=try_starts(situation.nr, starts)))
+
+
+def accepts_writes(state: ClusterState) -> bool:
+    """Whether etcd can hold a lock. A full database rejects it."""
+    return has_quorum(state) and not nospace_alarms(state)
+
+
+def run_maintenance(
+    command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
+) -> ClusterReport:
+    """Run the plan. If the database was full or nearly so, count its keys afterwards, so that the repair is first.
+
+    The backup of this run has all that was there. Without it, or without its key, only present keys are left to count.
+    """
+    checks = tuple(partial(_after_maintenance, check) for check in command.checks)
+    report = run_alone(command._replace(checks=checks), nr, inventory, cluster, run)
+    was_full = any(step.action in (Action.COMPACT, Action.DISARM_NOSPACE) for step in report.plan)
+    if not was_full or run.dry_run or run.interrupted():
+        return report
+    sources = [(counting_live(command.name), "the database now has")]
+    if report.backup:
+        sources.insert(0, (counting_backup(command.name, report.backup.id), "the database was filled by"))
+    for counting, subject in sources:
+        counted = run_command(counting, nr, inventory, cluster, run)
+        if counted.usage:
+            note = f"{subject}: {usage_sentence(counted.usage)}"
+            return report.model_copy(update={"usage": counted.usage, "notes": [*report.notes, note]})
+    return report.model_copy(
+        update={"notes": [*report.notes, f"what fills the database is not known: {counted.error}"]}
+    )
+
+
+def _after_maintenance(check: Callable[[ClusterFacts], Iterable[Finding]], facts: ClusterFacts) -> list[Finding]:
+    """Return the findings of a check, without the advice to run the command that has just run."""
+    return list(check(replace(facts, is_maintained=True)))

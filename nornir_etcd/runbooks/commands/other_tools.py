@@ -1,0 +1,41 @@
+"""What commands read in clusters that other tools built."""
+
+from nornir_etcd.apply.kubeadm_config import observe_kubeadm_config
+from nornir_etcd.engine.lineage import own_backups
+from nornir_etcd.engine.situation import Situation
+from nornir_etcd.plan.apiserver.endpoints import followers
+from nornir_etcd.plan.apiserver.planner import KubeadmConfig, config_host
+from nornir_etcd.plan.data.backup_reason import OwnBackups
+
+
+def backups_of_others(situation: Situation) -> Situation:
+    """Read the backups of a cluster that another tool built: it is only changed after a recent one.
+
+    Raises:
+        BackupError: the store does not work.
+    """
+    if situation.cluster.managed or not situation.cluster.declared:
+        return situation
+    return situation.with_inputs(OwnBackups(own_backups(situation.state, situation.run.stores)))
+
+
+def kubeadm_servers(situation: Situation) -> Situation:
+    """Read kubeadm's configuration if the API servers' endpoints in it may have to follow the members."""
+    cluster = situation.cluster
+    is_kubeadms = cluster.members[0].settings.etcd_preset == "kubeadm"
+    is_requested = situation.desired.get(KubeadmConfig).gets_servers
+    may_change = is_requested or (is_kubeadms and followers(situation.desired, situation.state))
+    return with_kubeadm_config(situation) if may_change and cluster.declared and not cluster.managed else situation
+
+
+def kubeadm_metrics(situation: Situation) -> Situation:
+    """Read kubeadm's configuration if the address of the metrics is to be written into it."""
+    is_kubeadms = situation.cluster.members[0].settings.etcd_preset == "kubeadm"
+    is_requested = situation.desired.get(KubeadmConfig).gets_metrics
+    return with_kubeadm_config(situation) if is_requested and is_kubeadms and situation.cluster.declared else situation
+
+
+def with_kubeadm_config(situation: Situation) -> Situation:
+    """Read kubeadm's configuration."""
+    text = observe_kubeadm_config(situation.nr, situation.cluster, config_host(situation.state))
+    return situation.with_inputs(situation.desired.get(KubeadmConfig)._replace(text=text))

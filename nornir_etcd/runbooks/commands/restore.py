@@ -1,0 +1,191 @@
+"""Finds the data that `restore` restores: a backup or a snapshot."""
+
+import os
+import secrets
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from nornir.core import Nornir
+from nornir.core.inventory import Inventory
+
+from nornir_etcd.apply.data.restore_data import check_byte_order, discard_backup
+from nornir_etcd.backups.catalogue import backup_manifest_of, backups, history_of, named_backup
+from nornir_etcd.backups.encryption import identities_in
+from nornir_etcd.backups.snapshot import Snapshot, open_snapshot
+from nornir_etcd.backups.store import Store, backup_store
+from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.one_cluster import run_alone
+from nornir_etcd.engine.situation import Situation
+from nornir_etcd.exceptions import BackupDamaged, BackupError, NornirEtcdError, StepFailed, argument
+from nornir_etcd.images.provide import platform_of
+from nornir_etcd.model.backup_manifest import DATABASE, NEWEST, Backup, BackupManifest
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.lineage import History, break_text, lines_of
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.observe.cluster import run_on_hosts
+from nornir_etcd.plan.data.progress import source_in_progress
+from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.data.restore import age_of, restore_token
+from nornir_etcd.report.figures import plural
+from nornir_etcd.report.model import ClusterReport
+from nornir_etcd.runbooks.commands.restore_keys import with_key_warnings
+
+
+class RestoreSource(NamedTuple):
+    """The data that a restore uses.
+
+    Attributes:
+        backup: ID of the backup; the newest one if None.
+        file: a snapshot, or a copy of member/snap/db, to restore instead of a backup.
+        cluster: the cluster whose backup to restore; the cluster itself if None.
+        opened: keeps what was unpacked from `file` until the run ends.
+    """
+
+    backup: str | None = None
+    file: str | Path | None = None
+    cluster: str | None = None
+    opened: ExitStack | None = None
+
+
+def run_restore(command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext) -> ClusterReport:
+    """Run the restore, and then remove what it has unpacked and fetched."""
+    (source,) = (value for value in command.inputs if isinstance(value, RestoreSource))
+    with ExitStack() as opened:
+        command = command._replace(inputs=(source._replace(opened=opened),))
+        has_begun = not run.dry_run
+        try:
+            report = run_alone(command, nr, inventory, cluster, run)
+            has_begun = any(step.started_at for step in report.plan)
+        finally:
+            if has_begun:  # otherwise, a fetched backup is that of another run
+                discard_backup(cluster)
+    return report
+
+
+def data_to_restore(situation: Situation) -> Situation:
+    """Choose the backup or the snapshot, once for a run, or find why there is none."""
+    restoration = situation.desired.find(Restoration)
+    is_file = bool(situation.desired.get(RestoreSource).file)
+    try:
+        if restoration is None and (choice := tuple(_choice(situation))):
+            return replace(situation, blocked=choice)
+        if restoration is None:
+            restoration = with_key_warnings(situation, _snapshot(situation) if is_file else _backup(situation))
+    except NornirEtcdError as error:
+        return replace(situation, blocked=(Refusal.of("restore.source", error).under(situation.cluster.name),))
+    token = restore_token(situation.state, restoration, secrets.token_hex(4))
+    return situation.with_inputs(restoration._replace(token=token))
+
+
+def _choice(situation: Situation) -> Iterator[Refusal]:
+    """Yield the last backup of each line, if there are several lines and the operator has not chosen a backup."""
+    source = situation.desired.get(RestoreSource)
+    name = situation.cluster.name
+    if source.file or source.backup:
+        return
+    store = backup_store(situation.cluster.members[0].settings)
+    cluster = source.cluster or name
+    saved = {backup.id: backup for backup in backups(store, cluster)}
+    history = history_of(store, cluster)
+    if source_in_progress(situation.state) in saved or len(last := _last_of_lines(store, saved, history)) < 2:  # noqa: PLR2004 - one line
+        return
+    fault = f"the newest backup does not continue {break_text(history.breaks)}"
+    yield Refusal("restore.choice", name, f"{fault}, so none is chosen", remedy=f"pass one with {argument('backup')}")
+    for manifest in last:
+        age = age_of(situation.desired.now - manifest.created_at)
+        content = f"{plural(manifest.keys, 'key')} at revision {manifest.revision}"
+        line = "the new line of backups" if manifest is last[-1] else "a former line of backups"
+        yield Refusal(
+            "restore.candidate",
+            name,
+            f"{argument('backup')} {manifest.backup.id}: the last of {line}, {age} old, {content}",
+        )
+
+
+def _last_of_lines(store: Store, saved: Mapping[str, Backup], history: History) -> list[BackupManifest]:
+    """Return the newest backup of each line whose manifest is not damaged, the oldest line first."""
+    last = []
+    for line in lines_of(saved, history.breaks):
+        for backup_id in reversed(line):
+            with suppress(BackupDamaged):
+                last.append(backup_manifest_of(store, saved[backup_id]))
+                break
+    return last
+
+
+def _highest_revision(store: Store, cluster: str) -> int:
+    """Return the highest revision that clients are known to have seen. A former line may have had a higher one."""
+    saved = {backup.id: backup for backup in backups(store, cluster)}
+    return max((last.last_revision for last in _last_of_lines(store, saved, history_of(store, cluster))), default=0)
+
+
+def _snapshot(situation: Situation) -> Restoration:
+    """Return the snapshot in a file or folder on the controller. It is unpacked once, and read to its end."""
+    source = situation.desired.get(RestoreSource)
+    settings = situation.cluster.members[0].settings
+    path = Path(str(source.file))
+    name = f"snapshot {path}"
+    is_backup_name = str(path) == NEWEST or (Backup.of("", str(path)) is not None and not path.suffix)
+    if is_backup_name and not path.exists():
+        raise BackupError(f"{name}: no such file", remedy=f"pass a backup with {argument('backup')}")
+    identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
+
+    def check_interrupt(_: int) -> None:
+        if situation.run.interrupted():
+            raise StepFailed(f"reading {name} was interrupted", remedy="run the same command again")
+
+    with ExitStack() as opened:
+        snapshot = opened.enter_context(
+            open_snapshot(path, name, partial(identities_in, identity, ()), check_interrupt)
+        )
+        _check_hosts(situation, snapshot)
+        sha256 = snapshot.verified_sha256(check_interrupt)
+        if source.opened is not None:
+            source.opened.push(opened.pop_all())
+    file = str(snapshot.path)
+    restoration = Restoration(snapshot.name, "", snapshot.size, sha256, file=file, checksum=snapshot.has_checksum)
+    with suppress(BackupError):  # a snapshot can be restored without any store
+        return restoration._replace(newest=_highest_revision(backup_store(settings), situation.cluster.name))
+    return restoration
+
+
+def _check_hosts(situation: Situation, snapshot: Snapshot) -> None:
+    """Refuse a snapshot that a host cannot use. One that does not answer is asked again before its upload."""
+    members = {member.name for member in situation.cluster.members}
+    hosts = [name for name, host in situation.observation.hosts.items() if host.error is None and name in members]
+    platforms = run_on_hosts(situation.nr, lambda task: platform_of(task.host, task.nornir.config), hosts=hosts)
+    for host, platform in sorted(platforms.items()):
+        if isinstance(platform, str):
+            check_byte_order(host, platform, snapshot.name, is_big_endian=snapshot.is_big_endian)
+
+
+def _backup(situation: Situation) -> Restoration:
+    """Return the selected backup: a restore in progress continues with its own, others use the newest."""
+    source = situation.desired.get(RestoreSource)
+    store = backup_store(situation.cluster.members[0].settings)
+    cluster = source.cluster or situation.cluster.name
+    saved = {backup.id: backup for backup in backups(store, cluster)}
+    if not saved:
+        names = ", ".join(store.folders())
+        remedy = f"pass {argument('from_cluster')} to restore one of {names}" if names else "set etcd_backup_store"
+        raise BackupError(f"{store.place} has no backup of {cluster}", remedy=remedy)
+    newest = max(saved)
+    in_progress = source_in_progress(situation.state)
+    backup_name = source.backup or (in_progress if in_progress in saved else newest)
+    backup = named_backup(tuple(saved.values()), backup_name)
+    if backup is None:
+        remedy = f"pass a file with {argument('file')}" if os.path.exists(backup_name) else f"the newest is {newest}"  # noqa: PTH110 - it raises for no name
+        raise BackupError(f"{store.place} has no backup {backup_name} of {cluster}", remedy=remedy)
+    backup_id = backup.id
+    manifest = backup_manifest_of(store, backup)
+    database = next((file for file in manifest.files if file.name == DATABASE), None)
+    if database is None:
+        remedy = "use another backup"
+        raise BackupError(f"backup {backup_id} has no file {DATABASE}", remedy=remedy)
+    last_revision = _highest_revision(store, cluster)
+    return Restoration(f"backup {backup_id}", "", database.size, database.sha256, manifest, newest=last_revision)

@@ -1,0 +1,59 @@
+"""Finds out before a restore whether the API servers have the keys for its data."""
+
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+from nornir_etcd.backups.catalogue import proof_of
+from nornir_etcd.backups.encrypted_values import count_encryption
+from nornir_etcd.backups.encryption import identities_in
+from nornir_etcd.backups.snapshot import open_snapshot, unpack_snapshot
+from nornir_etcd.backups.store import backup_store
+from nornir_etcd.engine.situation import Situation
+from nornir_etcd.etcd.encryption_counts import EncryptionCount
+from nornir_etcd.exceptions import BackupError, one_line
+from nornir_etcd.observe.encryption import read_keys
+from nornir_etcd.plan.data.progress import interrupted_hosts
+from nornir_etcd.plan.data.restoration import Restoration
+from nornir_etcd.plan.data.restore_keys import key_warnings
+from nornir_etcd.runbooks.commands.usage import progress_callback
+
+
+def with_key_warnings(situation: Situation, restoration: Restoration) -> Restoration:
+    """Return the data to restore, with what is wrong or unclear about its keys. Nothing of that refuses the restore.
+
+    Raises:
+        StepFailed: the run was interrupted.
+    """
+    if interrupted_hosts(situation.state):  # it was confirmed before, and etcd may be down until it continues
+        return restoration
+    try:
+        counts = _counts(situation, restoration)
+    except (BackupError, OSError) as error:
+        return restoration._replace(uncounted=one_line(error))
+    servers = read_keys(situation.nr, situation.state) if counts else ()
+    return restoration._replace(key_warnings=tuple(key_warnings(counts, servers)))
+
+
+def _counts(situation: Situation, restoration: Restoration) -> tuple[EncryptionCount, ...]:
+    """Return the counts of the backup's proof. If there are none, read all of the data."""
+    cluster = situation.cluster
+    settings = cluster.members[0].settings
+    begin = partial(progress_callback, situation.announce, cluster.name, interrupted=situation.run.interrupted)
+    manifest = restoration.manifest
+    if manifest is None:  # the file is unpacked already
+        with open_snapshot(Path(restoration.file), restoration.name, list, begin(restoration.size)) as snapshot:
+            return count_encryption(snapshot, begin(snapshot.size))
+    store = backup_store(settings)
+    with suppress(BackupError):
+        proof = proof_of(store, manifest.backup)
+        if proof is not None and proof.encryption is not None:
+            return proof.encryption
+    identity = Path(settings.etcd_backup_identity) if settings.etcd_backup_identity else None
+    identities = partial(identities_in, identity, manifest.recipients)
+    tell = begin(manifest.archive.size if manifest.archive else 0)
+    with (
+        store.reading(manifest.backup.archive(encrypted=bool(manifest.recipients))) as archive,
+        unpack_snapshot(archive, restoration.name, identities, tell) as snapshot,
+    ):
+        return count_encryption(snapshot, begin(snapshot.size))

@@ -1,0 +1,263 @@
+"""`safe-to-stop`: may a machine stop now? A hold keeps that right for a while, so that nobody takes a second member."""
+
+import math
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from datetime import datetime, timedelta
+from typing import NamedTuple
+
+from nornir.core import Nornir
+from nornir.core.inventory import Host
+
+from nornir_etcd.apply.locks.cluster import hold_fault, lock_timeout, member_connections
+from nornir_etcd.apply.locks.etcd import KEY, read_lock, revoke_lease, write_lock
+from nornir_etcd.apply.locks.holder import Holder, this_run
+from nornir_etcd.engine.inventory import clusters_in, host_names, whole_inventory
+from nornir_etcd.engine.tenants import ObservedMachine, Tenant, machine_named
+from nornir_etcd.exceptions import InventoryError, NornirEtcdError, argument
+from nornir_etcd.model.member_state import MemberState
+from nornir_etcd.model.state import no_quorum
+from nornir_etcd.plan.gate.question import SEE
+from nornir_etcd.plan.safe_to_stop import Judgement, judge_stop
+from nornir_etcd.report.exit_codes import NOT_CHECKED
+from nornir_etcd.settings.problems import shortened
+from nornir_etcd.util.escape import harmless
+from nornir_etcd.util.quantities import seconds_in
+
+SHORTEST_HOLD = timedelta(seconds=5)
+LONGEST_HOLD = timedelta(days=7)
+NO_HOLD = "there is no hold for it"
+ANSWERS = {
+    True: ("yes, {} may stop", 0),
+    False: ("no, {} must not stop", 1),
+    None: ("unknown whether {} may stop", NOT_CHECKED),
+}
+"""The beginning of the line, and the exit code."""
+_OWNER = r"[^\s\x00-\x1f\x7f].{0,99}"
+
+
+class StopAnswer(NamedTuple):
+    """The answer of `safe_to_stop` or `release_hold`. It is true only if `exit_code` is 0.
+
+    Attributes:
+        exit_code: 0: yes. 1: no. 4: not known.
+        line: the answer and its reason.
+        held_until: when the hold that was taken ends; None without one.
+    """
+
+    exit_code: int
+    line: str
+    held_until: datetime | None = None
+
+    def __bool__(self) -> bool:
+        return self.exit_code == 0
+
+    def __str__(self) -> str:
+        return self.line
+
+
+def safe_to_stop(
+    nr: Nornir,
+    host: str | Host,
+    *,
+    hold: str | timedelta | None = None,
+    owner: str | None = None,
+    ssh: bool = True,
+    overrides: Mapping[str, str] | None = None,
+    accept_unknown: bool = False,
+) -> StopAnswer:
+    """Return whether a host's machine may stop, and whether nobody else is about to stop another one.
+
+    Every etcd on the machine must keep its quorum and get its member back, and the API must stay.
+
+    Args:
+        nr: Nornir with the inventory.
+        host: a member's host, or its name, its address, or the name of its member.
+        hold: if the answer is yes, keep the right for this time, such as "30m". The same owner can renew it.
+        owner: who has the hold; by default, user@hostname of this machine.
+        ssh: also read the hosts. If not, the answer names what was not checked.
+        overrides: variables that override the inventory, by name.
+        accept_unknown: answer yes although an API server, another etcd, a link or the start at boot cannot be checked.
+
+    Raises:
+        InventoryError: there is no such member, an argument is wrong, or the inventory has problems.
+    """
+    holder = _holder(owner)
+    if hold is not None:
+        holder = holder._replace(until=holder.since + _duration(hold))
+    name = ",".join(host_names(host, "host"))
+    with _machine(nr, name, ssh=ssh, overrides=overrides) as machine:
+        accepts = accept_unknown or not machine.ssh
+        judgement = judge_stop(machine.question(), accept_unknown=accepts)
+        try:
+            if judgement.safe and holder.until is not None:
+                judgement = _held(machine, holder, accept_unknown=accepts)
+            elif judgement.safe is not False:
+                judgement = _beside_locks(machine, judgement)
+        except NornirEtcdError as error:
+            judgement = Judgement(None, _lock_problem(error))
+    answer, code = ANSWERS[judgement.safe]
+    line = harmless(f"{answer.format(_shown(machine, name))}: {judgement.reason}")
+    return StopAnswer(code, line, holder.until if judgement.safe else None)
+
+
+def release_hold(
+    nr: Nornir,
+    host: str | Host,
+    *,
+    owner: str | None = None,
+    ssh: bool = True,
+    overrides: Mapping[str, str] | None = None,
+) -> StopAnswer:
+    """Give back the hold for a host's machine. The answer is true if the owner has none afterwards. See `safe_to_stop`.
+
+    Raises:
+        InventoryError: as in `safe_to_stop`.
+    """
+    who = _holder(owner).who
+    name = ",".join(host_names(host, "host"))
+    with _machine(nr, name, ssh=ssh, overrides=overrides) as machine:
+        outcomes = [_released(_Lock(tenant), who) for tenant in machine.tenants if not _is_absent(tenant, machine)]
+    code, text = max(outcomes, key=lambda outcome: (outcome[0], outcome[1] != NO_HOLD))
+    return StopAnswer(code, harmless(f"{_shown(machine, name)}: {text}"))
+
+
+@contextmanager
+def _machine(nr: Nornir, name: str, *, ssh: bool, overrides: Mapping[str, str] | None) -> Iterator[ObservedMachine]:
+    inventory = whole_inventory(nr)
+    clusters, _ = clusters_in(inventory, overrides)
+    with machine_named(nr, inventory, clusters, name, ssh=ssh) as machine:
+        yield machine
+
+
+def _member_name(member: MemberState, otherwise: str) -> str:
+    """Return the name of a member, which is the same with any inventory, and without one."""
+    return member.entry.name if member.entry and member.entry.name else otherwise
+
+
+def _shown(machine: ObservedMachine, name: str) -> str:
+    return _member_name(machine.tenants[0].state.member(machine.host), name)
+
+
+class _Lock:
+    """The lock in one of the machine's clusters."""
+
+    def __init__(self, tenant: Tenant) -> None:
+        self.state = tenant.state
+        self.member = _member_name(tenant.members[0], tenant.hosts[0])
+        self._connections = member_connections(tenant.nr, self.state.cluster, self.state.healthy)
+        self._timeout = lock_timeout(self.state.cluster)
+
+    def read(self) -> tuple[Holder | str | None, int]:
+        """Return who has it and the lease, or None."""
+        return read_lock(self._connections, self._timeout) or (None, 0)
+
+    def is_for_machine(self, other: Holder | str | None) -> bool:
+        """Whether it is a hold for this machine."""
+        return isinstance(other, Holder) and other.member == self.member
+
+    def write(self, holder: Holder, seconds: int) -> Holder | str | int:
+        """Take it as a hold. Return the lease, or who has it."""
+        key = write_lock(self._connections, holder._replace(member=self.member), seconds=seconds, timeout=self._timeout)
+        return key if isinstance(key, (Holder, str)) else key.lease
+
+    def revoke(self, lease: int) -> None:
+        """Give it back."""
+        revoke_lease(self._connections, lease, self._timeout)
+
+
+def _locks(machine: ObservedMachine) -> list[_Lock]:
+    """Return the locks of the clusters that have a quorum. If all take them in one order, one of two gets them."""
+    locks = [_Lock(tenant) for tenant in machine.tenants if tenant.state.live is not None]
+    return sorted(locks, key=lambda lock: lock.state.cluster_id)
+
+
+def _beside_locks(machine: ObservedMachine, judgement: Judgement) -> Judgement:
+    """Return the judgement with regard to runs and holds, without taking a hold."""
+    holds = []
+    for lock in _locks(machine):
+        other, _ = lock.read()
+        if other is not None and not lock.is_for_machine(other):
+            return _taken(other, lock, machine)
+        holds += [other] if other else []
+    return judgement._replace(reason=f"{judgement.reason}; held by {holds[0]}") if holds else judgement
+
+
+def _held(machine: ObservedMachine, holder: Holder, *, accept_unknown: bool) -> Judgement:
+    """Take the hold in all clusters of the machine or in none, and judge again under it."""
+    seconds = round(((holder.until or holder.since) - holder.since).total_seconds())
+    locks = _locks(machine)
+    new_leases: dict[_Lock, int] = {}
+    judgement = Judgement(None, "the hold was not taken")
+    try:
+        for lock in locks:
+            is_renewed = lock.is_for_machine(lock.read()[0])
+            lease = lock.write(holder, seconds)
+            if not isinstance(lease, int):
+                return _taken(lease, lock, machine)
+            if not is_renewed:  # work that has begun keeps its hold
+                new_leases[lock] = lease
+        # Somebody may have stopped a member, and released the lock, in between.
+        judgement = judge_stop(machine.observed_again().question(), accept_unknown=accept_unknown)
+    finally:
+        for lock, lease in () if judgement.safe else new_leases.items():
+            lock.revoke(lease)
+    if not judgement.safe:
+        return judgement
+    shown = holder._replace(member=_Lock(machine.tenants[0]).member)
+    return judgement._replace(reason=f"{judgement.reason}; held by {shown}")
+
+
+def _is_absent(tenant: Tenant, machine: ObservedMachine) -> bool:
+    """Whether a cluster does not run at all, while another one on the machine does. Then it has no hold."""
+    is_down = all(member.is_surely_down for member in tenant.state.members)
+    return is_down and any(other.state.live is not None for other in machine.tenants)
+
+
+def _released(lock: _Lock, who: str) -> tuple[int, str]:
+    """Give back an owner's hold. Return the exit code, and what was done."""
+    if lock.state.live is None:
+        return NOT_CHECKED, f"not released: {no_quorum(lock.state, SEE)}"
+    try:
+        hold, lease = lock.read()
+        if not isinstance(hold, Holder) or not lock.is_for_machine(hold):
+            return 0, NO_HOLD
+        if hold.who != who:
+            return 1, f"not released: {hold_fault(hold)}"
+        lock.revoke(lease)
+        if lock.read() == (hold, lease):
+            return NOT_CHECKED, "not released: etcd did not revoke the lease; run the same command again"
+    except NornirEtcdError as error:
+        return NOT_CHECKED, f"not released: {_lock_problem(error)}"
+    return 0, f"the hold of {who} is released"
+
+
+def _taken(other: Holder | str, lock: _Lock, machine: ObservedMachine) -> Judgement:
+    cluster = f"cluster {lock.state.name}" if machine.tenants[1:] else "the cluster"
+    if isinstance(other, Holder) and other.until is not None:
+        return Judgement(False, f"in {cluster}, {hold_fault(other)}" if machine.tenants[1:] else str(hold_fault(other)))
+    return Judgement(False, f"{cluster} is being changed by {other}; wait until that run has ended")
+
+
+def _lock_problem(error: NornirEtcdError) -> str:
+    is_denied = "PERMISSION" in error.found or "user name" in error.found
+    return (
+        f"{error}; grant the client certificate's user readwrite on the key {KEY.decode()}" if is_denied else str(error)
+    )
+
+
+def _holder(owner: str | None) -> Holder:
+    if owner is not None and not (re.fullmatch(_OWNER, owner) and owner.isprintable()):
+        raise InventoryError(f"{argument('owner')}: expected up to 100 printable characters, found {shortened(owner)}")
+    holder = this_run("safe-to-stop", ())
+    return holder._replace(who=owner or holder.who, since=holder.since.replace(microsecond=0))
+
+
+def _duration(hold: str | timedelta) -> timedelta:
+    """Return the time of a hold, such as 90s, 1.5h or 1h30m. A number needs a unit."""
+    seconds = seconds_in(hold)
+    if seconds is None or not SHORTEST_HOLD.total_seconds() <= seconds <= LONGEST_HOLD.total_seconds():
+        fault = f"expected a time from 5s to {LONGEST_HOLD.days}d, such as 30m or 1h30m, found {shortened(str(hold))}"
+        raise InventoryError(f"{argument('hold')}: {fault}")
+    return timedelta(seconds=math.ceil(seconds))  # a lease of etcd has whole seconds

@@ -1,0 +1,228 @@
+"""What `undelete` reads: the deleted objects, and what the cluster has of those that they refer to."""
+
+from collections.abc import Sequence
+from contextlib import AbstractContextManager, ExitStack, closing, suppress
+from dataclasses import dataclass, field, replace
+from functools import cache, partial
+from pathlib import Path
+
+from nornir.core import Nornir
+from nornir.core.inventory import Host, Inventory
+
+from nornir_etcd.apply.undelete.api import Api
+from nornir_etcd.apply.undelete.search import history, present
+from nornir_etcd.apply.undelete.search.all_sources import MOST_BACKUPS, Findings, find_objects
+from nornir_etcd.apply.undelete.search.control_plane import DEFAULT_PREFIX, ControlPlane, find_control_plane
+from nornir_etcd.apply.undelete.search.decoder import started_decoder
+from nornir_etcd.apply.undelete.search.decoding import Decoder
+from nornir_etcd.apply.undelete.search.history import opened_history
+from nornir_etcd.apply.undelete.search.listing import list_deleted
+from nornir_etcd.apply.undelete.search.reader import Reader
+from nornir_etcd.apply.undelete.search.rows import listed_row, object_rows, search_notes
+from nornir_etcd.apply.undelete.search.saved import Teller, chosen_backups, opened_source
+from nornir_etcd.apply.undelete.search.source import Source
+from nornir_etcd.apply.undelete.search.terminating import terminating_namespaces
+from nornir_etcd.apply.undelete.search.timeline import Opener
+from nornir_etcd.apply.undelete.undeletion import Undeletion
+from nornir_etcd.engine.command import Command
+from nornir_etcd.engine.context import RunContext
+from nornir_etcd.engine.isolation import isolated
+from nornir_etcd.engine.one_cluster import run_alone
+from nornir_etcd.engine.situation import Situation
+from nornir_etcd.etcd_client.route import etcd_client
+from nornir_etcd.etcd_client.rpc import linearizable_read
+from nornir_etcd.exceptions import NornirEtcdError, StepFailed, argument
+from nornir_etcd.model.cluster import Cluster
+from nornir_etcd.model.objects import NAMESPACES, ObjectId, metadata
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.model.state import no_quorum
+from nornir_etcd.observe.apiserver import with_readiness
+from nornir_etcd.plan.undelete.exclusion import apply_exclusions
+from nornir_etcd.plan.undelete.planner import Choice
+from nornir_etcd.plan.undelete.request import Request
+from nornir_etcd.report.advised_commands import UNDELETE_COMMAND, with_options
+from nornir_etcd.report.data.objects import ObjectReport
+from nornir_etcd.report.model import ClusterReport
+from nornir_etcd.runbooks.commands.objects_question import with_plan_in_question
+from nornir_etcd.runbooks.commands.usage import PAGE_TIMEOUT_FACTOR, progress_callback, reading_member
+from nornir_etcd.ssh.tunnel import Tunnel
+
+KEEP_HISTORY = "API servers compact etcd's history every 5 minutes; `nornir-etcd backup create` keeps it"
+LISTED = "finished Jobs, and Pods and other objects that controllers make, are not listed"
+
+
+@dataclass
+class Session:
+    """What a run keeps between its readings, and for its report.
+
+    Attributes:
+        opened: closes the connections when the run ends.
+        via: the host of the API server, if the operator has named one.
+        listed: the objects of a run without targets.
+        findings: what a run with targets has found.
+        undeletion: what becomes of that.
+    """
+
+    opened: ExitStack
+    via: Host | None = None
+    listed: list[ObjectReport] = field(default_factory=list, repr=False)
+    findings: Findings | None = field(default=None, repr=False)
+    undeletion: Undeletion | None = None
+
+    def rows(self) -> list[ObjectReport]:
+        """Return each object for the report, with what has become of it so far."""
+        if self.undeletion and self.findings:
+            return object_rows(self.undeletion.items.values(), self.findings)
+        return self.listed
+
+
+def run_undelete(
+    command: Command, nr: Nornir, inventory: Inventory, cluster: Cluster, run: RunContext
+) -> ClusterReport:
+    """Run the command, and add each object to its report."""
+    (request,) = (value for value in command.inputs if isinstance(value, Request))
+    if request.folder is not None and len(run.clusters) > 1:
+        request = request._replace(folder=request.folder / cluster.name)
+    if request.via and request.via not in inventory.hosts:
+        raise StepFailed(argument("via"), expected="a host of the inventory", found=repr(request.via))
+    with ExitStack() as opened:
+        session = Session(opened)
+        if request.via and request.via not in {member.name for member in cluster.members}:
+            others = opened.enter_context(isolated(nr, [inventory.hosts[request.via]], dry_run=run.dry_run))
+            session.via = others.inventory.hosts[request.via]
+        command, run = with_plan_in_question(command, run, session.rows)
+        reads = (partial(_read, session),)
+        report = run_alone(command._replace(inputs=(request,), reads=reads), nr, inventory, cluster, run)
+    report = report.model_copy(update={"objects": session.rows()})
+    return with_options(report, UNDELETE_COMMAND, _options(request, inventory, cluster))
+
+
+def _options(request: Request, inventory: Inventory, cluster: Cluster) -> list[str]:
+    """Return what an advised command needs to reach the same cluster and the same source."""
+    members = [member.name for member in cluster.members]
+    has_other_hosts = inventory.hosts.keys() - {*members, request.via}
+    options = {"--hosts": has_other_hosts and ",".join(members), "--via": request.via, "--from": request.source}
+    return [word for name, value in options.items() if value for word in (name, str(value))]
+
+
+def _read(session: Session, situation: Situation) -> Situation:
+    """Read the objects, once for a run: the history may be compacted while the operator confirms the plan."""
+    if situation.desired.find(Choice):
+        return situation
+    if not situation.desired.get(Request).targets:
+        return _with_list(session, situation)
+    if situation.state.life != "live":
+        return replace(situation, blocked=(no_quorum(situation.state, "make a majority of its members healthy first"),))
+    try:
+        return _with_objects(session, situation)
+    except NornirEtcdError as error:
+        return replace(situation, blocked=(Refusal.of("undelete.source", error, situation.cluster.name),))
+
+
+def _with_objects(session: Session, situation: Situation) -> Situation:
+    request = situation.desired.get(Request)
+    check = partial(_check_interrupt, situation.run)
+    kubeconfig = f"{situation.cluster.members[0].settings.kube_base_dir}/admin.conf"
+    plane = _control_plane(session, situation, kubeconfig)
+    tunnel = session.opened.enter_context(closing(Tunnel(plane.host, situation.nr.config)))
+    api = session.opened.enter_context(closing(Api(plane.server(), tunnel)))
+    catalogue = api.catalogue()
+    with ExitStack() as temporary:
+        cluster = temporary.enter_context(_history(situation, plane.prefix))
+        _check_same_cluster(api, cluster)
+        reader = Reader(catalogue, cache(partial(_decoder, temporary, situation, plane)), check)
+        findings = find_objects(cluster, reader, request, partial(_openers, situation, plane.prefix))
+    session.findings = findings._replace(objects=apply_exclusions(findings.objects, request.exclusions, catalogue))
+    objects = [deleted.stored for deleted in session.findings.objects.values()]
+    names = [stored.id for stored in objects if not stored.skipped]
+    namespaces = {name.name if name.resource == NAMESPACES else name.namespace for name in names} - {""}
+    items, existing = present.read_items(api, catalogue, objects, creates=request.folder is None)
+    session.undeletion = Undeletion(api, {item.id: item for item in items}, dict(existing.uids), check)
+    choice = Choice(items, plane.host.name, terminating_namespaces(api, catalogue, namespaces))
+    notes = search_notes(items, session.findings)
+    if situation.run.dry_run and any(item.source == history.NAME and item.state == "planned" for item in items):
+        notes.append(KEEP_HISTORY)
+    return replace(situation.with_inputs(choice, session.undeletion), notes=(*situation.notes, *notes))
+
+
+def _check_same_cluster(api: Api, cluster: Source) -> None:
+    """Check that an API server stores its objects in this etcd.
+
+    Raises:
+        StepFailed: it does not.
+    """
+    name = ObjectId(NAMESPACES, "", "kube-system")
+    served = metadata(api.find(name.url("v1")) or {})
+    stored = cluster.version(name)
+    has_uid = stored and (stored.value.startswith(b"k8s:enc:") or str(served.get("uid")).encode() in stored.value)
+    if not (stored and has_uid and str(stored.modified) == served.get("resourceVersion")):
+        remedy = f"name a host of this cluster's control plane with {argument('via')}"
+        raise StepFailed("its API server does not use this etcd", host=api.host, remedy=remedy)
+
+
+def _with_list(session: Session, situation: Situation) -> Situation:
+    request = situation.desired.get(Request)
+    prefix = DEFAULT_PREFIX
+    with suppress(NornirEtcdError):  # the list needs no API server
+        prefix = _control_plane(session, situation, "").prefix
+    with _history(situation, prefix) as cluster:
+        check = partial(_check_interrupt, situation.run)
+        missing, notes = list_deleted(cluster, request, partial(_openers, situation, prefix), check)
+    session.listed = list(map(listed_row, missing))
+    return replace(situation, notes=(*situation.notes, *notes, LISTED))
+
+
+def _control_plane(session: Session, situation: Situation, kubeconfig: str) -> ControlPlane:
+    via = situation.desired.get(Request).via
+    state = situation.state
+    ready = with_readiness(situation.nr, situation.observation).ready_apiservers if kubeconfig and not via else ()
+    # Where readiness is not known, health tells: kubeadm gives each API server only the member of its own host.
+    members = sorted(
+        state.on({via} if via else situation.run.scope),
+        key=lambda member: (member.name not in ready, member.name not in state.healthy, member.name == state.leader),
+    )
+    hosts = [situation.nr.inventory.hosts[member.name] for member in members if member.host.error is None or via]
+    timeout = max(member.settings.etcd_host_timeout for member in situation.cluster.members)
+    return find_control_plane([session.via] if session.via else hosts, situation.nr.config, kubeconfig, timeout)
+
+
+def _history(situation: Situation, prefix: bytes) -> AbstractContextManager[Source]:
+    member = reading_member(situation.state, situation.run.scope)
+    client = etcd_client(situation.nr.inventory.hosts[member.name], situation.nr.config, member)
+    if situation.state.life == "live":  # Afterwards, even a follower has every deletion that was confirmed.
+        linearizable_read(client, timeout=member.settings.etcd_timeout * PAGE_TIMEOUT_FACTOR)
+    return opened_history(client, member.settings.etcd_snapshot_timeout, prefix, _progress(situation, "read-history"))
+
+
+def _decoder(temporary: ExitStack, situation: Situation, plane: ControlPlane) -> Decoder:
+    state = situation.state
+    running = [member for member in state.on(state.healthy) if member.host.error is None]
+    if not running:
+        raise StepFailed("no host of a healthy member can be read", remedy="see `nornir-etcd verify`")
+    member = next((member for member in running if member.name == plane.host.name), running[0])
+    host = situation.nr.inventory.hosts[member.name]
+    return temporary.enter_context(started_decoder(plane, host, member, situation.nr.config))
+
+
+def _openers(situation: Situation, prefix: bytes) -> Sequence[Opener]:
+    """Return a function for each backup or file that opens it, the newest first."""
+    request = situation.desired.get(Request)
+    settings = situation.cluster.members[0].settings
+    begin = _progress(situation, "read-backup")
+    if isinstance(request.source, Path):
+        return [partial(opened_source, settings, request.source, prefix, begin)]
+    backups = chosen_backups(settings, situation.cluster.name, request.source or "")
+    # Of the backups after a chosen time, the first one has the most of what existed then.
+    later = sum(backup.time > request.at for backup in backups) if request.at else 0
+    backups = backups[max(0, later - 1) :][:MOST_BACKUPS]
+    return [partial(opened_source, settings, backup, prefix, begin) for backup in backups]
+
+
+def _progress(situation: Situation, step: str) -> Teller:
+    name = situation.cluster.name
+    return partial(progress_callback, situation.announce, name, interrupted=situation.run.interrupted, step=step)
+
+
+def _check_interrupt(run: RunContext) -> None:
+    if run.interrupted():
+        raise StepFailed("undelete was interrupted", remedy="run the same command again")

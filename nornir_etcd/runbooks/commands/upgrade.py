@@ -1,0 +1,84 @@
+"""What an upgrade reads and checks beyond the usual."""
+
+from dataclasses import replace
+
+from nornir_etcd.checks.facts import ClusterFacts
+from nornir_etcd.checks.upgrade import upgrade_findings, upgrade_refusals
+from nornir_etcd.engine.inventory import clusters_in
+from nornir_etcd.engine.lineage import own_backups
+from nornir_etcd.engine.preflight import Readiness
+from nornir_etcd.engine.situation import Situation
+from nornir_etcd.etcd.versions import known_bad
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.model.refusal import Refusal
+from nornir_etcd.observe.disks import observe_v2store
+from nornir_etcd.plan.apiserver.planner import KubeadmConfig
+from nornir_etcd.plan.data.backup_reason import OwnBackups
+from nornir_etcd.plan.deployment.releases import tag_of
+from nornir_etcd.plan.desired import Desired
+from nornir_etcd.plan.step import Plan
+from nornir_etcd.plan.upgrade.facts import path_text
+from nornir_etcd.plan.upgrade.planner import judge_upgrade, unasked_downgrade, unfinished
+from nornir_etcd.plan.upgrade.tags import with_running_tags
+from nornir_etcd.runbooks.commands.other_tools import with_kubeadm_config
+
+
+def running_tags(situation: Situation) -> Situation:
+    """Expect a version that the operator has typed in the form of the tag that the members run."""
+    if not situation.desired.names_version:
+        return situation
+    cluster = with_running_tags(situation.given, situation.observation)
+    return situation if cluster is situation.given else situation.expecting(cluster)
+
+
+def next_stage(situation: Situation) -> Situation:
+    """If an upgrade spans several minor versions, expect only the next release: each run is one stage."""
+    situation = replace(situation, keeps_releases=True)  # members that it has not reached are no finding
+    if unasked_downgrade(situation.desired, situation.state):
+        return situation
+    stages = judge_upgrade(situation.desired, situation.state).stages
+    bad = known_bad(stages[-1]) if stages else None
+    if len(stages) <= 2 or (bad and bad.refused):  # noqa: PLR2004 - the first and the last, which may be refused
+        return situation
+    tag = tag_of(situation.state, stages[1])
+    overrides = {**(situation.run.options.overrides or {}), "etcd_version": tag}
+    try:
+        # Other variables may depend on the version, for example the image's name.
+        (cluster,), _ = clusters_in(situation.nr.inventory, overrides)
+    except InventoryError as error:
+        name = situation.cluster.name
+        stage = f"upgrade stage {tag}"
+        blocked = tuple(refusal.under(name, stage) for refusal in Refusal.all_of("upgrade.stage", error))
+        return replace(situation, blocked=blocked)
+    note = f"stage 1 of {len(stages) - 1}: {path_text(stages)}; run the same command again for the next one"
+    return replace(situation.expecting(cluster), notes=(*situation.notes, note))
+
+
+def recent_backups(situation: Situation) -> Situation:
+    """Read the cluster's backups: an upgrade that has one takes no other.
+
+    Raises:
+        BackupError: the store does not work.
+    """
+    return situation.with_inputs(OwnBackups(own_backups(situation.state, situation.run.stores)))
+
+
+def kubeadm_version(situation: Situation) -> Situation:
+    """Read kubeadm's configuration if the operator wants the version written into it."""
+    return with_kubeadm_config(situation) if situation.desired.get(KubeadmConfig).gets_version else situation
+
+
+def v2_store(situation: Situation) -> Situation:
+    """Read whether the members have data of etcd v2, with which 3.6 does not start."""
+    clean = observe_v2store(situation.nr, situation.cluster, situation.observation)
+    return replace(situation, observation=replace(situation.observation, v2_clean=clean))
+
+
+def ready_to_upgrade(facts: ClusterFacts, desired: Desired, plan: Plan) -> Readiness:
+    """Check members, consensus, data and alarms, unless there is nothing to do."""
+    if not plan.steps and not plan.refusals:
+        return Readiness((), ())
+    begun = unfinished(desired, facts.state)
+    has_started = judge_upgrade(desired, facts.state, begun).started
+    findings = list(upgrade_findings(facts, begun, started=has_started))
+    return Readiness(findings, upgrade_refusals(findings))

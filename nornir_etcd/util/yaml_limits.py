@@ -1,0 +1,94 @@
+"""Refuses YAML that would exhaust the stack or the memory, before it is loaded. Pure: no I/O."""
+
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+import yaml
+
+from nornir_etcd.exceptions import InventoryError
+from nornir_etcd.util.yaml_text import LOADER
+
+MAX_DEPTH = 100
+"""Levels of lists and mappings. ruamel.yaml needs about four of Python's 1,000 frames for each."""
+MAX_VALUES = 2_000_000
+MAX_CHARACTERS = 200_000_000
+"""These two count an alias as all that it stands for: ten lines of aliases can stand for a billion values."""
+UNMARKED = (ArithmeticError, AssertionError, AttributeError, LookupError, TypeError, ValueError)
+"""What ruamel.yaml raises for some invalid documents, instead of an error of its own with a position."""
+
+
+def check_limits(text: str, source: object) -> None:
+    """Refuse a document that exceeds a limit, without building it. Errors of syntax are left to the loader.
+
+    Raises:
+        InventoryError: with the line and the limit.
+    """
+    try:
+        _measure(yaml.parse(text, LOADER), source)
+    except yaml.YAMLError:  # libyaml is many times as fast, but only knows YAML 1.1
+        from ruamel.yaml import YAML  # noqa: PLC0415 - completion does not need it
+        from ruamel.yaml.error import YAMLError  # noqa: PLC0415
+
+        with suppress(YAMLError, *UNMARKED):
+            _measure(YAML(typ="safe", pure=True).parse(text), source)
+
+
+@dataclass
+class _Size:
+    """The size of a value with all that it contains."""
+
+    values: int = 1
+    characters: int = 0
+    depth: int = 0
+    is_complete: bool = True
+
+
+def _measure(events: Iterable[Any], source: object) -> None:
+    """Add up the events of a parser. PyYAML and ruamel.yaml have the same names for them."""
+    total = _Size(values=0)
+    unfinished = [_Size()]
+    anchors: dict[str | None, _Size] = {}
+    for event in events:
+        name = type(event).__name__
+        if name in {"MappingStartEvent", "SequenceStartEvent"}:
+            size = anchors[event.anchor] = _Size(depth=1, is_complete=False)
+        elif name == "ScalarEvent":
+            size = anchors[event.anchor] = _Size(characters=len(event.value))
+        elif name == "AliasEvent":
+            size = anchors.get(event.anchor, _Size())
+        elif name in {"MappingEndEvent", "SequenceEndEvent"}:
+            size = unfinished.pop()
+            size.is_complete = True
+            _add(size, unfinished[-1])
+            continue
+        else:
+            continue
+        _add(size, total)
+        is_loop = name == "AliasEvent" and not size.is_complete
+        if problem := _excess(total, len(unfinished) - 1 + size.depth, is_loop=is_loop):
+            raise InventoryError(f"{source}: line {event.start_mark.line + 1}: {problem}")
+        if size.is_complete:
+            _add(size, unfinished[-1])
+        else:
+            unfinished.append(size)
+
+
+def _add(part: _Size, whole: _Size) -> None:
+    whole.values += part.values
+    whole.characters += part.characters
+    whole.depth = max(whole.depth, part.depth + 1)
+
+
+def _excess(total: _Size, depth: int, *, is_loop: bool) -> str:
+    """Return the limit that is exceeded; empty if there is none."""
+    if is_loop:
+        return "an alias refers to a value that contains it; remove the alias"
+    if depth > MAX_DEPTH:
+        return f"more than {MAX_DEPTH} levels of nesting"
+    if total.values > MAX_VALUES:
+        return f"more than {MAX_VALUES:,} values once aliases are expanded"
+    if total.characters > MAX_CHARACTERS:
+        return f"more than {MAX_CHARACTERS:,} characters once aliases are expanded"
+    return ""

@@ -1,0 +1,307 @@
+"""Edits YAML as text. All bytes outside of an edit stay the same. Pure: no I/O.
+
+No library's dump does this: ruamel.yaml's round trip rewrites `null`, folds long lines and moves the dashes of lists.
+Here, a parser only finds the positions, and `yaml_writer` writes the new values. Callers must parse the result again
+and check it, because YAML has more forms than these functions handle.
+"""
+
+import re
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+import yaml
+
+from nornir_etcd.exceptions import one_line
+from nornir_etcd.util.yaml_writer import quoted, scalar, single_quoted
+
+LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+"""Seven times as fast as SafeLoader, if PyYAML was built with libyaml."""
+BROKEN = (yaml.YAMLError, ValueError, TypeError, LookupError, AttributeError, ArithmeticError, RecursionError)
+"""PyYAML's exceptions for invalid YAML, or for a value that does not match its tag, such as `!!bool x`."""
+_MOST_NODES = 5000
+"""Maximum values in a manifest, which has about a hundred. Malicious keys can force a comparison of each with all
+others."""
+DEEPEST = 100
+
+_DASH = r"[ \t]*-[ \t]+"
+_NULL = "tag:yaml.org,2002:null"
+_MERGE = "tag:yaml.org,2002:merge"
+
+
+class OverLimit(ValueError):
+    """A document exceeds a limit. The message names the limit, and quotes nothing of the document."""
+
+
+class FewBrackets(yaml.scanner.Scanner):
+    """Ends a loader in Python at `DEEPEST` open brackets. For each token, PyYAML looks at all that are open."""
+
+    def fetch_flow_collection_start(self, TokenClass: type[yaml.Token]) -> None:  # noqa: N803 - PyYAML's name
+        """Read an opening bracket."""
+        if self.flow_level >= DEEPEST:
+            raise OverLimit(f"more than the limit of {DEEPEST} open brackets")
+        super().fetch_flow_collection_start(TokenClass)
+
+
+def odd_shape(text: str) -> str:
+    """Return why a document may need far more memory or time than its size suggests; empty if it does not.
+
+    Raises:
+        yaml.YAMLError: it is not valid YAML.
+    """
+    depth = 0
+    for count, event in enumerate(yaml.parse(text, LOADER)):
+        if isinstance(event, yaml.AliasEvent):  # nested aliases can expand beyond all memory
+            return "it has a YAML alias, which is not supported"
+        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+        if count > _MOST_NODES or depth > DEEPEST:
+            return f"it has more than {_MOST_NODES} values or {DEEPEST} levels of nesting"
+    return ""
+
+
+class Edit(NamedTuple):
+    """A part of a text and its replacement."""
+
+    start: int
+    end: int
+    text: str
+
+
+def compose(text: str) -> yaml.MappingNode:
+    """Return the positions of all nodes in a document that is a mapping.
+
+    Raises:
+        ValueError: it is not a mapping, or has aliases, so positions are ambiguous; the message has one line.
+    """
+    try:
+        odd = odd_shape(text)
+        node = None if odd else yaml.compose(text, Loader=yaml.SafeLoader)
+    except (yaml.YAMLError, RecursionError) as error:
+        raise ValueError(f"not valid YAML: {one_line(error)}") from error
+    if odd:
+        raise ValueError(odd)
+    if not isinstance(node, yaml.MappingNode):
+        raise ValueError("not a YAML mapping")  # noqa: TRY004 - the text is wrong, not the call
+    return node
+
+
+def strings(node: yaml.Node) -> Any:
+    """Return the content of a node, with each scalar as its text, or None if it is null.
+
+    Parsers disagree about the types of scalars. PyYAML even fails on some strings that Go writes without quotes, such
+    as `=` and `2026-13-01`.
+
+    Raises:
+        ValueError: a key is not a name.
+    """
+    if isinstance(node, yaml.ScalarNode):
+        return None if node.tag == _NULL else node.value
+    if isinstance(node, yaml.SequenceNode):
+        return [strings(item) for item in node.value]
+    for key, _ in node.value:
+        if not isinstance(key, yaml.ScalarNode) or key.tag == _MERGE:
+            raise ValueError(f"cannot edit line {key.start_mark.line + 1}: its key is not a plain name")
+    return {key.value: strings(value) for key, value in node.value}
+
+
+def mapping_entry(node: yaml.Node, *keys: str) -> tuple[yaml.Node, yaml.Node] | None:
+    """Return the node of a key and the node of its value, if necessary below other keys. None if a key is missing."""
+    pair = None
+    for key in keys:
+        pairs = node.value if isinstance(node, yaml.MappingNode) else ()
+        # If a key is there several times, the last one counts.
+        pair = next((each for each in reversed(pairs) if getattr(each[0], "value", None) == key), None)
+        if pair is None:
+            return None
+        node = pair[1]
+    return pair
+
+
+def replace_scalar(node: yaml.Node, value: str, *, flow: bool = False) -> Edit:
+    """Return the edit that changes a scalar's value and keeps its style of quotes.
+
+    Args:
+        node: the scalar.
+        value: its new value.
+        flow: whether it is inside `[...]` or `{...}`, where a comma ends an unquoted value.
+
+    Raises:
+        ValueError: it is not a scalar, or spans several lines.
+    """
+    line = node.start_mark.line
+    if not isinstance(node, yaml.ScalarNode) or line != node.end_mark.line:
+        raise ValueError(f"cannot edit line {line + 1}: its value is not a string on one line")
+    if node.style == "'":
+        text = single_quoted(value)
+    elif node.style is None and not (flow and "," in value):
+        text = scalar(value)
+    else:
+        text = quoted(value)
+    return _replace(node, text)
+
+
+def replace_value(text: str, node: yaml.Node, value: object) -> Edit:
+    """Return the edit that replaces a scalar of any style, or a collection in brackets, with a value as JSON."""
+    written = text[node.start_mark.index : node.end_mark.index]
+    line_ends = written[len(written.rstrip("\r\n")) :]  # they are part of a scalar that begins with | or >
+    return _replace(node, quoted(value) + line_ends)
+
+
+def _replace(node: yaml.Node, text: str) -> Edit:
+    start = node.start_mark.index
+    end = node.end_mark.index
+    return Edit(start, end, text if start < end else f" {text}")  # an empty value directly follows its colon
+
+
+def append_mapping(text: str, sequence: yaml.SequenceNode, entries: dict[str, str]) -> Edit:
+    """Return the edit that adds a mapping to the end of a list."""
+    if not sequence.value:
+        return replace_value(text, sequence, [entries])
+    at = _item_end(text, sequence, len(sequence.value) - 1)
+    if sequence.flow_style:
+        return Edit(at, at, f", {quoted(entries)}")
+    newline = _newline(text)
+    indent = " " * sequence.start_mark.column
+    item = f"{newline}{indent}  ".join(f"{scalar(key)}: {scalar(value)}" for key, value in entries.items())
+    is_new_line = text[at - 1] == "\n"
+    return Edit(at, at, f"{indent}- {item}{newline}" if is_new_line else f"{newline}{indent}- {item}")
+
+
+def remove_later_item(text: str, sequence: yaml.SequenceNode, at: int) -> Edit:
+    """Return the edit that removes an item of any kind from a list, with its lines. It must not be the first."""
+    return Edit(_item_end(text, sequence, at - 1), _item_end(text, sequence, at), "")
+
+
+def _item_end(text: str, sequence: yaml.SequenceNode, at: int) -> int:
+    """Return the position behind a list's item: in `[...]` directly, and otherwise behind its last line."""
+    node = sequence.value[at]
+    if sequence.flow_style:
+        return int(node.end_mark.index)
+    # A collection without brackets ends where the next value begins, behind the comments about that one.
+    while isinstance(node, yaml.CollectionNode) and not node.flow_style:
+        node = node.value[-1][1] if isinstance(node, yaml.MappingNode) else node.value[-1]
+    return text.find("\n", node.end_mark.index - 1) + 1 or len(text)
+
+
+def append_items(text: str, sequence: yaml.SequenceNode, values: Iterable[str], *, after: int = -1) -> Edit:
+    """Return the edit that adds strings to a list, which must not be empty.
+
+    Args:
+        text: the document.
+        sequence: the list in the document.
+        values: the new strings.
+        after: index of the item that they follow.
+
+    Raises:
+        ValueError: this item spans several lines, or does not follow a dash.
+    """
+    last = sequence.value[after]
+    end = last.end_mark.index
+    if sequence.flow_style:
+        return Edit(end, end, "".join(f", {quoted(value)}" for value in values))
+    before = _before(text, last)
+    at = _line_end(text, end)
+    return Edit(at, at, "".join(f"{_newline(text)}{before}{scalar(value)}" for value in values))
+
+
+def remove_item(text: str, sequence: yaml.SequenceNode, at: int) -> Edit:
+    """Return the edit that removes an item from a list, with its line. The first item must stay in `[...]`.
+
+    Raises:
+        ValueError: the item spans several lines, or does not follow a dash.
+    """
+    item = sequence.value[at]
+    start = item.start_mark.index
+    end = item.end_mark.index
+    if sequence.flow_style:
+        if not at:
+            raise ValueError(
+                f"cannot edit line {item.start_mark.line + 1}: the first item of its list cannot be removed"
+            )
+        return Edit(sequence.value[at - 1].end_mark.index, end, "")
+    return Edit(start - len(_before(text, item)), text.find("\n", end) + 1 or len(text), "")
+
+
+def _before(text: str, item: yaml.Node) -> str:
+    """Return the text before a list's item in its line: spaces and a dash."""
+    start = item.start_mark.index
+    before = text[text.rfind("\n", 0, start) + 1 : start]
+    if item.start_mark.line != item.end_mark.line or not re.fullmatch(_DASH, before):
+        line = item.start_mark.line + 1
+        raise ValueError(f"cannot edit line {line}: its item is not on one line after a dash")
+    return before
+
+
+def insert_entries(text: str, pair: tuple[yaml.Node, yaml.Node], entries: dict[str, Any]) -> Edit:
+    """Return the edit that adds entries to the beginning of a mapping, which may be empty.
+
+    Args:
+        text: the document.
+        pair: the mapping's key, and the mapping.
+        entries: strings, lists or mappings, by new keys.
+
+    Raises:
+        ValueError: it is neither a mapping nor empty, or begins in an unexpected form.
+    """
+    key, node = pair
+    start = node.start_mark.index
+    if isinstance(node, yaml.ScalarNode) and node.tag == _NULL:
+        return _replace(node, quoted(entries))
+    if not isinstance(node, yaml.MappingNode):
+        line = node.start_mark.line + 1
+        raise ValueError(f"cannot edit line {line}: its value is not a mapping")  # noqa: TRY004 - see above
+    if node.flow_style:
+        if text[start] != "{":
+            raise ValueError(f"cannot edit line {node.start_mark.line + 1}: its mapping does not begin with a brace")
+        return Edit(start + 1, start + 1, quoted(entries)[1:-1] + (", " if node.value else ""))
+    first = node.value[0][0].start_mark
+    at = _line_end(text, key.end_mark.index)
+    if first.index <= at:
+        raise ValueError(f"cannot edit line {first.line + 1}: its mapping does not begin below its key")
+    start = f"{_newline(text)}{' ' * first.column}"
+    return Edit(at, at, "".join(f"{start}{scalar(name)}: {quoted(value)}" for name, value in entries.items()))
+
+
+def insert_section(text: str, document: yaml.MappingNode, key: str, entries: dict[str, Any]) -> Edit:
+    """Return the edit that adds a mapping to the beginning of a document.
+
+    Raises:
+        ValueError: the document is in braces.
+    """
+    if document.flow_style:
+        raise ValueError("cannot add a section: the whole document is in braces")
+    first = document.value[0][0].start_mark
+    return Edit(first.index, first.index, f"{scalar(key)}: {quoted(entries)}{_newline(text)}{' ' * first.column}")
+
+
+def apply_edits(text: str, edits: Iterable[Edit]) -> str:
+    """Return a text with edits applied. Edits must not overlap."""
+    for edit in sorted(edits, reverse=True):
+        text = text[: edit.start] + edit.text + text[edit.end :]
+    return text
+
+
+def require_expected(content: object, expected: object, noun: str) -> None:
+    """Refuse an edit after which the content is not the expected one.
+
+    Args:
+        content: of the edited text.
+        expected: what it should be.
+        noun: what was edited.
+
+    Raises:
+        ValueError: they differ.
+    """
+    if content != expected:
+        raise ValueError(f"cannot edit {noun} in which the edit would also change other values")
+
+
+def _newline(text: str) -> str:
+    return "\r\n" if text[: text.find("\n") + 1].endswith("\r\n") else "\n"
+
+
+def _line_end(text: str, at: int) -> int:
+    """Return the position of the end of a line, before its newline characters."""
+    end = text.find("\n", at)
+    if end < 0:
+        return len(text)
+    return end - 1 if text[at:end].endswith("\r") else end
