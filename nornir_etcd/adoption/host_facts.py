@@ -1,4 +1,4 @@
-"""What a host shows about its etcd, and the scripts that read it. Pure: no I/O."""
+"""What a host shows about its etcd, and the scripts that read it."""
 
 import base64
 import posixpath

@@ -1,4 +1,4 @@
-"""Which commands a cluster refuses because of how its etcd is started. Pure: no I/O."""
+"""Which commands a cluster refuses because of how its etcd is started."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping

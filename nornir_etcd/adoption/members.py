@@ -1,4 +1,4 @@
-"""The members of a cluster, each with its host: names, connections and variables for the inventory. Pure: no I/O."""
+"""The members of a cluster, each with its host: names, connections and variables for the inventory."""
 
 import posixpath
 import re

@@ -1,4 +1,4 @@
-"""Recognises who built a cluster, from what one of its hosts shows. Pure: no I/O."""
+"""Recognises who built a cluster, from what one of its hosts shows."""
 
 import posixpath
 import re

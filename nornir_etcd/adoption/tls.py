@@ -1,4 +1,4 @@
-"""What a workspace needs for a cluster whose ports do not all have mutual TLS. Pure: no I/O."""
+"""What a workspace needs for a cluster whose ports do not all have mutual TLS."""
 
 from contextlib import suppress
 

@@ -1,4 +1,4 @@
-"""What a file is, by its first bytes. Pure: no I/O."""
+"""What a file is, by its first bytes."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""Completes the remedies for a cluster that this program cannot change. Pure: no I/O."""
+"""Completes the remedies for a cluster that this program cannot change."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""Which findings follow from others? One fault, such as a host that is down, has many. Pure: no I/O.
+"""Which findings follow from others? One fault, such as a host that is down, has many.
 
 A finding follows from another one if both are about the same member, and `FOLLOWS` names it. If they are about
 different members, or about the cluster, the checks run again without the member that may be the cause. Only if the

@@ -1,4 +1,4 @@
-"""Which checks answer the recommendations of the CIS Kubernetes Benchmark for etcd. Pure: no I/O."""
+"""Which checks answer the recommendations of the CIS Kubernetes Benchmark for etcd."""
 
 from typing import NamedTuple
 

@@ -1,4 +1,4 @@
-"""The input of a cluster's checks. Pure: no I/O."""
+"""The input of a cluster's checks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The kinds of findings, and the decorators that declare checks. Pure: no I/O.
+"""The kinds of findings, and the decorators that declare checks.
 
 A check is a function. The first line of its docstring is the question that it answers:
 

@@ -1,4 +1,4 @@
-"""Decides from a verification what the nightly job may change. Pure: no I/O."""
+"""Decides from a verification what the nightly job may change."""
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta

@@ -1,4 +1,4 @@
-"""Since when is a member gone, or an alarm raised? The logs of the members show it. Pure: no I/O."""
+"""Since when is a member gone, or an alarm raised? The logs of the members show it."""
 
 from nornir_etcd.etcd.log_entries import lost_at, raised_at
 from nornir_etcd.model.ids import hexadecimal

@@ -1,4 +1,4 @@
-"""Selects findings by code, by severity, and by what can be read. Pure: no I/O."""
+"""Selects findings by code, by severity, and by what can be read."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Is a finding known and accepted (etcd_waivers)? Then it does not count until its waiver expires. Pure: no I/O.
+"""Is a finding known and accepted (etcd_waivers)? Then it does not count until its waiver expires.
 
 A waiver with an end also covers what follows from its finding: a host that is repaired until Friday needs only one.
 Without an end, it covers only the finding itself: a host without SSH access must not hide forever that it is down.

@@ -1,1 +1,1 @@
-"""Facts about etcd that hold for every cluster: releases, flags, files and responses. Pure: no I/O."""
+"""Facts about etcd that hold for every cluster: releases, flags, files and responses."""

@@ -1,4 +1,4 @@
-"""Reads a member's database file, which may be large and on another machine. Pure: no I/O.
+"""Reads a member's database file, which may be large and on another machine.
 
 The file is one of bbolt (go.etcd.io/bbolt: page.go, bucket.go, node.go): a B+ tree of pages. Two meta pages at its
 beginning name the tree's root; the one of the later transaction holds. Its numbers have the byte order of the machine

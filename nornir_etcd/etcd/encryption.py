@@ -1,4 +1,4 @@
-"""How an API server has encrypted a value, as far as its first bytes show. Pure: no I/O.
+"""How an API server has encrypted a value, as far as its first bytes show.
 
 An encrypted value begins with `k8s:enc:PROVIDER:VERSION:NAME:`
 (https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/).

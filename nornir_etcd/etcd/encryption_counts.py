@@ -1,4 +1,4 @@
-"""Adds up values by provider and key of their encryption, in memory that does not grow. Pure: no I/O.
+"""Adds up values by provider and key of their encryption, in memory that does not grow.
 
 The counts have names of keys, and never keys or values.
 """

@@ -1,4 +1,4 @@
-"""Values that etcd parses, and then does not start with. Pure: no I/O.
+"""Values that etcd parses, and then does not start with.
 
 `flags.value_form` has the types of the flags. The rules here are those of Config.Validate, setupLogging and
 parseCompactionRetention in server/embed, and tests/contract/test_flag_values.py tries each on real releases. A flag for

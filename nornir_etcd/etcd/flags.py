@@ -1,4 +1,4 @@
-"""etcd's flags as data: which releases accept which flag. Pure: no I/O.
+"""etcd's flags as data: which releases accept which flag.
 
 etcd does not start if it does not know a flag or its value.
 """

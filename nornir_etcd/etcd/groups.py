@@ -1,4 +1,4 @@
-"""The API groups of the built-in resources, which their keys in etcd do not show. Pure: no I/O."""
+"""The API groups of the built-in resources, which their keys in etcd do not show."""
 
 _RESOURCES = {
     "": """configmaps endpoints events limitranges namespaces nodes persistentvolumeclaims persistentvolumes pods

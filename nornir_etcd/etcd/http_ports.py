@@ -1,4 +1,4 @@
-"""Where etcd serves /metrics, /version and its probes, by its flags. Pure: no I/O.
+"""Where etcd serves /metrics, /version and its probes, by its flags.
 
 Usually, the client port does. With --listen-client-http-urls, that port serves only gRPC (serve in
 server/embed/serve.go). The URLs of --listen-metrics-urls serve all but /version, and ignore --host-whitelist.

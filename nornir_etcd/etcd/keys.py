@@ -1,4 +1,4 @@
-"""What the name of a key tells: the resource and the namespace of Kubernetes. Pure: no I/O.
+"""What the name of a key tells: the resource and the namespace of Kubernetes.
 
 An API server stores an object as PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME. Only groups with a dot appear there.
 """

@@ -1,4 +1,4 @@
-"""Finds signs of damaged data in the log of an etcd that does not start. Pure: no I/O.
+"""Finds signs of damaged data in the log of an etcd that does not start.
 
 It trusts only the messages with which a process exits: a panic, or a line with zap's level panic or fatal (C in 3.4's
 capnslog). Other lines may quote text that any user has written into a key.

@@ -1,4 +1,4 @@
-"""Reads etcd's log as entries with time, level and message, and finds when trouble began. Pure: no I/O."""
+"""Reads etcd's log as entries with time, level and message, and finds when trouble began."""
 
 import json
 import re

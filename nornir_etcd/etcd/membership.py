@@ -1,4 +1,4 @@
-"""Tells the members of a cluster from those that only its database still lists. Pure: no I/O.
+"""Tells the members of a cluster from those that only its database still lists.
 
 `etcdctl snapshot restore` of 3.4 leaves the members of the saved cluster in the database, and they stay there after an
 upgrade (etcd#20967). Before 3.6, etcd ignores them: it takes its members from the newest raft snapshot, a file

@@ -1,4 +1,4 @@
-"""Parses a member's /metrics. Pure: no I/O.
+"""Parses a member's /metrics.
 
 Names and buckets are etcd's (https://etcd.io/docs/v3.5/metrics/). Any input is accepted; a value that it does not
 contain is unknown, with the reason.

@@ -1,4 +1,4 @@
-"""Chooses the ranges in which all keys of a running etcd are read, so that each is little work. Pure: no I/O.
+"""Chooses the ranges in which all keys of a running etcd are read, so that each is little work.
 
 Two things make a range costly. etcd holds all values of its answer in memory. And whatever the limit, it counts all
 keys up to the range's end, while writes wait for its index: half a second for a million (observed with 3.5.30). Pages

@@ -1,4 +1,4 @@
-"""Finds the values of --etcd-prefix with which API servers have written to a database. Pure: no I/O.
+"""Finds the values of --etcd-prefix with which API servers have written to a database.
 
 A value shows whether a key is an object of Kubernetes. The end of its name shows where the prefix ends: an API server
 stores an object as PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME.

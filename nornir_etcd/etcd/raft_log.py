@@ -1,4 +1,4 @@
-"""Reads the raft log in a member's WAL: how far it reaches, and which writes lie beyond the commit index. Pure: no I/O.
+"""Reads the raft log in a member's WAL: how far it reaches, and which writes lie beyond the commit index.
 
 The rules are those of ReadAll and decodeRecord in etcd's server/storage/wal (wal.go, decoder.go). Each record has the
 CRC-32C of all data up to it, across files.

@@ -1,4 +1,4 @@
-"""The folders in which API servers store their own resources, and what kubectl calls them. Pure: no I/O.
+"""The folders in which API servers store their own resources, and what kubectl calls them.
 
 A folder has the name of its resource, except for SpecialDefaultResourcePrefixes in Kubernetes
 (pkg/kubeapiserver/default_storage_factory_builder.go) and specialDefaultResourcePrefixes in OpenShift's API servers.

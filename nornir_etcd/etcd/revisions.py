@@ -1,4 +1,4 @@
-"""Reads all revisions in a database file, in the order of the file, so that a disk does not seek. Pure: no I/O.
+"""Reads all revisions in a database file, in the order of the file, so that a disk does not seek.
 
 The bucket `key` has an mvccpb.KeyValue for each revision that is kept. Its key there is the revision: 8 bytes, `_`, 8
 bytes for the position in the transaction, and `t` if the key was deleted (server/storage/mvcc/revision.go).

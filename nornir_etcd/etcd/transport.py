@@ -1,4 +1,4 @@
-"""How etcd protects a port, by its flags (https://etcd.io/docs/v3.5/op-guide/security/). Pure: no I/O."""
+"""How etcd protects a port, by its flags (https://etcd.io/docs/v3.5/op-guide/security/)."""
 
 from collections.abc import Mapping
 from typing import Literal

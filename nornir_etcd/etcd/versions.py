@@ -1,4 +1,4 @@
-"""etcd's releases as data: which flags and probes a release knows. Pure: no I/O.
+"""etcd's releases as data: which flags and probes a release knows.
 
 Flags and probes depend on the patch release, because etcd adds new ones to old minor versions. Sources are etcd's
 CHANGELOG-3.x.md and the linked pull requests.

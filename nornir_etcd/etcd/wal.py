@@ -1,4 +1,4 @@
-"""Identifies the owner of a data directory, from the metadata record at the beginning of a WAL file. Pure: no I/O.
+"""Identifies the owner of a data directory, from the metadata record at the beginning of a WAL file.
 
 Layout (etcd server/storage/wal: encoder.go, decoder.go, walpb/record.proto): each frame has a little-endian 64-bit
 length field, a walpb.Record and up to 7 bytes of padding. The low 56 bits of the length field are the record's length.

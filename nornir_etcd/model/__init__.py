@@ -1,1 +1,1 @@
-"""The data about a cluster: its expected state, and observations of it. Pure: no I/O."""
+"""The data about a cluster: its expected state, and observations of it."""

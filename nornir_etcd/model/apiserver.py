@@ -1,4 +1,4 @@
-"""A kube-apiserver in a static Pod: the content of its manifest, and its requirements on the host. Pure: no I/O."""
+"""A kube-apiserver in a static Pod: the content of its manifest, and its requirements on the host."""
 
 import posixpath
 from collections.abc import Sequence

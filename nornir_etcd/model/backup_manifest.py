@@ -1,4 +1,4 @@
-"""The manifest of a backup: what it contains, and how to recognise a restored cluster. Pure: no I/O.
+"""The manifest of a backup: what it contains, and how to recognise a restored cluster.
 
 It is stored beside the archive, so that a list of backups does not read the archives. It contains no secret.
 """

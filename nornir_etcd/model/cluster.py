@@ -1,4 +1,4 @@
-"""A cluster: the hosts with the same deploy_name, their URLs, and quorum arithmetic. Pure: no I/O."""
+"""A cluster: the hosts with the same deploy_name, their URLs, and quorum arithmetic."""
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence

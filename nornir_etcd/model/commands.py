@@ -1,4 +1,4 @@
-"""Commands for an operator to type on a member's host, as parts of a remedy. Pure: no I/O."""
+"""Commands for an operator to type on a member's host, as parts of a remedy."""
 
 import re
 import shlex

@@ -1,4 +1,4 @@
-"""Reads and compares definitions, and has the variables of their templates. Pure: no I/O.
+"""Reads and compares definitions, and has the variables of their templates.
 
 A member's definition is the text that starts it, in any form: the manifest of a static Pod, or a service's unit.
 """

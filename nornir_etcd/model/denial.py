@@ -1,4 +1,4 @@
-"""Why an etcd that runs does not serve the controller, and what helps. Pure: no I/O.
+"""Why an etcd that runs does not serve the controller, and what helps.
 
 A refusal is an answer: it never shows that a member is down.
 """

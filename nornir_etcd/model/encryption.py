@@ -1,4 +1,4 @@
-"""The keys of a cluster's API servers, and which values they open. Pure: no I/O."""
+"""The keys of a cluster's API servers, and which values they open."""
 
 from __future__ import annotations
 

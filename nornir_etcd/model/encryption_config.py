@@ -1,4 +1,4 @@
-"""An API server's EncryptionConfiguration, without its keys. Pure: no I/O.
+"""An API server's EncryptionConfiguration, without its keys.
 
 The rules are those of getTransformerOverridesAndKMSProbes and transformerFromOverrides in k8s.io/apiserver
 (pkg/server/options/encryptionconfig/config.go).

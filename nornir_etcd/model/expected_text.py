@@ -1,4 +1,4 @@
-"""What a member's expected text takes from the hosts instead of the template. Pure: no I/O."""
+"""What a member's expected text takes from the hosts instead of the template."""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,4 @@
-"""What a member has answered to reads without a certificate. Pure: no I/O."""
+"""What a member has answered to reads without a certificate."""
 
 from typing import Literal, NamedTuple
 

@@ -1,4 +1,4 @@
-"""Where etcd's files are on its host. A container may have them under other paths. Pure: no I/O."""
+"""Where etcd's files are on its host. A container may have them under other paths."""
 
 import posixpath
 from collections.abc import Mapping, Sequence

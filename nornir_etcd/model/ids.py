@@ -1,4 +1,4 @@
-"""Computes the IDs that etcd gives the members of a new cluster, from the inventory. Pure: no I/O.
+"""Computes the IDs that etcd gives the members of a new cluster, from the inventory.
 
 etcd derives them only from peer URLs and token. So a data directory can be identified before etcd runs
 (server/etcdserver/api/membership: computeMemberId in member.go, genID in cluster.go).

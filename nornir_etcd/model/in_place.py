@@ -1,4 +1,4 @@
-"""Members of clusters that others built: what was found stays, except for what the inventory sets. Pure: no I/O."""
+"""Members of clusters that others built: what was found stays, except for what the inventory sets."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The names of kubespray's certificates (roles/etcd/templates/make-ssl-etcd.sh.j2). Pure: no I/O.
+"""The names of kubespray's certificates (roles/etcd/templates/make-ssl-etcd.sh.j2).
 
 They come and go with the hosts, so each observation looks for them beside the certificate that the member serves.
 """

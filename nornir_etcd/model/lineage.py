@@ -1,4 +1,4 @@
-"""The line of a cluster's backups: does a cluster continue the data of the backup before? Pure: no I/O.
+"""The line of a cluster's backups: does a cluster continue the data of the backup before?
 
 IDs alone do not show it. A cluster that is built again on the same hosts has the same IDs, and one that this program
 has restored has others. So a backup records how to recognise its data (`manifest.Line`), and the commands that start a

@@ -1,4 +1,4 @@
-"""What matters about a machine beside its member: what starts at boot, and which other etcds run. Pure: no I/O."""
+"""What matters about a machine beside its member: what starts at boot, and which other etcds run."""
 
 from collections.abc import Mapping
 from typing import NamedTuple

@@ -1,4 +1,4 @@
-"""The state of one member, derived from an observation of its host and its etcd. Pure: no I/O."""
+"""The state of one member, derived from an observation of its host and its etcd."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Gives etcd_metrics_address to a member that others built, unless that breaks what it has. Pure: no I/O."""
+"""Gives etcd_metrics_address to a member that others built, unless that breaks what it has."""
 
 from collections.abc import Iterator, Mapping
 

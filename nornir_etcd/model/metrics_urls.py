@@ -1,4 +1,4 @@
-"""What etcd_metrics_address makes of etcd's --listen-metrics-urls. Pure: no I/O.
+"""What etcd_metrics_address makes of etcd's --listen-metrics-urls.
 
 The variable decides who listens on port 2381, and loopback always does. URLs with other ports stay.
 """

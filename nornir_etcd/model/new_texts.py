@@ -1,4 +1,4 @@
-"""New texts in clusters that others built, for hosts that join and for those that change their form. Pure: no I/O."""
+"""New texts in clusters that others built, for hosts that join and for those that change their form."""
 
 from __future__ import annotations
 

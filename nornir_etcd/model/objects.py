@@ -1,4 +1,4 @@
-"""Objects of Kubernetes: their names in etcd, in the API and for kubectl. Pure: no I/O."""
+"""Objects of Kubernetes: their names in etcd, in the API and for kubectl."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping

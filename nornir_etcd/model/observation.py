@@ -1,4 +1,4 @@
-"""An observation: the state of hosts and etcd as it was read. Pure: no I/O.
+"""An observation: the state of hosts and etcd as it was read.
 
 If a value could not be read, it is an `Unknown` with the reason, never a guess. `observe` takes observations; `plan`
 and `verify` evaluate them.

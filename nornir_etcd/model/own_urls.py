@@ -1,4 +1,4 @@
-"""The URLs of a member. Pure: no I/O.
+"""The URLs of a member.
 
 The inventory has one address for each member, which identifies it. A member may have more: IPv4 and IPv6, two networks,
 or a DNS name. Those are in its own files, and stay.

@@ -1,4 +1,4 @@
-"""The paths of etcd's files on a host. Pure: no I/O.
+"""The paths of etcd's files on a host.
 
 etcd's own files are in `{ca_dir}/etcd` behind a `..data` link. One rename switches this link, so certificate, key and
 CA change together and a running container sees the change. (A bind mount of a single file would keep the old inode.)

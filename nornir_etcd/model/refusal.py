@@ -1,4 +1,4 @@
-"""Why a run does not do something. Pure: no I/O."""
+"""Why a run does not do something."""
 
 from __future__ import annotations
 

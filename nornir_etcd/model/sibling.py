@@ -1,4 +1,4 @@
-"""Makes the files of a new member after those of another one, its sibling, in clusters that others built. Pure: no I/O.
+"""Makes the files of a new member after those of another one, its sibling, in clusters that others built.
 
 Names, addresses and paths are exchanged. All else, such as tuning, stays the same on all members.
 """

@@ -1,4 +1,4 @@
-"""Decides which of several clusters on the inventory's hosts is the right one. Pure: no I/O."""
+"""Decides which of several clusters on the inventory's hosts is the right one."""
 
 from __future__ import annotations
 

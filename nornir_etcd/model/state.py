@@ -1,4 +1,4 @@
-"""Derives the state of a cluster and its members from an observation. Pure: no I/O."""
+"""Derives the state of a cluster and its members from an observation."""
 
 from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import dataclass

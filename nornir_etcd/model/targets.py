@@ -1,4 +1,4 @@
-"""Decides where a member is read without a certificate. Pure: no I/O."""
+"""Decides where a member is read without a certificate."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 

@@ -1,4 +1,4 @@
-"""What to change by hand in a text that this program cannot edit. Pure: no I/O."""
+"""What to change by hand in a text that this program cannot edit."""
 
 import re
 from collections.abc import Mapping

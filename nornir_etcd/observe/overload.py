@@ -1,4 +1,4 @@
-"""Finds members that may be too busy with their returning clients to answer. Pure: no I/O.
+"""Finds members that may be too busy with their returning clients to answer.
 
 An API server has one connection to each member for each kind of object. After a restart they all come back at once, and
 a new TLS handshake waits behind theirs: https://github.com/grpc/grpc/blob/master/doc/connection-backoff.md. With three

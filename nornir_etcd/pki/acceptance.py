@@ -1,4 +1,4 @@
-"""Checks whether a certificate can be used: finds every reason why peers or clients would reject it. Pure: no I/O."""
+"""Checks whether a certificate can be used: finds every reason why peers or clients would reject it."""
 
 from collections.abc import Iterator, Sequence
 from datetime import datetime

@@ -1,4 +1,4 @@
-"""Which CA signs, and which ones are trusted. A CA rotation changes this in phases. Pure: no I/O.
+"""Which CA signs, and which ones are trusted. A CA rotation changes this in phases.
 
 A rotation has three steps. Each one starts when every member runs with the result of the previous one. (etcd reads its
 trusted CA only when it starts: https://etcd.io/docs/v3.5/op-guide/security/.)

@@ -1,4 +1,4 @@
-"""Decides which plans are not carried out while etcd refuses the controller, or lacks TLS. Pure: no I/O."""
+"""Decides which plans are not carried out while etcd refuses the controller, or lacks TLS."""
 
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.refusal import Refusal

@@ -1,4 +1,4 @@
-"""The names of all actions of a plan, and what each changes. Pure: no I/O.
+"""The names of all actions of a plan, and what each changes.
 
 apply/actions/ has the function for each action, with what it needs, what proves it and what undoes it. To add an
 action, add a name here and a function there.

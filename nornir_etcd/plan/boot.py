@@ -1,4 +1,4 @@
-"""Decides whether a member runs again after its machine has started. Pure: no I/O."""
+"""Decides whether a member runs again after its machine has started."""
 
 from nornir_etcd.model.fault import Fault
 from nornir_etcd.model.machine import Starter

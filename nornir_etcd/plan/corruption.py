@@ -1,4 +1,4 @@
-"""Decides whose data is certainly corrupt, and what only looks like it. Pure: no I/O.
+"""Decides whose data is certainly corrupt, and what only looks like it.
 
 There are three signs: an alarm, a hash that differs from the majority, and the log of a member that refuses to start.
 """

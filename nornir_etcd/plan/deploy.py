@@ -1,4 +1,4 @@
-"""Plans a deployment: certificates, images, starts, rolling restarts and joins. Pure: no I/O."""
+"""Plans a deployment: certificates, images, starts, rolling restarts and joins."""
 
 from dataclasses import replace
 

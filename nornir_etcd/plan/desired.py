@@ -1,4 +1,4 @@
-"""The expected state of a cluster, and the limits of a run. Pure: no I/O."""
+"""The expected state of a cluster, and the limits of a run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a command checks before it plans, and adds after it. Each command names those that it needs. Pure: no I/O.
+"""What a command checks before it plans, and adds after it. Each command names those that it needs.
 
 A guard returns why a cluster must not be changed, if all other unknown values would follow from that.
 """

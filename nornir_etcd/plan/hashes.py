@@ -1,4 +1,4 @@
-"""Compares the hashes of the members' data, which a deep observation has read with HashKV. Pure: no I/O.
+"""Compares the hashes of the members' data, which a deep observation has read with HashKV.
 
 Only hashes at the same revision and the same compact revision can be compared
 (https://etcd.io/docs/v3.5/op-guide/data_corruption/). Equal data then has equal hashes in all releases: etcd leaves out

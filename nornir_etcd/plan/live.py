@@ -1,4 +1,4 @@
-"""Combines the live member list with the hosts' state, as the input for membership changes. Pure: no I/O."""
+"""Combines the live member list with the hosts' state, as the input for membership changes."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Decides whether the file systems with a member's files are mounted now, and again after a boot. Pure: no I/O.
+"""Decides whether the file systems with a member's files are mounted now, and again after a boot.
 
 A mount returns if fstab or a unit asks for it (systemd.mount(5)), or if something other than systemd has made it early
 in the last boot: an initrd, ostree, or the manager of a host that is a container. systemd has the time of each mount,

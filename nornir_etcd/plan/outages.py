@@ -1,4 +1,4 @@
-"""Keeps a user's runbook from breaking one host after the other. Pure: no I/O.
+"""Keeps a user's runbook from breaking one host after the other.
 
 The gate only protects the quorum, so it lets a second of five members stop. But if a runbook's tasks have broken the
 first, they will break the second too. There is no journal: a later run knows of that only by what does not serve.

@@ -1,4 +1,4 @@
-"""Compares a run with its beginning: has it made progress, and has it done harm? Pure: no I/O."""
+"""Compares a run with its beginning: has it made progress, and has it done harm?"""
 
 from collections.abc import Hashable, Sequence
 

@@ -1,4 +1,4 @@
-"""Turns the expected and the observed state into a plan, with the functions that a command names. Pure: no I/O."""
+"""Turns the expected and the observed state into a plan, with the functions that a command names."""
 
 from collections.abc import Callable, Iterable
 from typing import NamedTuple

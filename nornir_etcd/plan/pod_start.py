@@ -1,4 +1,4 @@
-"""Decides whether the kubelet and the container runtime can start a member's Pod. Pure: no I/O."""
+"""Decides whether the kubelet and the container runtime can start a member's Pod."""
 
 import re
 import shlex

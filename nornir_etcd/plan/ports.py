@@ -1,4 +1,4 @@
-"""Decides who listens on a member's ports, and whether a host's probe shows a blocked one. Pure: no I/O."""
+"""Decides who listens on a member's ports, and whether a host's probe shows a blocked one."""
 
 from collections.abc import Iterable
 from ipaddress import ip_address

@@ -1,4 +1,4 @@
-"""Counts the voters that stay while a member is stopped, and says what a change needs of a host. Pure: no I/O.
+"""Counts the voters that stay while a member is stopped, and says what a change needs of a host.
 
 The rule is etcd's own (https://etcd.io/docs/v3.5/faq/): the remaining healthy voters must be a quorum.
 """

@@ -1,4 +1,4 @@
-"""Plans the commands for certificates: a renewal, and the rotation of a CA. Pure: no I/O."""
+"""Plans the commands for certificates: a renewal, and the rotation of a CA."""
 
 from nornir_etcd.model.refusal import Refusal
 from nornir_etcd.model.state import ClusterState

@@ -1,4 +1,4 @@
-"""Decides when the clusters of a fleet start. Pure: no I/O."""
+"""Decides when the clusters of a fleet start."""
 
 from typing import NamedTuple
 

@@ -1,4 +1,4 @@
-"""Turns the gate's answer about a whole machine into that of `safe-to-stop`. Pure: no I/O."""
+"""Turns the gate's answer about a whole machine into that of `safe-to-stop`."""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -1,4 +1,4 @@
-"""What has gone wrong around a run: on hosts, disks and links. It is often why a step failed. Pure: no I/O."""
+"""What has gone wrong around a run: on hosts, disks and links. It is often why a step failed."""
 
 from collections.abc import Iterator
 from itertools import combinations

@@ -1,4 +1,4 @@
-"""The parts of a plan. Pure: no I/O."""
+"""The parts of a plan."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field

@@ -1,4 +1,4 @@
-"""Decides about the turns of hosts in a user's runbook: their order, their start and their end. Pure: no I/O."""
+"""Decides about the turns of hosts in a user's runbook: their order, their start and their end."""
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Says what to do with live members that have not joined yet, or that are not in the inventory. Pure: no I/O."""
+"""Says what to do with live members that have not joined yet, or that are not in the inventory."""
 
 from nornir_etcd.etcd.answers import MemberInfo
 from nornir_etcd.model.cluster import Cluster

@@ -1,4 +1,4 @@
-"""Completes the commands that a report advises. Pure: no I/O."""
+"""Completes the commands that a report advises."""
 
 import re
 import shlex

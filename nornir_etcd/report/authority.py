@@ -1,4 +1,4 @@
-"""Which CA etcd trusts, and the phase of a CA rotation. Pure: no I/O."""
+"""Which CA etcd trusts, and the phase of a CA rotation."""
 
 from __future__ import annotations
 

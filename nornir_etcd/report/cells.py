@@ -1,4 +1,4 @@
-"""The values of a table as text. Pure: no I/O."""
+"""The values of a table as text."""
 
 from datetime import datetime
 

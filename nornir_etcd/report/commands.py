@@ -1,4 +1,4 @@
-"""Finds the commands in a text, and breaks them into lines that a shell reads as one. Pure: no I/O."""
+"""Finds the commands in a text, and breaks them into lines that a shell reads as one."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""Compares two reports: what got better or worse, and what is new or no longer there. Pure: no I/O."""
+"""Compares two reports: what got better or worse, and what is new or no longer there."""
 
 import json
 import re

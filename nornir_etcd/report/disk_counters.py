@@ -1,4 +1,4 @@
-"""Keeps the counters of a member's disk in a report, and reads them from it again. Pure: no I/O."""
+"""Keeps the counters of a member's disk in a report, and reads them from it again."""
 
 from collections.abc import Iterable
 from contextlib import suppress

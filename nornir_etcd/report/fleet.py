@@ -1,4 +1,4 @@
-"""Reports of many clusters: what is kept of each, and in which order they are shown. Pure: no I/O."""
+"""Reports of many clusters: what is kept of each, and in which order they are shown."""
 
 from collections import Counter
 from collections.abc import Iterable, Sequence

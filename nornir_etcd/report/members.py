@@ -1,4 +1,4 @@
-"""Creates the rows of the report's member table from an observation. Pure: no I/O."""
+"""Creates the rows of the report's member table from an observation."""
 
 from collections.abc import Collection, Iterator, Mapping
 from datetime import datetime

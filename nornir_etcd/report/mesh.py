@@ -1,4 +1,4 @@
-"""Shows which hosts can connect to which peer ports: the controller and every member. Pure: no I/O."""
+"""Shows which hosts can connect to which peer ports: the controller and every member."""
 
 from collections.abc import Iterator
 from typing import Literal

@@ -1,4 +1,4 @@
-"""What has a run changed, and which problems are not as before? Scheduled jobs report only that. Pure: no I/O."""
+"""What has a run changed, and which problems are not as before? Scheduled jobs report only that."""
 
 import re
 from collections.abc import Iterator

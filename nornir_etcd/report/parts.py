@@ -1,4 +1,4 @@
-"""How the reports of several parts of a run on one cluster become one. Pure: no I/O."""
+"""How the reports of several parts of a run on one cluster become one."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""What is wrong with a cluster, the most urgent first. All output formats use it. Pure: no I/O.
+"""What is wrong with a cluster, the most urgent first. All output formats use it.
 
 A problem is a finding with everything that follows from it. The same finding of several members is one problem.
 """

@@ -1,4 +1,4 @@
-"""The report in Prometheus' text format, for the textfile collector of the node exporter. Pure: no I/O.
+"""The report in Prometheus' text format, for the textfile collector of the node exporter.
 
 Every metric is a gauge with the cluster as a label, so that one folder can contain files from several workspaces.
 Unknown values have no sample, because 0 would be a value. Names follow https://prometheus.io/docs/practices/naming/.

@@ -1,4 +1,4 @@
-"""The diffs of a plan for readers: each once, although every host has its own name and addresses. Pure: no I/O."""
+"""The diffs of a plan for readers: each once, although every host has its own name and addresses."""
 
 import re
 from collections import Counter

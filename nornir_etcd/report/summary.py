@@ -1,4 +1,4 @@
-"""The summary line at the end of every output format. Pure: no I/O."""
+"""The summary line at the end of every output format."""
 
 from collections.abc import Iterable, Sequence
 

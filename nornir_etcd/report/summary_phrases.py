@@ -1,4 +1,4 @@
-"""What a run has done, or would do, in a few words. It reads fields, and never a step's reason. Pure: no I/O."""
+"""What a run has done, or would do, in a few words. It reads fields, and never a step's reason."""
 
 import re
 from collections import Counter

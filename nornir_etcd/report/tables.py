@@ -1,4 +1,4 @@
-"""The parts of a report as tables of plain values. Pure: no I/O."""
+"""The parts of a report as tables of plain values."""
 
 from collections.abc import Callable, Iterator, Sequence
 from datetime import datetime

@@ -1,4 +1,4 @@
-"""What users' tasks have returned, as lines for readers. Pure: no I/O."""
+"""What users' tasks have returned, as lines for readers."""
 
 import re
 from collections import defaultdict

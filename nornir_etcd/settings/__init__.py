@@ -1,4 +1,4 @@
-"""Converts inventory variables to Settings: defaults, Jinja in a sandbox, validation. Pure: no I/O."""
+"""Converts inventory variables to Settings: defaults, Jinja in a sandbox, validation."""
 
 from nornir_etcd.settings.defaults import Settings
 from nornir_etcd.settings.layers import HostVariables

@@ -1,4 +1,4 @@
-"""The output of a script on a host, and the error if it failed. Pure: no I/O."""
+"""The output of a script on a host, and the error if it failed."""
 
 import re
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""Determines how a script runs as root on a host: as root, with sudo, or with sudo and a password. Pure: no I/O.
+"""Determines how a script runs as root on a host: as root, with sudo, or with sudo and a password.
 
 For any user other than root, a probe (`PROBE`) first checks what sudo allows; `read_probe` reads its output.
 """

@@ -1,4 +1,4 @@
-"""Loads the YAML of users within limits, and names the line and the cause of a problem. Pure: no I/O."""
+"""Loads the YAML of users within limits, and names the line and the cause of a problem."""
 
 import re
 from typing import Any

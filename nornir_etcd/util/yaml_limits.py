@@ -1,4 +1,4 @@
-"""Refuses YAML that would exhaust the stack or the memory, before it is loaded. Pure: no I/O."""
+"""Refuses YAML that would exhaust the stack or the memory, before it is loaded."""
 
 from collections.abc import Iterable
 from contextlib import suppress

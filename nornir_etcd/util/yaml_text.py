@@ -1,4 +1,4 @@
-"""Edits YAML as text. All bytes outside of an edit stay the same. Pure: no I/O.
+"""Edits YAML as text. All bytes outside of an edit stay the same.
 
 No library's dump does this: ruamel.yaml's round trip rewrites `null`, folds long lines and moves the dashes of lists.
 Here, a parser only finds the positions, and `yaml_writer` writes the new values. Callers must parse the result again

@@ -1,4 +1,4 @@
-"""Writes all YAML that other programs read. Pure: no I/O.
+"""Writes all YAML that other programs read.
 
 Each library only quotes what its own parser would misread. But Ansible reads YAML 1.1, where `no` and `1:30` are not
 strings. Nornir reads YAML 1.2, where `0o17` and `1e3` are not. Kubernetes and etcd use go-yaml, which also converts

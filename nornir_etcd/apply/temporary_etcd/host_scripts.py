@@ -1,4 +1,4 @@
-"""The scripts that restore a snapshot into a temporary etcd on a host. Pure: no I/O.
+"""The scripts that restore a snapshot into a temporary etcd on a host.
 
 A backup chooses no program. The programs are those of the host's running member, or of the inventory's image.
 """

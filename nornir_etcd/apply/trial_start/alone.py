@@ -1,4 +1,4 @@
-"""Changes an invocation of etcd so that it starts alone. Pure: no I/O.
+"""Changes an invocation of etcd so that it starts alone.
 
 Only valid values are replaced, each where it is given. So etcd still rejects what it would reject at a real start, such
 as a flag that is also set by a variable.

@@ -1,4 +1,4 @@
-"""The part of a trial's script that starts the container of a static Pod, without the kubelet. Pure: no I/O."""
+"""The part of a trial's script that starts the container of a static Pod, without the kubelet."""
 
 from nornir_etcd.deployment.files.invocation import Invocation
 from nornir_etcd.deployment.files.pod import container, pod, user_of

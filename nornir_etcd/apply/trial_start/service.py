@@ -1,4 +1,4 @@
-"""The part of a trial's script that lets systemd start a service. Pure: no I/O."""
+"""The part of a trial's script that lets systemd start a service."""
 
 import posixpath
 import re

@@ -1,4 +1,4 @@
-"""Which CAs do the members trust, are they the same, who else uses them, and how long are they valid? Pure: no I/O."""
+"""Which CAs do the members trust, are they the same, who else uses them, and how long are they valid?"""
 
 from dataclasses import replace
 from functools import partial

@@ -1,4 +1,4 @@
-"""Does a member serve clients or peers that have no certificate? Pure: no I/O."""
+"""Does a member serve clients or peers that have no certificate?"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads the certificates in an observation: from files on a host, and from ports. Pure: no I/O."""
+"""Reads the certificates in an observation: from files on a host, and from ports."""
 
 from __future__ import annotations
 

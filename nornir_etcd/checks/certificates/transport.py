@@ -1,4 +1,4 @@
-"""Do the members use TLS with certificates on both sides, and does the inventory know what they use? Pure: no I/O."""
+"""Do the members use TLS with certificates on both sides, and does the inventory know what they use?"""
 
 from collections import defaultdict
 from collections.abc import Iterator

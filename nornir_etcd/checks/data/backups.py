@@ -1,4 +1,4 @@
-"""How old is the newest backup, was one restored, and does the cluster continue them? Pure: no I/O."""
+"""How old is the newest backup, was one restored, and does the cluster continue them?"""
 
 from collections.abc import Iterable
 from datetime import datetime

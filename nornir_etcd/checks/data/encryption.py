@@ -1,4 +1,4 @@
-"""Can the API servers read what is stored, and are Secrets encrypted? Pure: no I/O."""
+"""Can the API servers read what is stored, and are Secrets encrypted?"""
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING

@@ -1,4 +1,4 @@
-"""What helps a database that is full or has much free space, and against the other alarms. Pure: no I/O."""
+"""What helps a database that is full or has much free space, and against the other alarms."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""Do etcd's files have the modes and owners of the CIS Kubernetes Benchmark? Pure: no I/O.
+"""Do etcd's files have the modes and owners of the CIS Kubernetes Benchmark?
 
 It asks for more than kubeadm, kubespray or deploy set, so these checks only run on request, and only give advice.
 `file.mode` reports what lets other users in.

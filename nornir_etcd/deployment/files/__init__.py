@@ -1,1 +1,1 @@
-"""Reads and edits the files that start programs: manifests, units, configuration files. Pure: no I/O."""
+"""Reads and edits the files that start programs: manifests, units, configuration files."""

@@ -1,4 +1,4 @@
-"""Reads etcd's flags from its arguments and its environment, as etcd does. Pure: no I/O."""
+"""Reads etcd's flags from its arguments and its environment, as etcd does."""
 
 from collections.abc import Iterable, Sequence
 from itertools import pairwise

@@ -1,4 +1,4 @@
-"""Changes flags in etcd's --config-file. Every other byte stays the same. Pure: no I/O."""
+"""Changes flags in etcd's --config-file. Every other byte stays the same."""
 
 import re
 from collections.abc import Mapping

@@ -1,4 +1,4 @@
-"""Reads etcd's --config-file, in YAML or JSON. With it, etcd ignores all flags and variables. Pure: no I/O."""
+"""Reads etcd's --config-file, in YAML or JSON. With it, etcd ignores all flags and variables."""
 
 from collections.abc import Iterator
 from typing import Any

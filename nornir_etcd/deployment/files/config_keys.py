@@ -1,4 +1,4 @@
-"""The key and the type that each flag has in etcd's --config-file. Pure: no I/O.
+"""The key and the type that each flag has in etcd's --config-file.
 
 Most keys are named after their flags (configYAML in server/embed/config.go). etcd ignores a key that it does not know,
 and does not start if a value has the wrong type.

@@ -1,4 +1,4 @@
-"""Reads a file that EnvironmentFile names, as systemd reads it. Pure: no I/O.
+"""Reads a file that EnvironmentFile names, as systemd reads it.
 
 The rules are those of parse_env_file_internal in systemd's src/basic/env-file.c. CR and LF each end a line, and a
 backslash drops that end. Quotes are only special before other text. One that is not closed takes the rest of the file.

@@ -1,4 +1,4 @@
-"""The command and environment with which a definition starts etcd. Pure: no I/O."""
+"""The command and environment with which a definition starts etcd."""
 
 from __future__ import annotations
 

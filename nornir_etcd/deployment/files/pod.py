@@ -1,4 +1,4 @@
-"""Reads the manifest of a static Pod, also one that others made. Pure: no I/O."""
+"""Reads the manifest of a static Pod, also one that others made."""
 
 import posixpath
 import re

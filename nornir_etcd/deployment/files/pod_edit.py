@@ -1,4 +1,4 @@
-"""Changes flags, annotations and the image in the manifest of a static Pod. Pure: no I/O.
+"""Changes flags, annotations and the image in the manifest of a static Pod.
 
 Another tool owns the manifest (usually kubeadm), so nothing else in it changes.
 """

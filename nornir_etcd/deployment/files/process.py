@@ -1,4 +1,4 @@
-"""Reads what a running etcd really has: its arguments, its environment, and the file that they name. Pure: no I/O."""
+"""Reads what a running etcd really has: its arguments, its environment, and the file that they name."""
 
 import posixpath
 import re

@@ -1,4 +1,4 @@
-"""Reads from the text of a service how it starts etcd: its program, its flags and its release. Pure: no I/O.
+"""Reads from the text of a service how it starts etcd: its program, its flags and its release.
 
 A unit may start etcd itself, or through a program that only passes the command on, such as `nice` or `bash -c`. What
 any other program or a script does is not guessed: only the process shows it.

@@ -1,4 +1,4 @@
-"""Reads the files of a service as systemd reads them. Pure: no I/O.
+"""Reads the files of a service as systemd reads them.
 
 An observation shows them as one text: the unit with its drop-ins, the files with its environment, etcd's configuration
 file, and its program or that program's release. Each part begins with a line `### PATH`, so one diff shows every

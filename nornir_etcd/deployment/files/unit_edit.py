@@ -1,4 +1,4 @@
-"""Changes flags and the release of etcd in the text of its service. Pure: no I/O.
+"""Changes flags and the release of etcd in the text of its service.
 
 Another tool owns the files (such as kubespray), so nothing else in them changes.
 """

@@ -1,4 +1,4 @@
-"""How etcd is started on a host: one module for each form of deployment, all with the same interface. Pure: no I/O.
+"""How etcd is started on a host: one module for each form of deployment, all with the same interface.
 
 Nothing outside this folder asks which form a member has. To add one, write its module, and add it to `FORMS` and to the
 values of etcd_deploy_mode.

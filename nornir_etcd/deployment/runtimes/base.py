@@ -1,4 +1,4 @@
-"""The scripts that query a container runtime, and the parsers of their output. Pure: no I/O."""
+"""The scripts that query a container runtime, and the parsers of their output."""
 
 from __future__ import annotations
 

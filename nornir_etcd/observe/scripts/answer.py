@@ -1,4 +1,4 @@
-"""Splits the output of the script that reads a host into parts. Pure: no I/O."""
+"""Splits the output of the script that reads a host into parts."""
 
 import re
 import zlib

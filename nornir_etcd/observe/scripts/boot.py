@@ -1,4 +1,4 @@
-"""The part of the script that reads what starts at boot, and the parser for its output. Pure: no I/O."""
+"""The part of the script that reads what starts at boot, and the parser for its output."""
 
 import re
 

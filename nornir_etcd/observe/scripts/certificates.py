@@ -1,4 +1,4 @@
-"""Lets a survey find the certificates that no setting lists. Pure: no I/O."""
+"""Lets a survey find the certificates that no setting lists."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""The parsers for what daemons.sh prints about the kubelet and the container runtime. Pure: no I/O."""
+"""The parsers for what daemons.sh prints about the kubelet and the container runtime."""
 
 import re
 from functools import lru_cache

@@ -1,4 +1,4 @@
-"""Finds the processes that listen on etcd's ports. Pure: no I/O.
+"""Finds the processes that listen on etcd's ports.
 
 They are part of every observation, because only they show whether a member serves anybody. If a port refuses the
 controller, this proves nothing: it may be a firewall's answer, or the address may belong to another host.

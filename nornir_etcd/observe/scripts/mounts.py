@@ -1,4 +1,4 @@
-"""The parser for what `disks` in boot.sh prints. Pure: no I/O."""
+"""The parser for what `disks` in boot.sh prints."""
 
 import posixpath
 import re

@@ -1,4 +1,4 @@
-"""The part of the script that reads host details, and the parser for its output. Pure: no I/O."""
+"""The part of the script that reads host details, and the parser for its output."""
 
 import re
 from collections.abc import Mapping, Sequence

@@ -1,4 +1,4 @@
-"""The script that lists a host's etcd processes, and the parser for its output. Pure: no I/O."""
+"""The script that lists a host's etcd processes, and the parser for its output."""
 
 import re
 from collections import defaultdict

@@ -1,4 +1,4 @@
-"""The script that shows what a member was started from, and the parser for its output. Pure: no I/O."""
+"""The script that shows what a member was started from, and the parser for its output."""
 
 import posixpath
 import re

@@ -1,4 +1,4 @@
-"""The command that reads a host, and the parser for its output. Pure: no I/O.
+"""The command that reads a host, and the parser for its output.
 
 Script and parser share one format: parts between marker lines with a random token, each with its exit code and stderr.
 """

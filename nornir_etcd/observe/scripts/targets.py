@@ -1,4 +1,4 @@
-"""The parser for all sockets of a member's process, which are then read without a certificate. Pure: no I/O."""
+"""The parser for all sockets of a member's process, which are then read without a certificate."""
 
 from nornir_etcd.model.exposure import Target
 from nornir_etcd.model.observation import Listener

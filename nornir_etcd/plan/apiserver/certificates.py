@@ -1,4 +1,4 @@
-"""Plans the etcd certificates for the API servers on the members' hosts. Pure: no I/O.
+"""Plans the etcd certificates for the API servers on the members' hosts.
 
 If a host runs an API server, it gets a client certificate. Only a CA rotation changes its manifest. An API server reads
 its trusted etcd CA only when it starts (clientv3's TLSInfo in k8s.io/apiserver/pkg/storage), but its certificate at

@@ -1,4 +1,4 @@
-"""Finds API servers on the members' hosts whose etcd endpoints must change with the membership. Pure: no I/O.
+"""Finds API servers on the members' hosts whose etcd endpoints must change with the membership.
 
 Rules for an API server's --etcd-servers, and the reasons:
 

@@ -1,4 +1,4 @@
-"""Which members the etcd endpoints of an API server belong to. Pure: no I/O."""
+"""Which members the etcd endpoints of an API server belong to."""
 
 from __future__ import annotations
 

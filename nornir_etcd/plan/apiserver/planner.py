@@ -1,4 +1,4 @@
-"""Plans to give the API servers all members, and to keep that in kubeadm's configuration. Pure: no I/O."""
+"""Plans to give the API servers all members, and to keep that in kubeadm's configuration."""
 
 from collections.abc import Iterator
 from typing import NamedTuple

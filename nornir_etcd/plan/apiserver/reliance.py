@@ -1,4 +1,4 @@
-"""Which API servers stop working if a member stops. Pure: no I/O.
+"""Which API servers stop working if a member stops.
 
 kubeadm gives each API server only the member on its own host. Before a kubelet starts a changed static Pod, it deletes
 the Pod's mirror through the API server on its host (kubeadm 1.33 and later). Without etcd, this call hangs for 34 s

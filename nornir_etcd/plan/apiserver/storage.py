@@ -1,4 +1,4 @@
-"""Which API servers on the hosts store objects in a cluster, and where their keys are. Pure: no I/O."""
+"""Which API servers on the hosts store objects in a cluster, and where their keys are."""
 
 from nornir_etcd.deployment.files.pod import on_host
 from nornir_etcd.model.apiserver import ApiServer

@@ -1,4 +1,4 @@
-"""Plans the next phase of a CA rotation, once every member runs with the previous phase. Pure: no I/O.
+"""Plans the next phase of a CA rotation, once every member runs with the previous phase.
 
 The phases are described in `nornir_etcd.pki.trust`. Each one begins with one change in the controller's folder. The
 resulting changes of files and the restarts are planned like any other difference between the expected and the actual

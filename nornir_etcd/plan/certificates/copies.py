@@ -1,4 +1,4 @@
-"""Finds the certificates of a cluster that others built, and which of them must be renewed. Pure: no I/O.
+"""Finds the certificates of a cluster that others built, and which of them must be renewed.
 
 A certificate may be on several hosts: kubespray copies those of all etcd hosts to each of them, and its playbooks
 restart etcd if the copies differ (roles/etcd/tasks/check_certs.yml). So all copies are replaced by the same one.

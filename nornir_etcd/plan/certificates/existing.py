@@ -1,4 +1,4 @@
-"""Plans the renewal of certificates in clusters that others built: same CA, same names, same files. Pure: no I/O."""
+"""Plans the renewal of certificates in clusters that others built: same CA, same names, same files."""
 
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Sequence

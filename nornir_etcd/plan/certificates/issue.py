@@ -1,4 +1,4 @@
-"""Plans which certificates to issue, and which hosts to copy them to. Pure: no I/O."""
+"""Plans which certificates to issue, and which hosts to copy them to."""
 
 from collections.abc import Collection, Iterator, Mapping
 from datetime import datetime

@@ -1,4 +1,4 @@
-"""Plans a backup: which member sends its database. Pure: no I/O."""
+"""Plans a backup: which member sends its database."""
 
 from collections.abc import Collection
 from datetime import timedelta

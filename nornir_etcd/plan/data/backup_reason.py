@@ -1,4 +1,4 @@
-"""Explains why the backups in the store do not count for a change. Pure: no I/O."""
+"""Explains why the backups in the store do not count for a change."""
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta

@@ -1,4 +1,4 @@
-"""Decides whether to compact a database that is near its quota. Pure: no I/O.
+"""Decides whether to compact a database that is near its quota.
 
 API servers and etcd's own flags only promise a compaction. They are trusted as long as compactions happen.
 """

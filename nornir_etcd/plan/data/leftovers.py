@@ -1,4 +1,4 @@
-"""Which files etcd has left in a member's data directory, and how to get their space back. Pure: no I/O.
+"""Which files etcd has left in a member's data directory, and how to get their space back.
 
 An interrupted defragmentation leaves `db.tmp*` (server/storage/backend/backend.go), and an interrupted transfer of a
 snapshot `tmp*` (server/etcdserver/api/snap/db.go). etcd never reads them again, and deletes them only when it starts.

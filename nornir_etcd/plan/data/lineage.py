@@ -1,4 +1,4 @@
-"""What the line of a cluster's backups means for a plan. Pure: no I/O."""
+"""What the line of a cluster's backups means for a plan."""
 
 from nornir_etcd.model.backup_manifest import Break
 from nornir_etcd.model.ids import bootstrap_ids, hexadecimal

@@ -1,4 +1,4 @@
-"""Plans maintenance: compaction, defragmentation, and the end of the alarm NOSPACE. Pure: no I/O.
+"""Plans maintenance: compaction, defragmentation, and the end of the alarm NOSPACE.
 
 The steps are those of https://etcd.io/docs/v3.5/op-guide/maintenance/.
 """

@@ -1,4 +1,4 @@
-"""Decides whether a cluster is well enough for work that can wait. Pure: no I/O."""
+"""Decides whether a cluster is well enough for work that can wait."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""Decides whether a host can defragment a stopped member, and finishes one that was stopped. Pure: no I/O."""
+"""Decides whether a host can defragment a stopped member, and finishes one that was stopped."""
 
 from collections.abc import Collection
 

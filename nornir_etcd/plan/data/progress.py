@@ -1,4 +1,4 @@
-"""How far an interrupted restore or recovery has come. Pure: no I/O.
+"""How far an interrupted restore or recovery has come.
 
 The names of folders and manifests on the hosts show it (`model.paths.RESTORED`, `REPLACED`, `Layout.kept`). The folders
 have the token of the new cluster in their names.

@@ -1,4 +1,4 @@
-"""Plans to rebuild a cluster that has lost its quorum for good, from the newest disk that is left. Pure: no I/O.
+"""Plans to rebuild a cluster that has lost its quorum for good, from the newest disk that is left.
 
 Everything stops first. Then the newest data is brought up to its log on a copy, and becomes a new cluster of one member
 on the same host. The other hosts join it as learners (plan/members). As after a restore, the names of folders and

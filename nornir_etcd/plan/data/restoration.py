@@ -1,4 +1,4 @@
-"""The data that a restore or a recovery gives a cluster. Pure: no I/O."""
+"""The data that a restore or a recovery gives a cluster."""
 
 from typing import NamedTuple
 

@@ -1,4 +1,4 @@
-"""Plans to restore a cluster from a backup. Pure: no I/O.
+"""Plans to restore a cluster from a backup.
 
 While the present cluster runs, the restored data is put beside the present data on every host. Then everything stops,
 the data directories are exchanged, and the restored cluster starts. The names of the data directories show how far an

@@ -1,4 +1,4 @@
-"""Says which restored values the API servers could not read, and which keys the data needs. Pure: no I/O."""
+"""Says which restored values the API servers could not read, and which keys the data needs."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence

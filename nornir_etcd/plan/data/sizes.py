@@ -1,4 +1,4 @@
-"""Shows sizes in the messages about disk space. Pure: no I/O."""
+"""Shows sizes in the messages about disk space."""
 
 
 def mib(count: float) -> str:

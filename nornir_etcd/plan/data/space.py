@@ -1,4 +1,4 @@
-"""When a database is full, and when defragmenting it pays. `verify` and `maintain` share these rules. Pure: no I/O."""
+"""When a database is full, and when defragmenting it pays. `verify` and `maintain` share these rules."""
 
 import math
 

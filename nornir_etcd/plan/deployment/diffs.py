@@ -1,4 +1,4 @@
-"""Shows what a member's next start changes on its host. Pure: no I/O."""
+"""Shows what a member's next start changes on its host."""
 
 from collections.abc import Mapping
 

@@ -1,4 +1,4 @@
-"""Refuses the changes that need a text which cannot be written, or a start that is unknown. Pure: no I/O.
+"""Refuses the changes that need a text which cannot be written, or a start that is unknown.
 
 Commands that only read a cluster, or change it through etcd, never get here.
 """

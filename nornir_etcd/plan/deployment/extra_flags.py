@@ -1,4 +1,4 @@
-"""Refuses to start a member with flags from etcd_extra_args that its release rejects. Pure: no I/O.
+"""Refuses to start a member with flags from etcd_extra_args that its release rejects.
 
 The settings refuse what no release accepts. The rest is decided here, because in a cluster that others built, only the
 hosts show the release and the other flags.

@@ -1,4 +1,4 @@
-"""Checks whether the hosts have the expected image, and all the same one. Pure: no I/O."""
+"""Checks whether the hosts have the expected image, and all the same one."""
 
 from collections import defaultdict
 from collections.abc import Mapping

@@ -1,4 +1,4 @@
-"""Plans for etcd_metrics_address: where etcd could not listen, and what kubeadm must know. Pure: no I/O."""
+"""Plans for etcd_metrics_address: where etcd could not listen, and what kubeadm must know."""
 
 from collections.abc import Iterator
 from ipaddress import ip_address

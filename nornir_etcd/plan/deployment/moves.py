@@ -1,4 +1,4 @@
-"""Plans to move serving members between forms of deployment: a service, Docker, a static Pod. Pure: no I/O.
+"""Plans to move serving members between forms of deployment: a service, Docker, a static Pod.
 
 A member keeps its data, its certificates, its name and its flags. Only what starts it changes.
 """

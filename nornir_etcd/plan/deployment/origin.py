@@ -1,4 +1,4 @@
-"""Finds out who runs etcd on a host and with which files. An etcd from others is not changed. Pure: no I/O.
+"""Finds out who runs etcd on a host and with which files. An etcd from others is not changed.
 
 All information is from the host: sockets and their processes, containers, the manifest and the files beside it. There
 is at most one reason per host, because all others would follow from it.

@@ -1,4 +1,4 @@
-"""What the tool that built a cluster will do next to what is changed here. Pure: no I/O."""
+"""What the tool that built a cluster will do next to what is changed here."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,4 +1,4 @@
-"""The releases that members run, and whether they may start with the expected one. Pure: no I/O."""
+"""The releases that members run, and whether they may start with the expected one."""
 
 from collections import defaultdict
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Chooses the quickest safe method to restart a static Pod with another manifest. Pure: no I/O.
+"""Chooses the quickest safe method to restart a static Pod with another manifest.
 
 A kubelet that finds a changed manifest stops the old Pod, and looks at the new one again only 10 to 15 s later
 (backOffPeriod in pkg/kubelet/pod_workers.go). It starts the Pod at once if the old one was gone before. But meanwhile

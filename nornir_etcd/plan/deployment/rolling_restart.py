@@ -1,4 +1,4 @@
-"""Plans which members start or restart with a new manifest, and in which order. Pure: no I/O."""
+"""Plans which members start or restart with a new manifest, and in which order."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What starts members that people have stopped: by moving a manifest out, or by masking a unit. Pure: no I/O."""
+"""What starts members that people have stopped: by moving a manifest out, or by masking a unit."""
 
 from collections.abc import Iterator
 from dataclasses import replace

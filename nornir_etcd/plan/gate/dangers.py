@@ -1,4 +1,4 @@
-"""All dangers of disturbing a member, and the one function that checks them. Pure: no I/O.
+"""All dangers of disturbing a member, and the one function that checks them.
 
 The gate refuses only what makes things worse. `restore` and `recover` replace the whole cluster: they do not ask it,
 and need a confirmation instead.

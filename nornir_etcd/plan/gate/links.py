@@ -1,4 +1,4 @@
-"""The dangers of members that do not reach each other. Pure: no I/O.
+"""The dangers of members that do not reach each other.
 
 A cluster looks healthy as long as every member reaches the leader. A broken link between two followers only shows when
 the leader goes, or when one of the two leads (etcd#8129, etcd#9563).

@@ -1,4 +1,4 @@
-"""The dangers that only count if a whole machine stops. Pure: no I/O."""
+"""The dangers that only count if a whole machine stops."""
 
 from collections.abc import Sequence
 from datetime import datetime, timezone

@@ -1,4 +1,4 @@
-"""What the gate is asked, and what it answers. Pure: no I/O."""
+"""What the gate is asked, and what it answers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The danger that a member stops, and does not come back. Pure: no I/O."""
+"""The danger that a member stops, and does not come back."""
 
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.plan.gate.machine import READABLE, is_switched_off

@@ -1,4 +1,4 @@
-"""Asks the gate for steps: for a whole plan before it begins, and for each wave on a new observation. Pure: no I/O."""
+"""Asks the gate for steps: for a whole plan before it begins, and for each wave on a new observation."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""The dangers to a cluster's quorum and data. Each function returns its objection, or None. Pure: no I/O.
+"""The dangers to a cluster's quorum and data. Each function returns its objection, or None.
 
 The rule for the quorum is etcd's own: https://etcd.io/docs/v3.5/faq/.
 """

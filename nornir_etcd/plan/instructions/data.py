@@ -1,4 +1,4 @@
-"""The steps of a restore and of a recovery (https://etcd.io/docs/v3.5/op-guide/recovery/). Pure: no I/O."""
+"""The steps of a restore and of a recovery (https://etcd.io/docs/v3.5/op-guide/recovery/)."""
 
 import posixpath
 

@@ -1,4 +1,4 @@
-"""The steps that change flags, releases and certificates, one member at a time. Pure: no I/O."""
+"""The steps that change flags, releases and certificates, one member at a time."""
 
 from collections.abc import Iterable, Iterator
 

@@ -1,4 +1,4 @@
-"""Commands of etcdctl with the endpoints and the files that a cluster needs. Pure: no I/O."""
+"""Commands of etcdctl with the endpoints and the files that a cluster needs."""
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

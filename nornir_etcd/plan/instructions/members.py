@@ -1,4 +1,4 @@
-"""The steps that change members, in the order of `members apply`. Pure: no I/O.
+"""The steps that change members, in the order of `members apply`.
 
 They follow https://etcd.io/docs/v3.5/op-guide/runtime-configuration/.
 """

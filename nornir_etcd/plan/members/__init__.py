@@ -1,1 +1,1 @@
-"""Plans membership changes: which members join, leave or are repaired, and in which order. Pure: no I/O."""
+"""Plans membership changes: which members join, leave or are repaired, and in which order."""

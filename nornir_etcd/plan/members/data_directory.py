@@ -1,4 +1,4 @@
-"""Checks whether hosts, their data and the live member list match, and who owns the data. Pure: no I/O.
+"""Checks whether hosts, their data and the live member list match, and who owns the data.
 
 This module does not change the membership. If something differs, it refuses, and names the runbook to use.
 """

@@ -1,4 +1,4 @@
-"""Finds the differences between the inventory and the live members, as a list of changes. Pure: no I/O.
+"""Finds the differences between the inventory and the live members, as a list of changes.
 
 etcd calls this runtime reconfiguration (https://etcd.io/docs/v3.5/op-guide/runtime-configuration/). A member is
 identified by the member and cluster ID in its host's data, otherwise by its exact peer URL, but never by its name.

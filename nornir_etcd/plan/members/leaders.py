@@ -1,4 +1,4 @@
-"""Decides which member should lead, and plans the transfer. Pure: no I/O."""
+"""Decides which member should lead, and plans the transfer."""
 
 from collections import Counter
 from collections.abc import Hashable, Mapping

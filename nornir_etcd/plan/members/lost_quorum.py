@@ -1,4 +1,4 @@
-"""What brings a quorum back. Pure: no I/O.
+"""What brings a quorum back.
 
 A recovery may lose writes, so it is only advised if too few members are known to have their data.
 """

@@ -1,4 +1,4 @@
-"""Orders membership changes, splits them into steps, and computes the quorum margin of each. Pure: no I/O.
+"""Orders membership changes, splits them into steps, and computes the quorum margin of each.
 
 Changes that cost no margin come first: remove dead members, promote learners, restore members at a new peer URL, add
 new members. Changes that cost margin come when it is largest: move healthy members to a new peer URL, and finally

@@ -1,4 +1,4 @@
-"""Decides whether a running member would start again. Pure: no I/O.
+"""Decides whether a running member would start again.
 
 etcd reads its program, its flags and its CAs only when it starts. Any of them can be broken for months while the member
 serves, and no list of such faults is complete. So what runs is proven, and what would start next is tried:

@@ -1,4 +1,4 @@
-"""Stops a member for work on its data, and starts it again as it was. No file of it is edited. Pure: no I/O.
+"""Stops a member for work on its data, and starts it again as it was. No file of it is edited.
 
 There is one module for each thing that starts etcd, whatever the form of its files: the kubelet, and systemd.
 """

@@ -1,4 +1,4 @@
-"""The interface with which a member of each form is stopped and started. Pure: no I/O."""
+"""The interface with which a member of each form is stopped and started."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decides which of the deletions that the sources show belong to the accident. Pure: no I/O.
+"""Decides which of the deletions that the sources show belong to the accident.
 
 A search finds more than the operator wants back. An object may have been deleted twice, several backups may have it,
 and other objects were deleted on purpose long ago. Of each name, the newest state comes back, if it was deleted within

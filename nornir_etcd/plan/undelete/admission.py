@@ -1,4 +1,4 @@
-"""Which webhooks keep objects from coming back, and the way around each. Pure: no I/O.
+"""Which webhooks keep objects from coming back, and the way around each.
 
 https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/
 """

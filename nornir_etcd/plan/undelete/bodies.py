@@ -1,4 +1,4 @@
-"""Turns a stored object into one that the API creates: without what the server has set. Pure: no I/O."""
+"""Turns a stored object into one that the API creates: without what the server has set."""
 
 from collections.abc import Callable, Iterable
 from copy import deepcopy

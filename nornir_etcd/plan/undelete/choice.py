@@ -1,4 +1,4 @@
-"""Decides for each stored object whether it comes back, in which form and when. Pure: no I/O."""
+"""Decides for each stored object whether it comes back, in which form and when."""
 
 import re
 from collections import defaultdict

@@ -1,4 +1,4 @@
-"""Writes the `undelete` commands that a report recommends. Pure: no I/O."""
+"""Writes the `undelete` commands that a report recommends."""
 
 import shlex
 from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""Finds the fields in which two objects of the same name differ. Pure: no I/O."""
+"""Finds the fields in which two objects of the same name differ."""
 
 from collections.abc import Iterator
 

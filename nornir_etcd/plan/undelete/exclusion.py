@@ -1,4 +1,4 @@
-"""Skips the objects that the operator has excluded. Pure: no I/O."""
+"""Skips the objects that the operator has excluded."""
 
 from collections.abc import Mapping, Sequence
 

@@ -1,4 +1,4 @@
-"""What to report about an object whose name is taken: it was made again, or is still being deleted. Pure: no I/O."""
+"""What to report about an object whose name is taken: it was made again, or is still being deleted."""
 
 from collections.abc import Mapping, Sequence
 

@@ -1,4 +1,4 @@
-"""Recognises runs that had finished. Created without their status, they would run again. Pure: no I/O.
+"""Recognises runs that had finished. Created without their status, they would run again.
 
 Custom resources have no common sign for that. A phase alone is none: a ClusterServiceVersion of OLM stays in Succeeded
 while its operator runs, and a database may be in Failed.

@@ -1,4 +1,4 @@
-"""Finds the releases that Helm takes for uninstalled although their objects are back. Pure: no I/O.
+"""Finds the releases that Helm takes for uninstalled although their objects are back.
 
 Helm keeps each revision of a release in a Secret, whose labels repeat its name, number and status.
 """

@@ -1,4 +1,4 @@
-"""What holds a namespace that is being deleted, and how to release it. Pure: no I/O.
+"""What holds a namespace that is being deleted, and how to release it.
 
 The namespace controller reports its errors in the namespace's conditions. A webhook may quote an object there, so they
 are searched and never shown.

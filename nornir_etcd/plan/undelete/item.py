@@ -1,4 +1,4 @@
-"""What becomes of one object, and the facts about the cluster that decide it. Pure: no I/O."""
+"""What becomes of one object, and the facts about the cluster that decide it."""
 
 import hashlib
 import re

@@ -1,4 +1,4 @@
-"""Which objects must not be created again. Pure: no I/O."""
+"""Which objects must not be created again."""
 
 from collections.abc import Mapping
 

@@ -1,4 +1,4 @@
-"""Gives the fields of an object back to their former managers. Pure: no I/O.
+"""Gives the fields of an object back to their former managers.
 
 The creator of an object manages all its fields, whatever managedFields it sends. The next server-side apply of another
 manager then fails with a conflict. Only a later request that changes nothing else can set managedFields:

@@ -1,4 +1,4 @@
-"""Finds the Service that has taken a node port of a deleted one. Pure: no I/O."""
+"""Finds the Service that has taken a node port of a deleted one."""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,4 @@
-"""Decides how an object follows its owners. Pure: no I/O."""
+"""Decides how an object follows its owners."""
 
 import json
 from collections.abc import Mapping

@@ -1,4 +1,4 @@
-"""Plans `undelete`. Pure: no I/O."""
+"""Plans `undelete`."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field

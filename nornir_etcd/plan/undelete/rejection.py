@@ -1,4 +1,4 @@
-"""Why an API server has rejected an object, without the secrets that it may quote. Pure: no I/O.
+"""Why an API server has rejected an object, without the secrets that it may quote.
 
 A value counts as a secret unless its field is known to hold none. Passwords are also in ConfigMaps, in the environment
 of Pods, in annotations and in custom resources.

@@ -1,4 +1,4 @@
-"""What the operator wants back. Pure: no I/O."""
+"""What the operator wants back."""
 
 import re
 from collections.abc import Iterable

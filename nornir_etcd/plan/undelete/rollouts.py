@@ -1,4 +1,4 @@
-"""Brings a rollout back where it stood, so that no Pod starts with another revision. Pure: no I/O.
+"""Brings a rollout back where it stood, so that no Pod starts with another revision.
 
 A Deployment needs only its ReplicaSets. A DaemonSet or StatefulSet makes every missing Pod from its newest template, so
 Pods that were not updated yet come back themselves, before it, and it adopts them.

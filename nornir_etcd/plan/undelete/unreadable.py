@@ -1,4 +1,4 @@
-"""Why an API server cannot read a stored value. Pure: no I/O.
+"""Why an API server cannot read a stored value.
 
 It answers HTTP 500 for each cause, and its message may quote the decrypted value. So the message is only compared with
 the errors of k8s.io/apiserver (pkg/storage/value), and never shown.

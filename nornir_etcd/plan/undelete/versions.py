@@ -1,4 +1,4 @@
-"""Chooses the version of the API for a custom resource. Pure: no I/O.
+"""Chooses the version of the API for a custom resource.
 
 etcd keeps an object in the version in which it was last written, even after its definition has stopped serving that.
 """

@@ -1,4 +1,4 @@
-"""Decides whether a claim gets its data again. Pure: no I/O."""
+"""Decides whether a claim gets its data again."""
 
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Which requests an admission webhook gets. Pure: no I/O.
+"""Which requests an admission webhook gets.
 
 https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/
 """

@@ -1,1 +1,1 @@
-"""Plans a version change: its obstacles, its path over several releases, and the rollback. Pure: no I/O."""
+"""Plans a version change: its obstacles, its path over several releases, and the rollback."""

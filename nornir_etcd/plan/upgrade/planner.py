@@ -1,4 +1,4 @@
-"""Plans a change of etcd's version, one member at a time. Pure: no I/O.
+"""Plans a change of etcd's version, one member at a time.
 
 Followers come first, the leader last (https://etcd.io/docs/v3.5/upgrades/upgrade_3_5/). An interrupted run is
 recognized without a record: if a member's manifest has the expected image, but the member does not run it yet, that

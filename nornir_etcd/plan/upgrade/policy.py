@@ -1,4 +1,4 @@
-"""Decides whether a cluster may change to another etcd release. Pure: no I/O.
+"""Decides whether a cluster may change to another etcd release.
 
 Every rule has its source. A value that could not be read never counts as good. If a rule needs an unknown value, the
 change is refused if it would be dangerous; otherwise there is a warning:

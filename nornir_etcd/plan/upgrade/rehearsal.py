@@ -1,4 +1,4 @@
-"""Plans to start a release on copies of the members' data before a member gets it. Pure: no I/O.
+"""Plans to start a release on copies of the members' data before a member gets it.
 
 Releases have failed on what was in one member's WAL, which no backup has (etcd#22633, #20809, #20870, #20340, #19557).
 """

@@ -1,4 +1,4 @@
-"""Rolls back a member that does not start with a new manifest. Pure: no I/O."""
+"""Rolls back a member that does not start with a new manifest."""
 
 from collections.abc import Collection, Mapping
 

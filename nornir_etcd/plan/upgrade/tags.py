@@ -1,4 +1,4 @@
-"""Which image a version means that was typed for an upgrade. Pure: no I/O."""
+"""Which image a version means that was typed for an upgrade."""
 
 import re
 from dataclasses import replace

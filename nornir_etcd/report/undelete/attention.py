@@ -1,4 +1,4 @@
-"""Which objects need attention, and how many. Pure: no I/O."""
+"""Which objects need attention, and how many."""
 
 from collections import Counter
 from collections.abc import Iterable

@@ -1,4 +1,4 @@
-"""Groups objects so that what they share is shown once. All formats show this outline. Pure: no I/O.
+"""Groups objects so that what they share is shown once. All formats show this outline.
 
 DIFFERENT 2 objects: it was created again               a group: the same state and reason
   in shop · deleted 2027-01-02 03:04:05 UTC · ...       a batch: the same namespace, source and minute

@@ -1,4 +1,4 @@
-"""When objects were deleted, and from when their content is. All times are in UTC. Pure: no I/O."""
+"""When objects were deleted, and from when their content is. All times are in UTC."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime, timezone

@@ -1,1 +1,1 @@
-"""What fills a database: how it is counted, what to do about it, and how it is shown. Pure: no I/O."""
+"""What fills a database: how it is counted, what to do about it, and how it is shown."""

@@ -1,4 +1,4 @@
-"""Reads what a search needs of a stored object, without an API server. Pure: no I/O.
+"""Reads what a search needs of a stored object, without an API server.
 
 Every built-in kind has its metadata in the same field, so one schema is enough for all of them.
 """

@@ -1,4 +1,4 @@
-"""Turns what a search has found into the rows and notes of a report. Pure: no I/O."""
+"""Turns what a search has found into the rows and notes of a report."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
