@@ -45,13 +45,13 @@ etcd:
     # etcd_timeout: 3  # seconds to wait for an answer from a port or member
     # etcd_start_timeout: 300  # seconds to wait for a new container to start
     # etcd_health_timeout: 150  # seconds to wait for its member to become healthy
-    # etcd_restart_pause_ms: 3000  # how long a restart keeps a static Pod's manifest out; 0: replace it in place
+    # etcd_restart_pause_ms: 3000  # how long a restart keeps a static Pod's manifest away; 0: replace it in place
     # etcd_apiserver_endpoints: ask  # all: API servers on the hosts get all members; keep: never suggest that
     # etcd_apiserver_preset: "{{ etcd_preset }}"  # or kubeadm: file names of the API server's client certificate
     # etcd_extra_sans: []  # more IP addresses and DNS names for certificates, such as a load balancer's
     # etcd_cert_days: 365
     # etcd_renew_days: 30
-    # etcd_ca: cluster  # or dedicated: etcd's own CA. For a running cluster, then run `certs rotate-ca`
+    # etcd_ca: cluster  # or dedicated: etcd's own CA. To switch a running cluster, also run `certs rotate-ca`
     # etcd_ca_days: 3650
     # etcd_key_type: ecdsa-p256  # or rsa-2048, rsa-3072, rsa-4096
     # cert_signer: local  # or cfssl, from cfssl_dir on this machine or from PATH
@@ -71,5 +71,6 @@ etcd:
     # etcd_ca_warning_days: 365
     # etcd_ca_critical_days: 30
 
-    # Who built the cluster. `nornir-etcd adopt` writes this for clusters of others, whose files, names and flags stay.
+    # The tool that built the cluster. `nornir-etcd adopt` sets this for another tool's cluster, which keeps its files,
+    # names and flags.
     # etcd_preset: cfssl

@@ -12,11 +12,12 @@ from nornir_etcd.cli import script
 @runbook(options_of=nornir_etcd.certs)
 def certs(run: Run) -> None:
     """Issue missing and expiring certificates and install them on the hosts. No member is restarted."""
-    # Reads the hosts and this machine's folder. A refusal ends the run here, before any change.
+    # This call reads the certificates on the hosts and in the workspace. A refusal ends the run here, before any
+    # change.
     plan = run.plan(nornir_etcd.certs)
 
-    # Locks the cluster, creates a CA if there is none, issues what is missing or due, places it on one host after
-    # the other, and checks what each port serves.
+    # This call locks the cluster, creates a CA if there is none, and issues the certificates that are missing or due.
+    # It installs them on one host at a time, and checks that each port serves the new certificate.
     plan.apply()
 
     # Your own task for afterwards goes here, such as the reload of a proxy: `run.on_all_hosts(task=...)`.

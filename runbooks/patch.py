@@ -15,21 +15,21 @@ from nornir_etcd import Member, Run, runbook
 from nornir_etcd.cli import script
 from nornir_etcd.tasks import shell
 
-# Without the option, apt only warns about a mirror that it cannot reach, and the host seems up to date.
+# Without --error-on, apt only warns about a mirror that it cannot reach, and the host seems up to date.
 REFRESH = "apt-get update --error-on=any"
 
 # A new kernel is a new package. An interrupted update may have left dependencies to install.
 UPGRADE = "upgrade --with-new-pkgs --fix-broken --no-remove"
 
-# It prints what apt keeps back. A package that dpkg has not finished counts as an update (dpkg-query(1)).
+# This script prints what apt keeps back. A package that dpkg has not finished counts as an update (dpkg-query(1)).
 PENDING = f"""
 plan=$(apt-get --simulate --quiet=1 {UPGRADE}) || exit 1
 echo "$plan" | awk '/^[^ ]/ {{ show = /kept back|due to phasing/ }} show'
 if echo "$plan" | grep -q '^Inst ' || dpkg --list | grep -q '^[a-z][HUFWt]'; then exit 100; fi
 """
 
-# Nothing asks, changed configuration files stay, and needrestart does not restart etcd without our checks.
-# dpkg first finishes an interrupted update. If that fails, apt may have a version that works.
+# No package prompts, edited configuration files are kept, and needrestart does not restart etcd without the safety
+# checks. dpkg first finishes an interrupted update. If that fails, apt may have a version that works.
 INSTALL = f"""
 export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 dpkg --force-confold --configure --pending

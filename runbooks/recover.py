@@ -1,4 +1,4 @@
-"""Rebuild a cluster that has lost its quorum for good from the newest disk that is left.
+"""Rebuild a cluster from the newest remaining data, after it has permanently lost its quorum.
 
 python runbooks/recover.py --dry-run
 python runbooks/recover.py --lost master-2,master-3 --write-again

@@ -1,4 +1,4 @@
-"""Replace all data of a cluster with a backup. The present data is kept.
+"""Replace all data of a cluster with a backup. The current data is renamed, not deleted.
 
 python runbooks/restore.py --dry-run
 python runbooks/restore.py --backup 20260102T030405Z

@@ -12,14 +12,14 @@ from nornir_etcd.cli import script
 @runbook(options_of=nornir_etcd.upgrade)
 def upgrade(run: Run) -> None:
     """Upgrade etcd one member at a time, without losing quorum."""
-    # Checks the path between the releases, the members and their data. A refusal ends the run here, before any change.
+    # This call checks the upgrade path, the members and their data. A refusal ends the run here, before any change.
     plan = run.plan(nornir_etcd.upgrade)
 
-    # Locks the cluster, pulls the image, saves a backup, and starts the new release on a copy of each member's data.
-    # Then each member gets its turn, the leader last.
+    # The loop first locks the cluster, pulls the image, saves a backup, and starts the new release on a copy of each
+    # member's data. Then it yields each member, the leader last.
     for member in plan.one_at_a_time():
         # Your own task before the restart goes here: `member.run(task=...)`.
-        member.apply()  # asks the gate, restarts it with the new release, and waits for it; rolls back if etcd allows
+        member.apply()  # runs the safety checks, upgrades the member and waits; rolls back a failure if etcd allows
         # Your own task after the restart goes here.
 
     # When the loop has ended, all checks have run.

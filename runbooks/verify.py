@@ -12,9 +12,9 @@ from nornir_etcd.cli import script
 @runbook(options_of=nornir_etcd.verify)
 def verify(run: Run) -> None:
     """Check the health and configuration of etcd clusters. Changes nothing."""
-    # Your own task goes here, and its results into the same report: `run.read(task=...)`, as in kernels.py.
+    # Your own task goes here, and its results go into the same report: `run.read(task=...)`, as in kernels.py.
 
-    # Reads hosts and members once, and runs the checks that `nornir-etcd checks` lists.
+    # This call reads hosts and members once, and runs the checks that `nornir-etcd checks` lists.
     run.verify()
 
 

@@ -30,7 +30,7 @@ needs a scrape job with etcd in its name, and the label `cluster` on its targets
 The group `nornir-etcd` uses the [metrics](metrics.md) of `verify`. It expects one run per hour, and the default values
 of `etcd_renew_days`, `etcd_cert_critical_days`, `etcd_ca_warning_days` and `etcd_ca_critical_days`.
 
-Other warnings of `verify` raise no alert, and neither do waived findings. What another command has found raises alerts
+Other warnings of `verify` raise no alert, and neither do waived findings. Findings of other commands raise alerts
 only until the next verification of that cluster. The alerts about backups use the newest backup in any file.
 """,
 }

@@ -22,7 +22,7 @@ For every command, 0 is success, {USAGE} is wrong usage or a wrong inventory, an
 `--exit-style nagios` changes that.
 """
 NOTES: Final = f"""
-If several cases of a report apply, also in different clusters, 3 takes precedence over 1, and 1 over 4. With
+If several cases of a report apply, even in different clusters, 3 takes precedence over 1, and 1 over 4. With
 `--exit-style nagios`, 2 takes precedence over 3, and 3 over 1. Advice, waived findings and findings that follow from
 another one never count.
 
@@ -44,11 +44,11 @@ WITHOUT_REPORT: Final = (
 SAFE_TO_STOP: Final = (
     (0, "Yes. The line names what stays, and what was not checked. With `--release`: the owner has no hold now."),
     (1, "No. The line has the reason and the remedy."),
-    (USAGE, "Wrong usage or inventory. A host without a member counts as wrong, so that a typing error is no yes."),
+    (USAGE, "Wrong usage or inventory. This includes a host without a member, so that a typo never gets a yes."),
     (NOT_CHECKED, "Not known, for example because the members cannot be asked. Do not stop the host."),
 )
 OTHERS: Final = (
-    (("backup list", "backup check", "backup prune"), DAMAGED, "A backup is damaged. For `check` also: there is none."),
+    (("backup list", "backup check", "backup prune"), DAMAGED, "A backup is damaged. Or `check` has found no backup."),
     (("backup check",), USAGE, "No cluster has this ID, or the file cannot be read."),
     (("backup list", "backup check", "backup prune"), NOT_CHECKED, "Any other error, such as a store that is down."),
     (("hosts trust",), USAGE, "There is no terminal to confirm on, and `--yes` is missing."),
@@ -72,9 +72,9 @@ CASES: Final[dict[str, dict[str, Any]]] = {
     "There are critical findings.": _findings("critical"),
     "A check could not run, for example because a host was not reached.": _findings("unknown"),
     "A step failed.": {"outcome": "failed", "plan": [PROOF.model_dump() | {"status": "failed"}]},
-    "The run was [refused](refusals.md), also because another one has locked the cluster.": {"outcome": "refused"},
+    "The run was [refused](refusals.md), for example because the cluster is locked.": {"outcome": "refused"},
     "A cluster failed without a failed step, for example because the run left it worse off.": {"outcome": "failed"},
-    "A cluster was skipped, because another one was not well.": {"outcome": "skipped"},
+    "A cluster was skipped, because another cluster failed or was unhealthy.": {"outcome": "skipped"},
 }
 
 

@@ -49,7 +49,7 @@ all codes. The remedy in a report fits your cluster and may be more exact than t
 | ok | The check has passed. |
 
 `verify` runs all checks except those [before a change](#before-a-change). Other commands, such as `certs status` and
-`members status`, run a part of them. With `--no-ssh` or `--endpoints`, checks that need SSH are skipped.
+`members status`, run some of them. With `--no-ssh` or `--endpoints`, checks that need SSH are skipped.
 
 See [Verify](../how-to/verify.md) to select checks or accept a finding, [Settings](settings.md) for the thresholds, and
 [Exit codes](exit-codes.md) for what each severity does to a run.

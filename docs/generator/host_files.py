@@ -65,7 +65,7 @@ def _certificates() -> list[Row]:
 def _manifests() -> list[Row]:
     mode = paths.MANIFEST_MODE
     apiserver = posixpath.basename(POD.apiserver_manifest)
-    not_put_back = "Such a manifest that was not put back: its member has no data, or there is another one."
+    not_put_back = "A stopped manifest that was not put back: its member has no data, or another manifest exists."
     return [
         (POD.pod, mode, "The manifest of the static Pod.", CLEARED),
         (POD.former, mode, "The last manifest that the member ran with, for a rollback.", f"{CLEARED}, if it is ours"),
@@ -79,7 +79,7 @@ def _manifests() -> list[Row]:
         (POD.apiserver_manifest, None, "Edited: the API server's etcd endpoints and certificate files.", "never"),
         (f"{POD.staging}/{apiserver}{PREFIX}TIME", mode, "The API server's manifest before each edit.", BY_YOU),
         (POD.apiserver_stopped, None, "The API server's manifest, during `restore` or `recover`.", "when that ends"),
-        (f"{POD.apiserver_stopped}-TIME", None, "Such a manifest, if there is another one.", BY_YOU),
+        (f"{POD.apiserver_stopped}-TIME", None, "That manifest, if another one has taken its place.", BY_YOU),
     ]
 
 
@@ -93,13 +93,13 @@ def _service() -> list[Row]:
         (SERVICE.former, paths.MANIFEST_MODE, kept, f"{CLEARED}, if it is ours"),
         (SERVICE.condition, paths.UNIT_MODE, "Keeps the service from starting beside the Pod.", "when the move ends"),
         (PROGRAM, 0o755, "etcd. `etcdctl` and `etcdutl` are beside it.", BY_YOU),
-        (f"{PROGRAMS}/RELEASE", None, "The programs of each release, so that a member can go back.", BY_YOU),
+        (f"{PROGRAMS}/RELEASE", None, "The programs of each release, so that a member can be rolled back.", BY_YOU),
     ]
 
 
 def _data() -> list[Row]:
     removed = "The data of a removed or repaired member."
-    replaced = "The data before a restore or recovery. Also as above, if the data directory is a link or a mount point."
+    replaced = "Data before a restore or recovery. Also removed data, if the data directory is a link or mount point."
     return [
         (POD.data, paths.DIRECTORY_MODE, "The data directory.", f"renamed {CLEARED}"),
         (POD.guard, paths.DIRECTORY_MODE, "etcd's data. The member cannot start without it.", "only with `--purge`"),
@@ -109,7 +109,7 @@ def _data() -> list[Row]:
         (f"{POD.data}/.restoring-*", None, "A snapshot that is being restored.", AFTER_STEP),
         (f"{POD.guard}{paths.RESTORED}*", None, "Restored data that is not in use yet.", "renamed to `member`"),
         (f"{POD.guard}{paths.REPLACED}*", None, "The former data, during a restore.", "renamed when that ends"),
-        (f"{POD.data}/.replay-*", None, "A copy of the data, on which `recover` applies the log.", AFTER_STEP),
+        (f"{POD.data}/.replay-*", None, "A copy of the data, on which `recover` replays the WAL.", AFTER_STEP),
         (f"{POD.data}/{paths.REHEARSAL}*", None, "A copy of the data, on which an upgrade is rehearsed.", AFTER_STEP),
         (
             POD.defragmenting,
@@ -131,8 +131,8 @@ def _temporary() -> list[Row]:
         ),
         (f"{transfer.FOLDER}/*.part", 0o600, "An upload: an image, programs or a snapshot.", stale),
         (f"{transfer.FOLDER}/decoder-*", 0o700, "The temporary etcd and API server of `undelete`.", "after reading"),
-        (f"{transfer.FOLDER}/rehearsal-*", 0o711, "A backup's rehearsal on `etcd_rehearsal_host`.", "when that ends"),
-        (f"{IN_MEMORY}-*", 0o711, "A backup's rehearsal beside a member. Only its user can read it.", "when that ends"),
+        (f"{transfer.FOLDER}/rehearsal-*", 0o711, "A test restore on `etcd_rehearsal_host`.", "when that ends"),
+        (f"{IN_MEMORY}-*", 0o711, "A test restore. Only the member's user can read it.", "when that ends"),
         (f"/run/{TRIAL_PREFIX}*", 0o700, "The settings and the log of a trial start.", "when that ends"),
         (f"{PREFIX}*", None, "A file that is being written, near its target.", "when it is renamed to the target"),
         ("*.nornir-etcd-copy", None, "A file that is being moved to another file system.", "when it is renamed"),
@@ -164,7 +164,7 @@ def _other() -> list[tuple[str, str, str]]:
         ),
         (f"the user and group {code(SERVICE.user)}", "They run the service (`etcd_user`).", BY_YOU),
         ("images in the container runtime", "Pulled or loaded for a member.", BY_YOU),
-        ("temporary containers", "They run etcd's tools, and rehearsals.", AFTER_STEP),
+        ("temporary containers", "They run etcd's tools, test restores and upgrade rehearsals.", AFTER_STEP),
     ]
 
 
@@ -175,7 +175,7 @@ def _controller() -> dict[str, str]:
     files = {
         backup.archive(encrypted=False): "A backup. If it is encrypted, its name ends in `.age`.",
         backup.manifest: "Its manifest. A backup without one is incomplete.",
-        backup.proof: "The result of its last successful rehearsal.",
+        backup.proof: "The result of its last successful test restore.",
     }
     return {
         codes(["config.yaml", "inventory/"]): "Nornir's configuration and your hosts. `init` and `adopt` write them.",
@@ -196,7 +196,7 @@ def _controller() -> dict[str, str]:
         code(f"{store}/etcd-CLUSTER-TIME-rev*.db"): "A snapshot of the task `save_snapshot`.",
         code("~/.cache/nornir-etcd/programs/"): f"Programs for services. Removed after {KEPT_DAYS} days without use.",
         code("~/.cache/nornir-etcd/"): "Also has the downloads of the lab. You can delete the whole cache.",
-        code("$TMPDIR/nornir-etcd-*"): "Private folders for tunnels and rehearsals. Removed when the run ends.",
+        code("$TMPDIR/nornir-etcd-*"): "Private folders for tunnels and test restores. Removed after the run.",
         code("~/.local/share/nornir-etcd/"): "The script of `--install-completion`, which `.bashrc` or `.zshrc` reads.",
         code("~/.config/fish/completions/nornir-etcd.fish"): "The same for fish.",
     }

@@ -30,8 +30,8 @@ INTRODUCTION: Final = """
 # Limits
 
 A file or value that exceeds a limit is refused with one line that names it and the limit, before anything is changed.
-The exit code is 2. What belongs to one cluster, such as the manifest of a member or the snapshot for `restore`, is in
-the report of that cluster instead. A backup whose manifest is too large counts as damaged.
+The exit code is 2. If the file belongs to one cluster, such as the manifest of a member or the snapshot for `restore`,
+the error appears in the report of that cluster instead. A backup whose manifest is too large counts as damaged.
 
 [How to write values](values.md) shows which notations and encodings are read, and [Settings](settings.md) the range of
 each variable.
@@ -54,7 +54,7 @@ def _sizes() -> dict[str, str]:
         "the manifest of a backup": _size(files.SMALL),
         "`known_hosts`": _size(known_hosts.MAX_BYTES),
         "a saved report": _size(saved_report.MAX_BYTES),
-        "a YAML file, with all that its aliases stand for": f"{yaml_limits.MAX_VALUES:,} values and "
+        "a YAML file, with its aliases expanded": f"{yaml_limits.MAX_VALUES:,} values and "
         f"{yaml_limits.MAX_CHARACTERS:,} characters",
         "the manifest of a static Pod, rendered or on a host": f"{_size(pod.SIZE_LIMIT)}, {_MOST_NODES:,} values, "
         f"{_MAX_BRACKETS:,} brackets, no aliases",
@@ -77,7 +77,7 @@ def _nesting() -> dict[str, str]:
         "lists and mappings in a report": f"{document.MAX_DEPTH} levels",
         "lists and mappings in a variable or in `--set`": f"{inline.MAX_DEPTH} levels",
         "variables that refer to each other": f"a chain of {_MAX_REFERENCES}",
-        "groups, of which each is in the next": f"a chain of {groups.MAX_CHAIN}, no cycle",
+        "nested groups": f"a chain of {groups.MAX_CHAIN}, no cycle",
         "groups from which a host inherits, counted once for each path to them": f"{groups.MAX_PATHS:,}",
         "`import_playbook`": f"{playbook.MAX_IMPORTS} levels",
     }
@@ -105,7 +105,7 @@ def _objects() -> dict[str, str]:
         "objects of a namespace or a definition": f"{one_source.MOST_OBJECTS:,}",
         "all objects that a run reads": _size(reader.MOST_BYTES),
         "backups that are searched without `--from`": f"the newest {all_sources.MOST_BACKUPS}",
-        "other deletions of the same time that are named": f"the first {all_sources.MOST_NEARBY:,}",
+        "nearby deletions that the report lists": f"the first {all_sources.MOST_NEARBY:,}",
         "deleted objects that are listed": f"the first {listing.MOST_LISTED:,}",
     }
 

@@ -1,4 +1,4 @@
-"""Markdown that GitHub and MkDocs render alike. Pure: no I/O."""
+"""These functions write Markdown that GitHub and MkDocs render alike."""
 
 from __future__ import annotations
 

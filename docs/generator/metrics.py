@@ -20,7 +20,7 @@ INTRODUCTION: Final = """
 [Monitor](../how-to/monitor.md) shows the setup, and [Alerts](alerts.md) the rules.
 
 - Every metric has the label `cluster`. So workspaces with different clusters can each write a file into one folder.
-- Unknown values are left out, and so are findings that only follow from another one. `--min-severity` hides nothing.
+- Unknown values are omitted, and so are findings that only follow from another one. `--min-severity` hides nothing.
 - The file is replaced by a rename, so the exporter never reads an incomplete one.
 - If runs stop, the file and its metrics stay as they were. The alert `nornirEtcdNotVerified` reports this.
 
@@ -33,7 +33,7 @@ No two commands write the same series. Give each command only one file for a clu
 | --- | --- |
 | `verify`, `nightly` | All but those of the database's content. Give both the same file. With two files, the command that came second adds the label `runbook`. |
 | `usage` | Only those of the [database's content](#content-of-the-database). |
-| any other | Those that it knows, with its name as a label, such as `runbook="backup create"`. |
+| any other | The series for which the command has data, with the command's name as a label, such as `runbook="backup create"`. |
 """  # noqa: E501 - rows of tables
 USAGE: Final = f"""
 `usage` writes these for the {RESOURCES} largest resources and the {NAMESPACES} largest namespaces. With `--from`, they

@@ -31,7 +31,7 @@ def section() -> str:
 
 ### MemberState
 
-Pass what is marked with † to `check.require`: it may be unknown.
+A value that is marked with † may be unknown, so pass it to `check.require`.
 
 | `MemberState` | meaning |
 | --- | --- |

@@ -39,7 +39,7 @@ Later releases keep these names, with their arguments and fields:
   findings and refusals.
 
 Everything else is internal, and may change in any release. So may the wording of messages: read codes and fields
-instead. Of an object that you only reach through another one, the attributes that this reference lists are public.
+instead. If you reach an object only through another object, only the attributes that this reference lists are public.
 """
 COMMANDS: Final = """
 ## Commands as functions
@@ -58,9 +58,9 @@ With `load_workspace`, relative paths in the inventory and in `overrides` refer 
 RUNBOOKS: Final = """
 ## Your own runbooks
 
-[`@runbook`](#runbook) calls your function with a `Run`. It yields a `Member` for each host's turn, and returns the
-`Plan` of a command, which yields a `PlannedMember`. [Write your own runbook](../python/runbooks.md) describes their
-methods.
+[`@runbook`](#runbook) calls your function with a `Run`. The `Run` yields a `Member` for each host's turn. It also
+returns the `Plan` of a command, and a `Plan` yields a `PlannedMember` for each restart.
+[Write your own runbook](../python/runbooks.md) describes their methods.
 """
 OF_RUNBOOKS: Final = ("Run", "Member", "Plan", "PlannedMember")
 CLASSES: Final = ("MemberLog", "StopAnswer", "RunInterrupted", "WholeInventory")
@@ -85,8 +85,8 @@ MEANINGS: Final = {
 }
 """Arguments that some docstrings leave out."""
 LOG: Final = """
-It is a [table](report.md#tables) of the `last` messages in the last 2,000 lines of the member's newest container or
-service run. Its columns are `time`, `level`, `count`, `message`, `error` and `details`.
+The result is a [table](report.md#tables) of the `last` messages in the last 2,000 lines of the member's newest
+container or service run. Its columns are `time`, `level`, `count`, `message`, `error` and `details`.
 """
 PLUGINS: Final = {
     "etcd": "A gRPC connection to the host's member: a client of the package etcd3. "

@@ -11,7 +11,7 @@ INTRODUCTION: Final = """
 
 A command refuses what is not safe, and prints one line for each reason, with what to do. In a
 [report](report.md#refusalreport), `refusals` has these lines, and `refused` has their parts in the same order. A step
-that was refused just before its start has them in `refusal`.
+that was refused just before its start has the parts in its own field `refusal`.
 
 ```python
 if any(refusal.code == "lock.held" for refusal in report.clusters[0].refused):
@@ -24,12 +24,12 @@ Codes are stable. The texts are not, and each may be empty. If a check refuses a
 CODES: Final = {
     "Quorum and cluster": {
         "quorum.none": "No quorum answers, or no member returns its status and the member list.",
-        "quorum.lost": "Too few voters would stay.",
+        "quorum.lost": "Too few voters would remain for a quorum.",
         "cluster.absent": "The inventory describes another tool's cluster, but its hosts have no etcd.",
         "cluster.differing_lists": "The members disagree about who is a member.",
         "cluster.no_inventory": "Only endpoints are known, and the command needs an inventory.",
-        "cluster.unwell": "The cluster is not well enough for maintenance.",
-        "links.parted": "The voters that stay do not reach each other.",
+        "cluster.unwell": "The cluster is not healthy enough for maintenance.",
+        "links.parted": "The remaining voters do not reach each other.",
         "links.shut_out": "The member could not connect to its peers again after a restart.",
         "leader.unfit": "There is no healthy leader, or no healthy successor.",
         "leader.cuts_off": "The new leader does not reach all voters.",
@@ -74,7 +74,7 @@ CODES: Final = {
         "kubeadm.config": "kubeadm's configuration cannot be updated.",
     },
     "State of a member": {
-        "member.unhealthy": "A member does not answer, and all must.",
+        "member.unhealthy": "A member does not answer, and the command needs all members to answer.",
         "member.may_serve": "No quorum is known, but the member may be serving clients.",
         "member.overdue": "A member still runs with an older manifest than the one on its host.",
         "member.unprovable": "The controller could not check the member's health after its start.",
@@ -86,7 +86,7 @@ CODES: Final = {
         "member.joining": "A member has not finished joining.",
         "member.learner": "The member is a learner, and the command needs a voter.",
         "member.last": "The last member cannot be removed.",
-        "member.moved": "The member list has another address for the member than the inventory.",
+        "member.moved": "The member list and the inventory have different addresses for the member.",
         "member.not_listed": "The host is in the inventory, but not in etcd's member list.",
         "member.unlisted": "A member is in etcd's member list, but not in the inventory.",
         "member.taken": "Another member has the name or the peer URL.",
@@ -115,7 +115,7 @@ CODES: Final = {
     },
     "Who runs etcd": {
         "origin.process": "Something other than the expected kubelet or unit has started etcd.",
-        "origin.runtime": "etcd runs in another container runtime than `container_runtime`.",
+        "origin.runtime": "etcd runs in a different container runtime from `container_runtime`.",
         "origin.tool": "Another tool has written the manifest, and the cluster was not adopted.",
         "origin.mismatch": "A variable does not match the adopted member.",
         "origin.address": "`etcd_address` is not the address in the member's peer URL.",
@@ -129,7 +129,7 @@ CODES: Final = {
         "ca.missing": "The cluster uses a CA that the controller does not have.",
         "ca.no_key": "The private key of the CA is missing.",
         "ca.cannot_sign": "The CA cannot sign the certificates of the plan.",
-        "ca.other": "The host has another CA than the controller.",
+        "ca.other": "The host and the controller have different CAs.",
         "ca.setting": "`etcd_ca` does not match the CA that etcd uses.",
         "certificate.address": "The new certificate would lack the member's address.",
         "certificate.due": "Certificates must be renewed before the upgrade.",
@@ -143,9 +143,9 @@ CODES: Final = {
         "version.differs": "`etcd_version` differs from the release that runs. That needs `upgrade`.",
         "version.older": "The release is older than that of another member.",
         "version.unknown": "A member's release could not be read.",
-        "version.unsupported": "The minor release is not [supported](releases.md#supported-releases).",
-        "upgrade.apart": "The members' minor releases are too far apart.",
-        "upgrade.too_far": "The change spans more than one minor release.",
+        "version.unsupported": "The release series is not [supported](releases.md#supported-releases).",
+        "upgrade.apart": "The members' release series are too far apart.",
+        "upgrade.too_far": "The change spans more than one release series.",
         "upgrade.patch_first": "A [later patch release](releases.md#before-the-next-minor-release) must come first.",
         "upgrade.authentication": "Authentication is on, which a change between 3.4 and 3.5 does not allow.",
         "upgrade.v2_data": "A member has data of the v2 API, with which 3.6 does not start.",
@@ -153,7 +153,7 @@ CODES: Final = {
         "upgrade.downgrade_enabled": "A downgrade is enabled in etcd, or that could not be ruled out.",
         "upgrade.no_way_back": "The members cannot go back to the older release.",
         "upgrade.shared_program": "Another etcd on the host shares the program, and would not start with the release.",
-        "upgrade.stage": "The inventory is invalid for a release on the way.",
+        "upgrade.stage": "The inventory is invalid for an intermediate release of the upgrade.",
         "upgrade.not_rehearsed": "`--rehearse-only` cannot rehearse this downgrade before it is enabled.",
     },
     "Maintenance": {
@@ -166,10 +166,10 @@ CODES: Final = {
         "undelete.source": "The objects cannot be read: no source has them, or no API server can be used.",
         "undelete.refused": "None of the missing objects can be created. The report has the reason for each.",
         "undelete.terminating": "The namespace is still being deleted. Further lines name what holds it.",
-        "undelete.unreadable": "None of the objects can be read, for example because a key for encryption is missing.",
+        "undelete.unreadable": "None of the objects can be read, for example because an encryption key is missing.",
         "restore.source": "There is no usable backup or snapshot.",
-        "restore.choice": "The backups have several lines. Choose a backup with `--backup`.",
-        "restore.candidate": "One of the backups to choose from: the last one of a line.",
+        "restore.choice": "The backups have several lineages. Choose a backup with `--backup`.",
+        "restore.candidate": "One of the backups to choose from: the last one of a lineage.",
         "restore.version": "`etcd_version` does not fit the release that wrote the data.",
         "restore.quota": "The database is too large for `etcd_quota_backend_bytes`.",
         "restore.space": "The host's disk has too little space.",
@@ -178,7 +178,7 @@ CODES: Final = {
         "recover.may_serve": "A member may still have a leader, or vote.",
         "recover.no_data": "No disk has usable data.",
         "recover.mixed_disks": "The disks belong to different clusters.",
-        "recover.no_member": "`--lost` names a host that is no member.",
+        "recover.no_member": "`--lost` names a host that is not a member.",
     },
 }
 

@@ -21,19 +21,19 @@ TESTED: Final = """
 
 - In CI, 3.4.23 only gets the tests of backups. `make faults` deploys and upgrades it too.
 - 3.5.33 and 3.6.14 were built from their tags. They get the contract tests, upgrades and
-  downgrades under a writer, rehearsals, defragmentation, `restore` and `recover` on lab hosts. 3.6.14 also runs under a
+  downgrades while a client writes, rehearsals, defragmentation, `restore` and `recover` on lab hosts. 3.6.14 also runs under a
   real control plane.
 - "Only read": flags, limits and known faults are taken from the sources and release notes.
-- 3.7.1 is [refused](#releases-with-known-faults). With that refusal switched off, it crashed in the rehearsal on data
-  that came from 3.5, unless `etcd_snapshot_count` was 100.
+- 3.7.1 is [refused](#releases-with-known-faults). With that refusal switched off, it crashed in the upgrade rehearsal
+  on data that came from 3.5, unless `etcd_snapshot_count` was 100.
 
 [The lab](../project/lab.md) runs the tests on other releases too.
 """  # noqa: E501 - rows of tables
 SUPPORTED: Final = """
 ## Supported releases
 
-nornir-etcd does not look releases up on the internet, so there may be newer ones than it knows. Older patch releases
-than those in the last column are stopped for a defragmentation.
+nornir-etcd does not look releases up on the internet, so there may be newer ones than it knows. A member whose patch
+release is older than the one in the last column is stopped for its defragmentation.
 """
 
 
@@ -66,6 +66,6 @@ def page() -> str:
         "A refused release is installed neither by an upgrade nor in a new cluster.",
         table(["releases", "fault", "refused", "fixed in", "source"], map(_bad, versions.KNOWN_BAD)),
         "## Before the next minor release",
-        "[`upgrade`](../how-to/upgrade.md) changes one minor release at a time. The members must first run at least:",
+        "[`upgrade`](../how-to/upgrade.md) changes one release series at a time. The members must first run at least:",
         table(["release", "why an older one is not enough", "source"], floors),
     )

@@ -88,20 +88,20 @@ VALUES: Final[dict[type[Enum], dict[str, str]]] = {
         "refused": "The request is not safe. `refusals` has the reasons.",
         "failed": "A step failed, or the cluster could not be processed.",
         "checked": "The command only reads.",
-        "skipped": "It was not started, because [another cluster](../how-to/fleets.md) was not well.",
+        "skipped": "The cluster was skipped: [another cluster](../how-to/fleets.md) failed or was unhealthy.",
     },
     Severity: {
         "ok": "There is no problem.",
-        "advice": "There is no problem, but something could be better. It does not count.",
+        "advice": "There is no problem, but something could be better. It does not affect the exit code.",
         "warning": "Something may cause a problem later, or is not as expected.",
         "critical": "There is a problem now.",
         "unknown": "The check could not run. This is never ok, and `min_severity` never hides it.",
     },
     StepStatus: {
-        "planned": "It has not run, as in a dry run.",
+        "planned": "The step has not run, as in a dry run.",
         "done": "It has succeeded.",
-        "failed": "It has failed. `error` has the reason.",
-        "skipped": "It was not started, because an earlier step failed or was refused.",
+        "failed": "The step has failed. `error` has the reason.",
+        "skipped": "The step was not started, because an earlier step failed or was refused.",
     },
 }
 TABLE: Final = """
@@ -115,10 +115,10 @@ RESULTS: Final = """
 ## Nornir's results
 
 `report.results` is an `AggregatedResult`, so nornir-utils prints it: `print_result(report.results)`.
-A report itself is no `Result`: `print_result(report)` prints nothing, and your own task can return a report like any
+A report itself is not a `Result`: `print_result(report)` prints nothing, and your own task can return a report like any
 other value.
 
-| key | results, after a first one that sums them up |
+| key | results, after a first result with a summary |
 | --- | --- |
 | the name of a host | its steps in their order, then its findings, the most urgent first |
 | `cluster NAME` | warnings, the error, refusals, steps on this machine, notes, and all other findings. It is `failed` if the cluster's exit code is not 0. |
@@ -180,7 +180,7 @@ def _parts() -> Iterator[str]:
         yield Docstring.of(model).text
         yield table([code(model.__name__), "type", "meaning"], _rows(model))
     yield "## Values"
-    yield 'Each of these equals its word: `finding.severity == "ok"`.'
+    yield 'Each of these equals its string value: `finding.severity == "ok"`.'
     for kind, meanings in VALUES.items():
         yield f"### {kind.__name__}"
         yield table(["value", "meaning"], covering([member.value for member in kind], meanings))

@@ -37,16 +37,16 @@ that is marked with † must have the same value on all members of a cluster.
 """
 HOURLY: Final = Settings.model_fields["etcd_backup_keep_hourly"].default
 RETENTION: Final = f"""
-**These four variables delete backups, and they do so by default.** Each new backup deletes those of its cluster that no
-rule keeps: in `backup create` and `nightly`, and when another command saves one. `backup prune` deletes them
-without saving one, and `backup prune --dry-run` lists them.
+**These four variables delete backups, and they do so by default.** Whenever a backup is saved, the cluster's backups
+that no rule keeps are deleted. This happens in `backup create`, in `nightly`, and in every other command that saves a
+backup. `backup prune` deletes them without saving one, and `backup prune --dry-run` lists them.
 
 - A backup stays if at least one of the four rules keeps it.
 - Hours, days and weeks are those of UTC, and count only if they have a backup. So age alone deletes nothing.
 - The oldest backup stays until every rule has its full number, such as 4 weeks for `etcd_backup_keep_weekly: 4`.
-- The newest backup always stays, and so does the newest one that a rehearsal has restored.
-- After a break in the [line of backups](../how-to/backup.md), each line is counted separately until you accept the new
-  one.
+- The newest backup always stays, and so does the newest one that has passed a test restore.
+- If a new [lineage of backups](../how-to/backup.md#the-line-of-backups) has begun, each lineage is counted separately
+  until you accept the new one.
 - A backup with a damaged manifest stays. Files of an incomplete backup are deleted after {ABANDONED / 3600:.0f} hours.
 
 The hourly rule counts the last hours that have a backup, however long ago. So with one backup each night, the default
@@ -102,7 +102,7 @@ TYPES: Final[dict[object, str]] = {
 
 OTHER_VARIABLES: Final = {
     "site": "The site of a cluster, from its first host. With `--dask`, the cluster runs on a worker that has the "
-    "resource `site-NAME`. Of NetBox's record of a site, its `slug` counts. See [workers](../how-to/workers.md).",
+    "resource `site-NAME`. For a site from NetBox, its `slug` is used. See [workers](../how-to/workers.md).",
     "inventory_hostname": "The name of the host, as in Ansible. It is set for you, for use in other values.",
     WORKSPACE: "The folder of the workspace. `load_workspace` sets it in the inventory's defaults.",
     **{name: f"The earlier name of `{today}`. It still works." for name, today in VARIABLES.items()},
@@ -157,8 +157,8 @@ ENVIRONMENT: Final = {
     "AWS_DEFAULT_REGION": "The region of the S3 bucket.",
     "SSH_AUTH_SOCK": "Your SSH agent.",
     "SHELL": "The shell that runs a `ProxyCommand` of your ssh config.",
-    "PATH": "Where `ssh`, `cfssl`, Ansible and the etcd for rehearsals are searched.",
-    "TMPDIR": "The folder for temporary files, such as the database of a rehearsal.",
+    "PATH": "Where `ssh`, `cfssl`, Ansible and the etcd for test restores are searched.",
+    "TMPDIR": "The folder for temporary files, such as the database of a test restore.",
     "XDG_CACHE_HOME": "The folder of the [cache](host-files.md#on-the-controller). Default: `~/.cache`.",
     "XDG_CONFIG_HOME": "Where `--install-completion` writes for fish.",
     "XDG_DATA_HOME": "Where `--install-completion` writes for bash and zsh.",
@@ -256,6 +256,6 @@ def page() -> str:
         ANSIBLE,
         _listed("option", Docstring.of(AnsibleInventory).entries("Args")),
         "## Environment variables",
-        "`etcd_sudo_password_env`, `etcd_ca_passphrase_env` and `--password-env` name further ones.",
+        "`etcd_sudo_password_env`, `etcd_ca_passphrase_env` and `--password-env` name other environment variables.",
         _listed("variable", ENVIRONMENT),
     )

@@ -28,7 +28,7 @@ class Docstring(NamedTuple):
 
     @classmethod
     def of(cls, thing: object) -> Docstring:
-        """Return that of a function, class or property."""
+        """Return the docstring of a function, class or property."""
         heading = r"^(Args|Attributes|Returns|Yields|Raises):\n"
         text, *parts = re.split(heading, inspect.getdoc(thing) or "", flags=re.MULTILINE)
         sections = {title: textwrap.dedent(body) for title, body in zip(parts[::2], parts[1::2], strict=True)}

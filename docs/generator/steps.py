@@ -46,9 +46,9 @@ DISTURBANCES: Final = {
 GATE: Final = """
 ## The gate
 
-The gate decides whether a member may be disturbed now. It is asked for the whole plan before the first step, and again
-before each step that disturbs a member, after reading hosts and members again. `restore` and `recover` do not ask it:
-they stop all members, and need your confirmation instead.
+The gate is the set of safety checks that decide whether a member may be disturbed now. They run for the whole plan
+before the first step. They run again before each step that disturbs a member, on a fresh reading of hosts and members.
+`restore` and `recover` skip these checks: they stop all members, and need your confirmation instead.
 """
 SUMMARIES: Final = {
     Action.MAKE_CA: "Create the CA of a cluster that has none.",
@@ -58,7 +58,7 @@ SUMMARIES: Final = {
     Action.PREPARE_MEMBER: "Copy certificates to the host, and create the data directory for a first start.",
     Action.REPLACE_APISERVER: "Restart the API server with other certificate files in its manifest.",
     Action.REPLACE_ETCD_SERVERS: "Restart the API server with other etcd endpoints in its manifest.",
-    Action.REHEARSE_AGAIN: "Repeat the rehearsal of the new release when it is the member's turn.",
+    Action.REHEARSE_AGAIN: "Repeat the upgrade rehearsal just before the member restarts.",
     Action.START_MEMBER: "Write the manifest if it differs, and wait until the member answers.",
 }
 """Actions that share their function, whose docstring describes both."""
@@ -105,7 +105,7 @@ def page() -> str:
         INTRODUCTION,
         GATE,
         table(["disturbance", "what happens", "actions"], disturbing),
-        "It checks these dangers. Each is the code of a [refusal](refusals.md).",
+        "The safety checks look for these dangers. Each is the code of a [refusal](refusals.md).",
         table(["danger", "is checked before"], dangers),
         "## Actions",
         *(text for action in sorted(Action) for text in _section(action)),

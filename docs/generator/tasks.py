@@ -32,13 +32,13 @@ nr = load_workspace()
 nr.run(task=pull_image, cluster=cluster)
 ```
 
-**A task does not ask the [gate](steps.md#the-gate), and takes no lock.** `nr.run` runs it on all hosts at once, so
+**A task runs no [safety checks](steps.md#the-gate), and takes no lock.** `nr.run` runs it on all hosts at once, so
 `write_manifest` could restart all members together. To keep the quorum, call a [command's function](python.md), or
 write [a runbook](../python/runbooks.md).
 """
 COMMON: Final = {
     "task": "Nornir passes it.",
-    "cluster": "The host's cluster, from `clusters_in`. It has all members, also if your Nornir object is filtered.",
+    "cluster": "The host's cluster, from `clusters_in`. It has all members, even if your Nornir object is filtered.",
     "dry_run": "True: change nothing, and report what would change. None: as Nornir is configured.",
 }
 FILES: Final = "writes files on the host"

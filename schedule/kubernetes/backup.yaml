@@ -1,6 +1,6 @@
 ---
-# Saves a backup each night from inside the cluster to an S3 bucket, without inventory and SSH. It has only the database:
-# keep the CAs and the API server's encryption configuration elsewhere.
+# Saves a backup each night from inside the cluster to an S3 bucket, without inventory and SSH. The backup contains only
+# the database: keep the CAs and the API server's encryption configuration elsewhere.
 #
 # Before you apply this file, set image, endpoints, name, bucket and public key (age1...), and create the Secrets:
 #   kubectl create secret generic nornir-etcd-client --from-file=ca.crt --from-file=tls.crt --from-file=tls.key
@@ -14,7 +14,7 @@ metadata:
     app.kubernetes.io/name: nornir-etcd
     app.kubernetes.io/component: backup
 spec:
-  # Not between 21:00 and 04:00: when summer time begins or ends, some zones leave out or repeat each of these hours.
+  # Avoid 21:00 to 04:00: when summer time begins or ends, each of these hours is skipped or repeated in some zone.
   schedule: "41 4 * * *"
   concurrencyPolicy: Forbid
   startingDeadlineSeconds: 600

@@ -231,7 +231,7 @@ groups:
 
   - name: nornir-etcd
     rules:
-      # The file of a command stays until it runs again. What it has found no longer counts after a later verification.
+      # A command's .prom file stays until the command runs again. A later verification supersedes its findings.
       # The series of a verification have no label runbook, unless verify and nightly write to different files.
       - record: nornir_etcd:outdated_run
         expr: |
@@ -387,7 +387,7 @@ groups:
           runbook: Check the log of the scheduled backup. The alert fires when the last one is 26 hours old.
 
       - alert: nornirEtcdBackupNotProven
-        # Only a successful rehearsal writes this metric. Without it there is no alert.
+        # Only a successful test restore writes this metric. Without it there is no alert.
         expr: time() - max without (runbook) (nornir_etcd_backup_proven_timestamp_seconds) > 35 * 86400
         labels:
           severity: warning
@@ -421,7 +421,7 @@ groups:
           runbook: Check nornir-etcd-verify.timer, and --collector.textfile.directory of the node exporter.
 
       - alert: nornirEtcdVerificationFailed
-        # Two hourly runs.
+        # This period covers two hourly runs.
         expr: |
           max without (runbook) (
             nornir_etcd_run_success{runbook=~"|verify|nightly"} == 0
