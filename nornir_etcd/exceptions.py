@@ -57,7 +57,7 @@ class NornirEtcdError(Exception):
 
     @property
     def parts(self) -> tuple[str, str, str, str]:
-        """Problem, expected, found and remedy, for `problem_line`. A cause is the end of the problem."""
+        """The problem, expected, found and remedy for `problem_line`. Without `expected`, `found` joins the problem."""
         if self.expected:
             return self.thing, self.expected, self.found, self.remedy
         return ": ".join(filter(None, (self.thing, self.found))), "", "", self.remedy
@@ -67,14 +67,14 @@ class NornirEtcdError(Exception):
 
 
 class _Several(NornirEtcdError):
-    """Several problems at once.
+    """An error that reports several problems at once.
 
     Args:
-        problems: the problems. The text of each is one line.
+        problems: strings, errors or refusals. Each is shown as one line.
     """
 
     def __init__(self, *problems: object) -> None:
-        self.causes = problems  # those that are errors or refusals keep their fields
+        self.causes = problems  # The original objects are kept for the fields of errors and refusals.
         self.problems = tuple(map(str, problems))
         super().__init__("; ".join(self.problems))
 
@@ -95,7 +95,7 @@ class RemoteError(NornirEtcdError):
 
 
 class HostUnreachable(RemoteError):
-    """No route, no answer, or the name does not resolve."""
+    """The host has no route or does not answer, or its name does not resolve."""
 
 
 class HostRefused(RemoteError):
@@ -133,7 +133,7 @@ class CommandTimeout(RemoteError):
 class EtcdError(NornirEtcdError):
     """An RPC to etcd failed."""
 
-    is_other_server = False  # the server that answered is certainly not etcd
+    is_other_server = False  # True if the server that answered is certainly not etcd.
 
 
 class EtcdUnreachable(EtcdError):
@@ -145,7 +145,7 @@ class EtcdTlsError(EtcdError):
 
 
 class EtcdTimeout(EtcdError):
-    """No answer in time: there is no quorum, or the member is overloaded."""
+    """The member did not answer in time: there is no quorum, or it is overloaded."""
 
 
 class EtcdRefused(EtcdError):
@@ -173,7 +173,7 @@ class BackupNotTested(BackupError):
 
 
 SnapshotError = BackupError
-"""Its earlier name."""
+"""The name of `BackupError` in earlier releases."""
 
 
 class StepFailed(NornirEtcdError):
@@ -181,11 +181,11 @@ class StepFailed(NornirEtcdError):
 
 
 def argument(name: str, value: str = "") -> str:
-    """Return what a message calls an argument of a runbook: its name in Python, or its option on the command line.
+    """Return a runbook's argument as a message should name it: the Python keyword, or the command-line option.
 
     Args:
-        name: the argument.
-        value: what to pass, such as `=True`. Options for it need no value.
+        name: the argument's name in Python.
+        value: a suffix such as `=True`. It is appended to the Python keyword, but not to an option.
     """
     return current_options().get(name, name + value)
 

@@ -1,4 +1,4 @@
-"""What messages call the arguments of a runbook: `accept_downtime=True` in Python, `--accept-downtime` in a command."""
+"""Lets messages name an argument as the caller wrote it: `accept_downtime=True` or `--accept-downtime`."""
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -10,10 +10,10 @@ _OPTIONS: ContextVar[Mapping[str, str]] = ContextVar("options", default=MappingP
 
 @contextmanager
 def spelled_as_options(options: Mapping[str, str]) -> Iterator[None]:
-    """Let the messages of this block name options, in addition to those of an outer block.
+    """Make messages in the `with` block name command-line options instead of Python arguments.
 
     Args:
-        options: the option for each argument, by the argument's name.
+        options: the option for each argument's name. These are added to the options of an enclosing block.
     """
     token = _OPTIONS.set({**_OPTIONS.get(), **options})
     try:
@@ -23,5 +23,5 @@ def spelled_as_options(options: Mapping[str, str]) -> Iterator[None]:
 
 
 def current_options() -> Mapping[str, str]:
-    """Return the option for each argument in this call; empty if a Python program has called the runbook."""
+    """Return the command-line option for each argument's name; empty if the runbook was called from Python."""
     return _OPTIONS.get()

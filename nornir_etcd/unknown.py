@@ -1,4 +1,4 @@
-"""A value that was not or could not be read. It never counts as absent or as good."""
+"""A placeholder for a value that was not read or could not be read. It never counts as absent or as healthy."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -24,7 +24,7 @@ NOT_ASKED = "not asked"
 
 
 def maybe(read: Callable[[], Maybe[T]]) -> Maybe[T]:
-    """Return the value that `read` returns; if it fails, an unknown value with the reason."""
+    """Call `read` and return its result, or an `Unknown` with the message if it raises a NornirEtcdError."""
     try:
         return read()
     except NornirEtcdError as error:

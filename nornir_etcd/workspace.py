@@ -1,4 +1,4 @@
-"""The files that a user may edit, from a workspace or from the package. Also creates workspaces."""
+"""Creates and updates workspaces: the folders with a user's inventory, templates and runbooks."""
 
 import os
 from collections.abc import Iterator, Mapping
@@ -15,23 +15,23 @@ from nornir_etcd.signers.private_files import GIT_IGNORE, IGNORE_ALL
 from nornir_etcd.util import textfile
 
 PARTS = ("config.yaml", "inventory", "notebooks", "runbooks", "schedule", "templates")
-"""The parts of a workspace."""
+"""The files and folders that are copied into a new workspace."""
 
 SECRET = ("backups", "certs")
 """Folders in a workspace with private keys and Kubernetes Secrets. Git ignores them."""
 
 _PACKAGE = Path(__file__).resolve().parent
-_SHIPPED = _PACKAGE / "_workspace"  # in a wheel; in a source tree, the files are beside the package
+_SHIPPED = _PACKAGE / "_workspace"  # Only a wheel has this folder. In a source tree, the files are beside the package.
 _RELEASED = _PACKAGE / "released_files.txt"
 
 
 class Offer(NamedTuple):
-    """What this version has for an existing workspace, by paths in it.
+    """The changes that would bring an existing workspace up to this release, by path in the workspace.
 
     Attributes:
-        new: files that it does not have.
-        updates: files that nobody has changed since an earlier release wrote them.
-        kept: files that somebody has changed, and that differ from those of this version.
+        new: the files that the workspace lacks.
+        updates: the new content of files that the user has not edited since an earlier release wrote them.
+        kept: the files that the user has edited, and that differ from this release's files.
     """
 
     new: dict[str, bytes]
@@ -40,7 +40,7 @@ class Offer(NamedTuple):
 
 
 def workspace_folder(defaults: Mapping[str, object]) -> Path:
-    """Return the folder of the workspace whose inventory has these default variables."""
+    """Return the workspace's folder as recorded in an inventory's defaults, or else the working directory."""
     return Path(str(defaults.get(WORKSPACE) or Path.cwd()))
 
 
@@ -51,53 +51,53 @@ def templates(workspace: Path | None = None) -> dict[str, str]:
         workspace: the workspace; None for the working directory.
 
     Raises:
-        InventoryError: a template in the workspace cannot be read. A broken link does not select that of the package.
+        InventoryError: a template in the workspace cannot be read. This includes a broken link.
     """
-    places = ((workspace or Path.cwd()) / "templates", _shipped() / "templates")
+    folders = ((workspace or Path.cwd()) / "templates", _shipped_folder() / "templates")
     return {
-        name: textfile.read(next(path for place in places if os.path.lexists(path := place / name)))
+        name: textfile.read(next(path for folder in folders if os.path.lexists(path := folder / name)))
         for name in (TEMPLATE, UNIT_TEMPLATE)
     }
 
 
 @contextmanager
 def working_in(folder: Path) -> Iterator[None]:
-    """Change the working directory for a while: paths in a configuration are relative to its folder."""
-    before = os.open(".", os.O_PATH)
+    """Change the working directory for a `with` block, since paths in a configuration are relative to its folder."""
+    previous_folder = os.open(".", os.O_PATH)
     try:
         os.chdir(folder)
         yield
     finally:
         with suppress(PermissionError):  # `sudo -u` starts a program even in a folder that its user may not enter
-            os.fchdir(before)
-        os.close(before)
+            os.fchdir(previous_folder)
+        os.close(previous_folder)
 
 
 def lay_out(directory: Path, files: Mapping[str, str] | None = None) -> None:
-    """Copy the package's workspace completely or not at all. Never overwrites files.
+    """Create a workspace from the package's files, completely or not at all. No file is ever overwritten.
 
     Args:
-        directory: the workspace; created if it does not exist.
+        directory: the workspace's folder, which is created if it does not exist.
         files: the text of additional or replacement files, by path.
 
     Raises:
-        InventoryError: with every file that already exists, or that cannot be written.
+        InventoryError: files already exist, or cannot be written. The error names them.
     """
     _create(directory, _shipped_files() | {name: text.encode() for name, text in (files or {}).items()})
 
 
 def is_workspace(directory: Path) -> bool:
-    """Return whether a folder is a workspace. Other projects have a config.yaml, too."""
+    """Return whether a folder has both config.yaml and inventory/. Other projects have a config.yaml too."""
     return (directory / "config.yaml").is_file() and (directory / "inventory").is_dir()
 
 
 def offer(directory: Path) -> Offer:
-    """Compare an existing workspace with the files of this version. What somebody removed is not offered again."""
+    """Return the changes that would update a workspace to this release. Files that the user deleted stay deleted."""
     files = _shipped_files()
-    present = {name: _saved(directory / name) for name in files if (directory / name).is_file()}
+    present = {name: _read_normalized(directory / name) for name in files if (directory / name).is_file()}
     released = [line.split() for line in _RELEASED.read_text(encoding="utf-8").splitlines() if line[0] != "#"]
     digests = {name: sha256(content).hexdigest() for name, content in present.items()}
-    # Several releases may have the same file. It only proves that the workspace has seen the first of them.
+    # Several releases may ship the same file, so a match only shows that the workspace had the earliest such release.
     unchanged = {name: release for release, digest, name in reversed(released) if digests.get(name) == digest}
     newest = next((release for release, _, _ in reversed(released) if release in unchanged.values()), None)
     removed = {name for release, _, name in released if release == newest} - present.keys()
@@ -112,31 +112,32 @@ def offer(directory: Path) -> Offer:
     )
 
 
-def _saved(path: Path) -> bytes:
-    """Return a file as a release has it: Git and editors on Windows change the ends of its lines."""
+def _read_normalized(path: Path) -> bytes:
+    """Read a file for comparison with released files, undoing line endings from Git or an editor on Windows."""
     try:
         return textfile.read(path).encode()
-    except InventoryError:  # somebody has changed it
-        return b"\0"  # no release has such a file
+    except InventoryError:  # An unreadable file counts as edited.
+        return b"\0"  # This content matches no released file.
 
 
-def accept(directory: Path, offered: Offer) -> None:
-    """Add the new files of an offer, and replace those that nobody has changed.
+def accept(directory: Path, update: Offer) -> None:
+    """Update a workspace: add the new files, and replace the files that the user has not edited.
 
     Raises:
-        InventoryError: with every path that is not free, or that cannot be written.
+        InventoryError: the paths of new files are taken, or a file cannot be written. The error names them.
     """
-    _create(directory, offered.new)
+    _create(directory, update.new)
     try:
-        for name, content in offered.updates.items():
-            state = (directory / name).stat()  # a script may be executable, and root may do this for another user
+        for name, content in update.updates.items():
+            # Keep the mode and the owner: a script may be executable, and root may update another user's workspace.
+            state = (directory / name).stat()
             textfile.write(directory / name, content, S_IMODE(state.st_mode), (state.st_uid, state.st_gid))
     except OSError as error:
         raise InventoryError(f"{directory / name}: it cannot be written: {error.strerror}") from error
 
 
 def _create(directory: Path, contents: Mapping[str, bytes]) -> None:
-    """Create files, all of them or none."""
+    """Create all of the files or none of them. An existing path raises InventoryError."""
     files = {directory / name: content for name, content in contents.items()}
     folders = sorted({folder for target in files for folder in target.parents})
     conflicts = [target for target in files if os.path.lexists(target)]
@@ -156,13 +157,13 @@ def _create(directory: Path, contents: Mapping[str, bytes]) -> None:
         raise InventoryError(f"{error.filename or directory}: it cannot be written: {error.strerror}") from error
 
 
-def _shipped() -> Path:
+def _shipped_folder() -> Path:
     return _SHIPPED if _SHIPPED.is_dir() else _PACKAGE.parent
 
 
 def _shipped_files() -> dict[str, bytes]:
     """Return the files of a new workspace, by path."""
-    root = _shipped()
+    root = _shipped_folder()
     paths = (
         path for part in PARTS for path in ((root / part,) if (root / part).is_file() else (root / part).rglob("*"))
     )

@@ -12,27 +12,28 @@ class MemberInfo:
     """An entry in etcd's member list."""
 
     id: int
-    name: str  # empty: the member was added but has never started
+    name: str  # Empty if the member was added but has never started.
     peer_urls: tuple[str, ...]
     client_urls: tuple[str, ...]
     is_learner: bool
-    spellings: tuple[str, ...] = field(default=(), repr=False, compare=False)  # of peer URLs that etcd spells otherwise
+    # The peer URLs as etcd stores them, for each URL that is not stored in its normalised spelling.
+    spellings: tuple[str, ...] = field(default=(), repr=False, compare=False)
 
     def __post_init__(self) -> None:
-        """Give the peer URLs the inventory's spelling: they identify the member."""
+        """Normalise the peer URLs, because they are compared with the inventory to identify the member."""
         if spellings := tuple(url for url in self.peer_urls if url != normal_url(url)):
             object.__setattr__(self, "spellings", spellings)
             object.__setattr__(self, "peer_urls", tuple(map(normal_url, self.peer_urls)))
 
     @property
     def spelled_peer_urls(self) -> tuple[str, ...]:
-        """Its peer URLs as etcd stores them. A member that joins must repeat them letter by letter."""
+        """The peer URLs as etcd stores them. A member that joins must repeat them letter by letter."""
         spelled = {normal_url(url): url for url in self.spellings}
         return tuple(spelled.get(url, url) for url in self.peer_urls)
 
     @property
     def label(self) -> str:
-        """Its display name: the name, else the peer URL, else the ID."""
+        """The member's name for messages. A member without a name is shown by its peer URL, or else its ID."""
         return self.name or next(iter(self.peer_urls), f"{self.id:x}")
 
     @property
@@ -57,36 +58,39 @@ class MemberStatus(NamedTuple):
     version: str
     db_size: int  # bytes
     db_size_in_use: int  # bytes
-    leader: int  # 0: the member knows no leader
+    leader: int  # The leader's member ID, or 0 if the member knows no leader.
     raft_term: int
     raft_index: int
     raft_applied_index: int
     is_learner: bool
     errors: tuple[str, ...]
-    revision: int = 0  # of the key-value store, from the response's header
-    storage_version: str = ""  # 3.6 and later
-    db_size_quota: int = 0  # bytes; 3.6 and later
-    downgrade: str = ""  # target version of a downgrade; 3.6 and later
+    revision: int = 0  # The revision of the key-value store, from the response's header.
+    storage_version: str = ""  # Only etcd 3.6 and later report this field.
+    db_size_quota: int = 0  # The quota in bytes. Only etcd 3.6 and later report it.
+    downgrade: str = ""  # The target version of a downgrade in progress. Only etcd 3.6 and later report it.
 
 
 class HashKv(NamedTuple):
     """The response to HashKV: a hash of all keys up to a revision. Only hashes of the same revision are comparable."""
 
     hash: int
-    revision: int  # the revision up to which it was computed
+    revision: int  # The revision up to which the hash was computed.
     compact_revision: int
 
 
 SLOWEST = 3
-"""So many slow samples may be chance, for example a pause of the machine. They never count."""
+"""The number of slowest samples that a percentile ignores. They may be chance, such as a pause of the machine."""
 
 
 class Quantile(NamedTuple):
-    """A high percentile of a histogram in /metrics: the 99th, or with few samples, all but the slowest (`SLOWEST`)."""
+    """The 99th percentile of a histogram in /metrics.
+
+    With few samples the percentile is lower, so that the `IGNORED_SLOWEST_SAMPLES` never count.
+    """
 
     seconds: float
     samples: int
-    window: float  # seconds between two scrapes; 0: since the member's start
+    window: float  # The seconds between the two scrapes, or 0 if the samples date from the member's start.
 
 
 class Median(NamedTuple):
@@ -97,16 +101,16 @@ class Median(NamedTuple):
 
 
 Buckets = dict[float, float]
-"""Number of samples up to a duration, by that duration in seconds."""
+"""A cumulative Prometheus histogram: the number of samples for each upper bound in seconds."""
 
 
 class Scrape(NamedTuple):
     """The values from one response to GET /metrics."""
 
-    histograms: dict[tuple[str, str], Buckets]  # by name and by the label To, if there is one
-    singles: dict[str, float]  # by name
-    at: float = 0.0  # seconds since the epoch, by the controller's clock
-    connected: Maybe[frozenset[int]] = NOT_READ  # see `Metrics`
+    histograms: dict[tuple[str, str], Buckets]  # The key is the metric's name and its label `To`, if any.
+    singles: dict[str, float]  # The metrics that have a single value, by name.
+    at: float = 0.0  # The time of the scrape in seconds since the epoch, by the controller's clock.
+    connected: Maybe[frozenset[int]] = NOT_READ  # The IDs of the peers that the member is connected to.
     gauges: dict[str, int] = {}  # noqa: RUF012 - never changed; watchers and memory, by name
 
 
@@ -119,9 +123,10 @@ class Metrics(NamedTuple):
     peer_round_trip: Maybe[dict[str, Median]] = NOT_READ  # by ID of the peer (hexadecimal)
     started_at: Maybe[float] = NOT_READ  # process_start_time_seconds, since the epoch
     quota: Maybe[int] = NOT_READ  # etcd_server_quota_backend_bytes; negative: no quota
-    scrape: Scrape | None = None  # the newest one, with which a later run compares its own
-    connected: Maybe[frozenset[int]] = NOT_READ  # etcd_network_active_peers: IDs of the peers that it is connected to
-    compacted_at: Maybe[float] = NOT_READ  # end of the last compaction, since the epoch; 0: none since the start
+    scrape: Scrape | None = None  # The newest scrape, which a later run uses as its baseline.
+    connected: Maybe[frozenset[int]] = NOT_READ  # etcd_network_active_peers: the IDs of the connected peers
+    # When the last compaction ended, in seconds since the epoch; 0 if there was none since the member's start.
+    compacted_at: Maybe[float] = NOT_READ
 
 
 class Probes(NamedTuple):

@@ -1,8 +1,21 @@
-"""Reads a member's database file, which may be large and on another machine.
+"""Reads the member list and the raft position from a member's database file, without a running etcd.
 
-The file is one of bbolt (go.etcd.io/bbolt: page.go, bucket.go, node.go): a B+ tree of pages. Two meta pages at its
-beginning name the tree's root; the one of the later transaction holds. Its numbers have the byte order of the machine
-that wrote it.
+The file `member/snap/db` may have several GiB, be on another machine, and be damaged. So the caller passes a function
+that reads byte ranges (`Read`), and this module asks only for the pages that it needs.
+
+The format is bbolt's (go.etcd.io/bbolt: page.go, bucket.go, node.go). The file begins with two meta pages, and the
+valid one with the later transaction counts. It points to a B+ tree of buckets, and each bucket is a B+ tree of keys. A
+page whose content does not fit continues in overflow pages. Numbers have the byte order of the machine that wrote the
+file.
+
+The invariant is that a damaged file cannot cause unbounded work. Page numbers, page sizes and the depth of a tree are
+checked before use, and a walk refuses a page that it has already visited.
+
+For example, `last_applied_entry` might take these steps:
+
+1. The meta pages have the transactions 40 and 41. Transaction 41 names page 7 as the root.
+2. Page 7 lists the buckets. The bucket `meta` is small, so its only page is stored inline, right there.
+3. That page has the keys `term` = 3 and `consistent_index` = 1200, so the result is (3, 1200).
 """
 
 import json
@@ -13,27 +26,30 @@ from typing import BinaryIO, Final, NamedTuple
 from nornir_etcd.etcd.answers import MemberInfo
 
 Read = Callable[[int, int], bytes]
-"""Returns `size` bytes of the file from `offset` on; fewer at its end."""
+"""A function `read(offset, size)` that returns `size` bytes of the database file, or fewer at the file's end."""
 
 _MAGIC: Final = 0xED0CDAED
 IS_BRANCH: Final = 1
-_PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)  # bbolt takes the one of the machine that created the file
-_DEPTH: Final = 16
+_PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)  # bbolt uses the page size of the machine that created the file.
+_MAX_TREE_DEPTH: Final = 16
 MOST_PAGE_BYTES: Final = 256 * 2**20
-"""Of a page with its further ones, which is read into memory. It has a few values, by default of at most 1.5 MiB."""
-_COMPACTIONS: Final = (b"scheduledCompactRev", b"finishedCompactRev")
+"""The maximum size of a page including its overflow pages, which are read into memory together.
+
+A page has only a few values, and by default a value has at most 1.5 MiB.
+"""
+_COMPACTION_KEYS: Final = (b"scheduledCompactRev", b"finishedCompactRev")
 _DAMAGED: Final = "a damaged database of etcd"
 
 
 class Layout(NamedTuple):
-    """The structures of a file in one byte order."""
+    """The binary structures of a bbolt file in one byte order."""
 
     is_big_endian: bool
     meta: struct.Struct  # magic, version, page size, flags, root, sequence, freelist, pages, txid, checksum
-    head: struct.Struct  # page ID, flags, number of elements, number of further pages that belong to it
+    head: struct.Struct  # page ID, flags, number of elements, number of overflow pages
     branch: struct.Struct  # position of the key, its size, page ID
     leaf: struct.Struct  # flags, position of the key, size of key and value
-    bucket: struct.Struct  # root page, sequence; root 0: the page follows
+    bucket: struct.Struct  # root page, sequence; if the root is 0, the bucket's page follows inline
 
 
 LITTLE_ENDIAN, BIG_ENDIAN = (
@@ -43,21 +59,21 @@ LITTLE_ENDIAN, BIG_ENDIAN = (
 
 
 class Meta(NamedTuple):
-    """What the meta page of the latest transaction has."""
+    """The content of bbolt's meta page for the latest transaction."""
 
     layout: Layout
     page_size: int
-    root: int  # a page
+    root: int  # The number of the page at the root of the tree of buckets.
     pages: int
 
     @property
     def size(self) -> int:
-        """Bytes of all pages. The file may be larger."""
+        """The total size of the database's pages in bytes. The file may be larger."""
         return self.page_size * self.pages
 
 
 def reader(file: BinaryIO) -> Read:
-    """Return the function that reads parts of an open file."""
+    """Return a `Read` function for an open local file."""
 
     def read(start: int, size: int) -> bytes:
         file.seek(start)
@@ -67,16 +83,16 @@ def reader(file: BinaryIO) -> Read:
 
 
 def last_applied_entry(read: Read) -> tuple[int, int]:
-    """Return term and index of the last raft entry that a database contains; 0 if there is none.
+    """Return the term and the index of the last raft entry in a database. A missing number is 0.
 
-    etcd 3.4 saves no term, and the index only with a change of a key; later releases with every entry
+    etcd 3.4 saves no term, and saves the index only when a key changes. Later releases save both with every entry
     (server/etcdserver/cindex).
 
     Args:
-        read: reads from the file `member/snap/db`. It is called about four times, for one page each.
+        read: a function that reads from `member/snap/db`. It is called about four times, for one page each.
 
     Raises:
-        ValueError: the file is no database, or damaged.
+        ValueError: the file is not a database, or is damaged.
     """
     meta = dict(_read_bucket(read, b"meta"))
     term, index = (int.from_bytes(meta.get(name, b""), "big") for name in (b"term", b"consistent_index"))
@@ -84,19 +100,18 @@ def last_applied_entry(read: Read) -> tuple[int, int]:
 
 
 def members_in_database(read: Read) -> tuple[MemberInfo, ...]:
-    """Return the members that a database lists. Some may be of a former cluster: see `membership.current_members`.
+    """Return the members that a database lists.
 
-    Args:
-        read: see `last_applied_entry`.
+    After a restore, the list may include members of the previous cluster: see `membership.current_members`.
 
     Raises:
-        ValueError: the file is no database, or damaged.
+        ValueError: the file is not a database, or is damaged.
     """
-    return tuple(_member(key, value) for key, value in _read_bucket(read, b"members"))
+    return tuple(_parse_member(key, value) for key, value in _read_bucket(read, b"members"))
 
 
-def _member(key: bytes, value: bytes) -> MemberInfo:
-    """Return a Member of server/etcdserver/api/membership/member.go."""
+def _parse_member(key: bytes, value: bytes) -> MemberInfo:
+    """Parse an entry of the bucket `members`: the JSON of Member in server/etcdserver/api/membership/member.go."""
     unreadable = ValueError(f"{_DAMAGED}: a member cannot be read")
     try:
         member_id = int(key, 16)
@@ -112,7 +127,11 @@ def _member(key: bytes, value: bytes) -> MemberInfo:
 
 
 def is_of_etcd(read: Read) -> bool:
-    """Whether a database has the bucket of etcd's keys. Other programs use bbolt too. See `last_applied_entry`."""
+    """Return whether a bbolt file has etcd's bucket `key`, since other programs use bbolt too.
+
+    Raises:
+        ValueError: the file is not a database, or is damaged.
+    """
     try:
         return bool(bucket_root(read, b"key")[1])
     except struct.error as error:
@@ -120,28 +139,28 @@ def is_of_etcd(read: Read) -> bool:
 
 
 def lease_count(read: Read) -> int:
-    """Return the number of leases in a database. See `last_applied_entry`."""
+    """Return the number of leases in a database. A damaged file raises ValueError."""
     return sum(1 for _ in _read_bucket(read, b"lease"))
 
 
 def compact_revision(read: Read) -> int:
-    """Return the revision up to which a database is compacted; 0 if it never was. See `last_applied_entry`.
+    """Return the revision up to which a database is compacted, or 0. A damaged file raises ValueError.
 
     A compaction counts as soon as it is scheduled: etcd refuses older revisions from then on, may have removed some of
     them, and resumes the work when it starts (server/storage/mvcc/kvstore.go). --mark-compacted only schedules one.
     """
     meta = dict(_read_bucket(read, b"meta"))
-    return max(int.from_bytes(meta.get(name, b"")[:8], "big") for name in _COMPACTIONS)
+    return max(int.from_bytes(meta.get(name, b"")[:8], "big") for name in _COMPACTION_KEYS)
 
 
 def bucket_root(read: Read, name: bytes) -> tuple[Meta, bytes]:
-    """Return the meta page, and the first page of a bucket's tree; an empty one if there is no such bucket.
+    """Return the meta page and the root page of a bucket. The root page is empty if there is no such bucket.
 
     Raises:
-        ValueError, struct.error: the file is no database, or damaged.
+        ValueError, struct.error: the file is not a database, or is damaged.
     """
     meta = read_meta(read)
-    buckets = dict(_walk_tree(read, meta, read_page(read, meta, meta.root), _DEPTH, set()))
+    buckets = dict(_walk_tree(read, meta, read_page(read, meta, meta.root), _MAX_TREE_DEPTH, set()))
     if name not in buckets:
         return meta, b""
     root, _ = meta.layout.bucket.unpack_from(buckets[name])
@@ -152,7 +171,7 @@ def _read_bucket(read: Read, name: bytes) -> Iterator[tuple[bytes, bytes]]:
     """Yield the keys and values of a bucket."""
     try:
         meta, page = bucket_root(read, name)
-        yield from _walk_tree(read, meta, page, _DEPTH, set()) if page else ()
+        yield from _walk_tree(read, meta, page, _MAX_TREE_DEPTH, set()) if page else ()
     except struct.error as error:
         raise ValueError(f"not a database of etcd, or a damaged one: {error}") from error
 
@@ -188,47 +207,50 @@ def _fnv(content: bytes) -> int:
 
 
 def read_page(read: Read, meta: Meta, number: int) -> bytes:
-    """Return a page with the further ones that belong to it."""
+    """Read a page together with its overflow pages."""
     if number >= meta.pages:
         raise ValueError(f"{_DAMAGED}: a page points outside of the file")
     page = read(number * meta.page_size, meta.page_size)
-    *_, further_pages = meta.layout.head.unpack_from(page)
-    check_page_size(meta, number, further_pages)
-    return page + read((number + 1) * meta.page_size, further_pages * meta.page_size) if further_pages else page
+    *_, overflow_pages = meta.layout.head.unpack_from(page)
+    check_page_size(meta, number, overflow_pages)
+    return page + read((number + 1) * meta.page_size, overflow_pages * meta.page_size) if overflow_pages else page
 
 
-def check_page_size(meta: Meta, number: int, further_pages: int) -> None:
-    """Refuse a page that claims too many further ones, before they are read into memory."""
-    if further_pages >= meta.pages:
+def check_page_size(meta: Meta, number: int, overflow_pages: int) -> None:
+    """Raise ValueError if a page claims too many overflow pages. Call this before reading them into memory."""
+    if overflow_pages >= meta.pages:
         raise ValueError(f"{_DAMAGED}: page {number} is larger than the file")
-    if further_pages * meta.page_size > MOST_PAGE_BYTES:
+    if overflow_pages * meta.page_size > MOST_PAGE_BYTES:
         raise ValueError(f"{_DAMAGED}: page {number} is larger than the limit of {MOST_PAGE_BYTES // 2**20} MiB")
 
 
-def _walk_tree(read: Read, meta: Meta, page: bytes, depth: int, visited: set[int]) -> Iterator[tuple[bytes, bytes]]:
+def _walk_tree(
+    read: Read, meta: Meta, page: bytes, levels_left: int, visited: set[int]
+) -> Iterator[tuple[bytes, bytes]]:
     """Yield the keys and values in the tree below a page.
 
-    No byte is used twice. Otherwise, a few pages that name each other many times would stand for billions of keys.
+    Pages must not be used twice, and values must fit into their page. Otherwise a few damaged pages that point to each
+    other many times could yield billions of keys.
     """
-    if not depth:
-        raise ValueError(f"{_DAMAGED}: its tree has more than {_DEPTH} levels")
-    unused = len(page)
+    if not levels_left:
+        raise ValueError(f"{_DAMAGED}: its tree has more than {_MAX_TREE_DEPTH} levels")
+    unused_bytes = len(page)
     layout = meta.layout
     _, flags, count, _ = layout.head.unpack_from(page)
     elements = layout.branch if flags & IS_BRANCH else layout.leaf
     for position in range(layout.head.size, layout.head.size + count * elements.size, elements.size):
         if flags & IS_BRANCH:
             *_, child = layout.branch.unpack_from(page, position)
-            below = read_page(read, meta, child)
-            numbers = range(child, child + max(1, len(below) // meta.page_size))
+            child_page = read_page(read, meta, child)
+            numbers = range(child, child + max(1, len(child_page) // meta.page_size))
             if not visited.isdisjoint(numbers):
                 raise ValueError(f"{_DAMAGED}: page {child} is used twice")
             visited.update(numbers)
-            yield from _walk_tree(read, meta, below, depth - 1, visited)
+            yield from _walk_tree(read, meta, child_page, levels_left - 1, visited)
         else:
             _, offset, key_size, value_size = layout.leaf.unpack_from(page, position)
-            unused -= key_size + value_size
-            if unused < 0:
+            unused_bytes -= key_size + value_size
+            if unused_bytes < 0:
                 raise ValueError(f"{_DAMAGED}: the values of a page are larger than the page")
-            value = position + offset + key_size
-            yield page[position + offset : value], page[value : value + value_size]
+            value_start = position + offset + key_size
+            yield page[position + offset : value_start], page[value_start : value_start + value_size]

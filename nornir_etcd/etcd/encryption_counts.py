@@ -1,6 +1,6 @@
-"""Adds up values by provider and key of their encryption, in memory that does not grow.
+"""Counts stored values by their encryption provider and key, in bounded memory.
 
-The counts have names of keys, and never keys or values.
+The counts contain the names of encryption keys, but never key material or values.
 """
 
 from collections import Counter
@@ -16,9 +16,12 @@ from nornir_etcd.etcd.prefixes import Prefixes
 SECRETS = "secrets"
 OTHER = "(other)"
 MOST_ROWS = 500
-"""Of Secrets, and again of all other resources, which may be hundreds and come first in the order of keys."""
+"""The maximum number of rows for Secrets, and separately for all other resources together.
+
+Secrets have their own allowance, because hundreds of other resources may come before them in the order of keys.
+"""
 UNKNOWN = "(unknown)"
-"""The provider of a value that begins as an encrypted one, and names no provider and key. No API server reads it."""
+"""The provider shown for a value that begins with `k8s:enc:` but names none. No API server can read it."""
 
 
 class EncryptionCount(BaseModel):
@@ -35,77 +38,83 @@ class EncryptionCount(BaseModel):
 
 
 @dataclass(slots=True)
-class _Values:
+class _RowCount:
     example: bytes
     count: int = 0
 
 
 class EncryptionTally:
-    """Counts all encrypted values, and the plain ones of Secrets and of resources that also have encrypted ones.
+    """A counter of values by resource, encryption provider and key, which takes etcd's keys in sorted order.
 
-    What exceeds `MOST_ROWS` is in one last row. Its resource, provider and key are `OTHER`, and it has no prefix:
-    nothing can be concluded from it.
+    Encrypted values are always counted. Plain values are counted for Secrets, and for resources that also have
+    encrypted values. Values beyond `MAX_ROWS` rows go into one last row, from which nothing can be concluded: its
+    resource, provider and key are `OTHER`, and it has no prefix.
 
     Args:
-        prefixes: it must know the prefix of a folder when that is entered.
+        prefixes: the API servers' prefixes. A folder's prefix must have been learned before the folder is entered.
     """
 
     def __init__(self, prefixes: Prefixes) -> None:
         self._prefixes = prefixes
-        self._kept: dict[tuple[bytes, str], dict[str, _Values]] = {}
+        self._counts_by_resource: dict[tuple[bytes, str], dict[str, _RowCount]] = {}
         self._used_rows: Counter[bool] = Counter()
-        self._rest: _Values | None = None
+        self._overflow: _RowCount | None = None
         self._resource = (b"", "")
         self._are_secrets = False
-        self._values: dict[str, _Values] = {}
+        self._counts_by_header: dict[str, _RowCount] = {}
 
     def enter(self, prefix: bytes, place: Place) -> None:
-        """Name the folder of the next keys. Keys are sorted, so the plain ones of the last resource can be dropped."""
+        """Set the folder to which the keys of the next calls of `count` belong.
+
+        Keys are sorted, so the previous resource can be forgotten if it had only plain values and is not Secrets.
+        """
         prefix = prefix if place.is_kubernetes else b""
-        self._are_secrets = place.resource == SECRETS and self._prefixes.is_certain(prefix)  # not another program's
+        # Another program may also have a folder named `secrets`.
+        self._are_secrets = place.resource == SECRETS and self._prefixes.is_certain(prefix)
         if (prefix, place.resource) != self._resource:
             self._resource = prefix, place.resource
-            self._values = self._kept.get(self._resource, {})
+            self._counts_by_header = self._counts_by_resource.get(self._resource, {})
 
     def count(self, key: bytes, header: str) -> None:
-        """Count a key that exists. For the header, see `header_of`."""
-        values = self._values.get(header) or self._new_row(key, header)
-        values.count += 1
+        """Count one key that is not deleted. `header` is the result of `header_of` for its value."""
+        row_count = self._counts_by_header.get(header) or self._add_row(key, header)
+        row_count.count += 1
 
-    def _new_row(self, key: bytes, header: str) -> _Values:
-        is_kept = self._resource in self._kept
+    def _add_row(self, key: bytes, header: str) -> _RowCount:
+        is_kept = self._resource in self._counts_by_resource
         if header or self._are_secrets or is_kept:
-            needed = 1 if is_kept else 1 + len(self._values)
+            needed = 1 if is_kept else 1 + len(self._counts_by_header)
             if self._used_rows[self._are_secrets] + needed > MOST_ROWS:
-                self._rest = self._rest or _Values(key)
-                return self._rest
+                self._overflow = self._overflow or _RowCount(key)
+                return self._overflow
             self._used_rows[self._are_secrets] += needed
-            self._kept[self._resource] = self._values
-        return self._values.setdefault(header, _Values(key))
+            self._counts_by_resource[self._resource] = self._counts_by_header
+        return self._counts_by_header.setdefault(header, _RowCount(key))
 
     def rows(self) -> tuple[EncryptionCount, ...]:
         """Return the counts: Secrets first, then by prefix, resource, provider and key."""
-        merged: dict[tuple[str, str, Encryption], _Values] = {}  # both versions of KMS have one name
-        for (prefix, resource), headers in self._kept.items():
-            for header, values in headers.items():
-                name = key_text(prefix[:-1] or prefix), resource, _encryption(header)
-                merged.setdefault(name, _Values(values.example)).count += values.count
+        # KMS v1 and v2 have different headers, but share a row.
+        merged: dict[tuple[str, str, Encryption], _RowCount] = {}
+        for (prefix, resource), headers in self._counts_by_resource.items():
+            for header, row_count in headers.items():
+                name = key_text(prefix[:-1] or prefix), resource, _parse_header(header)
+                merged.setdefault(name, _RowCount(row_count.example)).count += row_count.count
         ranked = sorted(merged.items(), key=lambda row: (row[0][1] != SECRETS, row[0]))
-        if self._rest:
-            ranked.append((("", OTHER, Encryption(OTHER, OTHER)), self._rest))
+        if self._overflow:
+            ranked.append((("", OTHER, Encryption(OTHER, OTHER)), self._overflow))
         return tuple(
             EncryptionCount(
                 resource=resource,
                 provider=provider,
                 key=key,
-                count=values.count,
-                example=key_text(values.example),
+                count=row_count.count,
+                example=key_text(row_count.example),
                 prefix=flag,
             )
-            for (flag, resource, (provider, key)), values in ranked
+            for (flag, resource, (provider, key)), row_count in ranked
         )
 
 
-def _encryption(header: str) -> Encryption:
+def _parse_header(header: str) -> Encryption:
     encryption = encryption_of(header.encode("latin-1"))
     return encryption if encryption.provider else Encryption(UNKNOWN)

@@ -1,8 +1,8 @@
-"""Values that etcd parses, and then does not start with.
+"""Finds the values of flags with which etcd refuses to start.
 
-`flags.value_form` has the types of the flags. The rules here are those of Config.Validate, setupLogging and
-parseCompactionRetention in server/embed, and tests/contract/test_flag_values.py tries each on real releases. A flag for
-which etcd accepts any word, such as --metrics, has no rule.
+`flags.value_syntax` has the types of the flags. This module adds the rules of Config.Validate, setupLogging and
+parseCompactionRetention in server/embed, and tests/contract/test_flag_values.py tries each rule on real releases. A
+flag for which etcd accepts any word, such as --metrics, has no rule.
 """
 
 import re
@@ -19,12 +19,12 @@ MODE: Final = "auto-compaction-mode"
 RETENTION: Final = "auto-compaction-retention"
 
 _MAX_INT64: Final = 2**63 - 1
-_LARGEST: Final = {
+_MAX_VALUES: Final = {
     **dict.fromkeys(("backend-batch-limit", "compaction-batch-limit", "max-learners"), _MAX_INT64),
     "distributed-tracing-sampling-rate": _MAX_INT64,
     "max-concurrent-streams": 2**32 - 1,
 }
-"""The whole numbers that are not of Go's type uint64."""
+"""The maximum value of each integer flag whose type in Go is not uint64."""
 _COUNT: Final = r"\+?[0-9]{1,18}"
 _URL: Final = r"(?i:https?)://(\[[^]]+\]|[^:/,]*):[0-9]*|unixs?:[^,]+"
 _URLS: Final = rf" *({_URL}) *(, *({_URL}) *)*"
@@ -33,13 +33,13 @@ _CIPHER: Final = (
     "|(RSA|ECDHE_RSA|ECDHE_ECDSA)_WITH_(RC4_128_SHA|AES_128_(CBC_SHA|CBC_SHA256|GCM_SHA256)|AES_256_(CBC_SHA|GCM_SHA384))"
     "|(RSA|ECDHE_RSA)_WITH_3DES_EDE_CBC_SHA|ECDHE_(RSA|ECDSA)_WITH_CHACHA20_POLY1305(_SHA256)?)"
 )
-"""The constants of Go's crypto/tls."""
+"""A pattern for the names of the cipher suites in Go's crypto/tls."""
 _LEVELS: Final = "debug|info|warn|error|dpanic|panic|fatal"
 _STREAMS: Final = ("default", "stderr", "stdout")
 _OTHER_LISTENERS: Final = ("listen-client-urls", "listen-peer-urls", METRICS_URLS)
-_PHASES: Final = "not-yet|write-only|write-only-drop-data|gone"
+_V2_DEPRECATION_PHASES: Final = "not-yet|write-only|write-only-drop-data|gone"
 
-_FORMS: Final = {
+_SYNTAX_BY_FLAG: Final = {
     "auth-token": ValueForm("simple or jwt, with options such as ,ttl=5m", r"((simple|jwt)(,[^,=]*=[^,=]*)*)?"),
     MODE: ValueForm("periodic or revision", "(periodic|revision)?"),
     RETENTION: ValueForm("a number, or a duration in h, m or s", f"({_COUNT}|{DURATION.pattern})?"),
@@ -54,11 +54,11 @@ _FORMS: Final = {
     "proxy": ValueForm("off, readonly or on", "off|readonly|on"),
     "tls-max-version": ValueForm("TLS1.2 or TLS1.3", r"(TLS1\.[23])?"),
     "v2-deprecation": ValueForm(
-        "not-yet, write-only, write-only-drop-data or gone", f"{_PHASES}|write-only-skip-check"
+        "not-yet, write-only, write-only-drop-data or gone", f"{_V2_DEPRECATION_PHASES}|write-only-skip-check"
     ),
 }
-"""What any release accepts."""
-_LATER_VALUES: Final = (
+"""The values that at least one release accepts, for flags with stricter rules than their type."""
+_NEWER_VALUES: Final = (
     ("auth-token", "jwt(,.*)?,sign-method=EdDSA(,.*)?", (Version(3, 6, 0),)),
     ("cipher-suites", ".*(TLS_AES_|POLY1305_SHA256).*", (Version(3, 4, 22),)),
     ("client-cert-allowed-hostname", ".*,.*", (Version(3, 5, 15),)),
@@ -68,20 +68,26 @@ _LATER_VALUES: Final = (
     ("peer-cert-allowed-hostname", ".*,.*", (Version(3, 5, 15),)),
     ("v2-deprecation", "write-only-skip-check", (Version(3, 5, 32), Version(3, 6, 13))),  # etcd#21897, etcd#21850
 )
-"""Flag, values, and the first release of each minor version that accepts them, by the sources of etcd's tags. Earlier
-releases do start with a list of allowed names, but take it for one name, and so reject every certificate."""
+"""Values that only newer releases accept: the flag, a pattern, and the first such release of each series.
+
+The source is the code at etcd's tags. Earlier releases do start with a list of allowed names, but take it for one name,
+and so reject every certificate.
+"""
 
 
 def expected_instead(flag: str, value: str) -> str:
-    """Return what a flag accepts, if no release starts with this value; otherwise, or if that is unknown, empty."""
+    """Return a description of a flag's valid values if no release accepts `value`.
+
+    The result is empty if the value is valid, or if the flag's rules are unknown.
+    """
     name = flag.removeprefix("experimental-")
-    form = _FORMS.get(flag, value_form(flag))
-    if not re.fullmatch(form.pattern, value):
-        return form.expected
-    largest = _LARGEST.get(name, 2**64 - 1)
-    if form is WHOLE_NUMBER and (len(value) > len(f"{2**64:_}") or int(value, 0) > largest):
-        return f"a whole number up to {largest}"
-    if (form is DURATION or flag == RETENTION) and value.endswith(("s", "m", "h")):
+    syntax = _SYNTAX_BY_FLAG.get(flag, value_form(flag))
+    if not re.fullmatch(syntax.pattern, value):
+        return syntax.expected
+    maximum = _MAX_VALUES.get(name, 2**64 - 1)
+    if syntax is WHOLE_NUMBER and (len(value) > len(f"{2**64:_}") or int(value, 0) > maximum):
+        return f"a whole number up to {maximum}"
+    if (syntax is DURATION or flag == RETENTION) and value.endswith(("s", "m", "h")):
         seconds = seconds_in(value)
         if seconds is None or seconds * 10**9 > _MAX_INT64:
             return "a duration of at most 292 years"
@@ -91,7 +97,7 @@ def expected_instead(flag: str, value: str) -> str:
 
 
 def spelling(flag: str, value: str) -> str:
-    """Return how etcd wants a duration that is written in another way, such as 24h for 1d; empty if it is none."""
+    """Return a flag's duration in a spelling that etcd accepts, such as 24h for 1d; empty for other values."""
     seconds = seconds_in(value, HOUR if flag == RETENTION else None)
     if not seconds or seconds < 0 or not (flag == RETENTION or value_form(flag) is DURATION):
         return ""
@@ -101,13 +107,16 @@ def spelling(flag: str, value: str) -> str:
 
 
 def never_compacts(flags: Mapping[str, str]) -> bool:
-    """Whether the retention is a duration in the mode revision. etcd starts, and keeps one for each nanosecond."""
+    """Return whether auto-compaction has the mode `revision`, but a duration as its retention.
+
+    etcd then starts, and keeps one revision for each nanosecond of the duration.
+    """
     return flags.get(MODE) == "revision" and bool(seconds_in(flags.get(RETENTION)))
 
 
 def later_values(flags: Mapping[str, str], version: Version) -> Iterator[FlagFault]:
-    """Yield the flags whose values a release does not know yet. A release of an earlier minor version may know them."""
-    for name, pattern, since in _LATER_VALUES:
+    """Yield a fault for each value that a release does not know yet, even if an older series has a backport."""
+    for name, pattern, since in _NEWER_VALUES:
         if name in flags and not has_feature(version, since) and re.fullmatch(pattern, flags[name]):
             first = min(release for release in since if release > version)
             found = f"{flags[name]!r}, which needs {first} or later"
@@ -115,13 +124,16 @@ def later_values(flags: Mapping[str, str], version: Version) -> Iterator[FlagFau
 
 
 def _http_url_faults(flags: Mapping[str, str]) -> Iterator[FlagFault]:
-    """Yield the URLs for HTTP that etcd cannot bind (checkBindURLs and configureClientListeners in server/embed)."""
-    taken = [(name, url) for name in _OTHER_LISTENERS for url in urls_in(flags.get(name, ""))]
+    """Yield a fault for each URL in --listen-client-http-urls that etcd cannot bind.
+
+    The rules are those of checkBindURLs and configureClientListeners in server/embed.
+    """
+    listeners = [(name, url) for name in _OTHER_LISTENERS for url in urls_in(flags.get(name, ""))]
     for url in filter(port_in, urls_in(flags.get(HTTP_URLS, ""))):
         host = host_in(url)
         if not re.fullmatch(r"localhost|[0-9.]+|.*:.*", host):
             yield FlagFault(HTTP_URLS, "an IP address or localhost", url, "write 0.0.0.0 for all addresses")
-        elif owner := next((name for name, other in taken if _is_same_socket(url, other)), ""):
+        elif owner := next((name for name, other in listeners if _is_same_socket(url, other)), ""):
             yield FlagFault(HTTP_URLS, "a port of its own", f"that of --{owner}", "choose a free port, such as 2382")
 
 
@@ -131,7 +143,7 @@ def _is_same_socket(first: str, second: str) -> bool:
 
 
 def value_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFault]:
-    """Yield the flags with whose values a release does not start, because of its age or of the others, and why.
+    """Yield a fault for each value that is too new for a release, or that conflicts with another flag.
 
     Args:
         flags: all flags of a member, by name without dashes.
@@ -140,7 +152,7 @@ def value_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFau
     yield from later_values(flags, version)
     yield from _http_url_faults(flags)
     if flags.get(MODE) == "" and (version.line >= (3, 6) or seconds_in(flags.get(RETENTION))):
-        yield FlagFault(MODE, _FORMS[MODE].expected, "no value")
+        yield FlagFault(MODE, _SYNTAX_BY_FLAG[MODE].expected, "no value")
     rotates = flags.get("enable-log-rotation", "")
     files = set(flags.get("log-outputs", "default").split(",")) - set(_STREAMS)
     is_capnslog = version.line == (3, 4) and flags.get("logger") != "zap"

@@ -16,15 +16,15 @@ from nornir_etcd.etcd.versions import (
 )
 
 REQUEST_BYTES: Final = 1536 * 1024
-"""The largest request (default of --max-request-bytes). etcd refuses a write that might exceed the quota."""
+"""etcd's default for --max-request-bytes. etcd refuses a write that might exceed the quota."""
 
 
 class FlagLife(NamedTuple):
-    """The releases that know a flag."""
+    """The range of etcd releases that accept a flag, and the flag's replacement."""
 
-    since: tuple[Version, ...]  # the first release of each minor version that has it
-    until: Version | None = None  # the first release that no longer knows it
-    instead: str = ""  # its replacement
+    since: tuple[Version, ...]  # The first release of each series that has the flag.
+    until: Version | None = None  # The first release that no longer has the flag.
+    instead: str = ""  # The flag or feature gate that replaces this flag.
 
 
 _3_4, _3_5, _3_6 = ((Version(3, minor, 0),) for minor in (4, 5, 6))
@@ -55,7 +55,7 @@ _GATED: Final = {
 }
 """Flags, without `experimental-`, that became feature gates in 3.6, and the first releases that had them as flags."""
 
-_ALWAYS: Final = (
+_IN_ALL_RELEASES: Final = (
     "auth-token",
     "bcrypt-cost",
     "cors",
@@ -94,21 +94,21 @@ _ALWAYS: Final = (
 class ValueForm(NamedTuple):
     """The values that a flag accepts."""
 
-    expected: str  # for messages
+    expected: str  # A description of the values, for messages.
     pattern: str
 
 
 BOOLEAN: Final = ValueForm("true or false", "1|0|t|f|T|F|true|false|TRUE|FALSE|True|False")
 """The spellings of strconv.ParseBool in Go."""
 WHOLE_NUMBER: Final = ValueForm("a whole number", "0|[1-9](_?[0-9])*|0[xX](_?[0-9a-fA-F])+")
-"""etcd reads a leading 0 as the sign of an octal number, so it is left out."""
+"""A decimal or hexadecimal integer. A leading 0 is refused, because etcd would read the number as octal."""
 DURATION: Final = ValueForm(
     "a duration with a unit, such as 30s", r"0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|[u\xb5\u03bc]s|ms|s|m|h))+"
 )
-"""What time.ParseDuration reads in Go, without a sign."""
+"""A duration as Go's time.ParseDuration reads it, but without a sign."""
 TEXT: Final = ValueForm("text", r".*")
 UNKNOWN: Final = ValueForm("text, a number, true or false", r".*")
-"""Of flags that are not in `FLAG_LIVES`."""
+"""The syntax assumed for flags that are not in `FLAG_SUPPORT`: any value is accepted."""
 
 _BOOLEANS: Final = (
     "auto-tls",
@@ -164,15 +164,15 @@ _DURATIONS: Final = (
     "warning-apply-duration",
     "warning-unary-request-duration",
 )
-_FORMS: Final = {
+_SYNTAX_BY_FLAG: Final = {
     **dict.fromkeys(_BOOLEANS, BOOLEAN),
     **dict.fromkeys(_WHOLE_NUMBERS, WHOLE_NUMBER),
     **dict.fromkeys(_DURATIONS, DURATION),
 }
-"""The forms of flags that do not take any text, without `experimental-`: what the binaries accept."""
+"""The syntax that etcd's binaries require of each flag that is not free text, by name without `experimental-`."""
 
 WATCH_PROGRESS_NOTIFY_INTERVAL: Final = "5s"
-"""The same value as kubeadm's. The API server needs it for consistent reads from its cache (KEP-2340)."""
+"""kubeadm's interval for progress notifications, which API servers need for consistent cached reads (KEP-2340)."""
 
 OWN_FLAGS: Final = frozenset(
     (
@@ -234,7 +234,7 @@ _NEW_IN_3_5: Final = (
     "socket-reuse-address",
     "socket-reuse-port",
 )
-_GONE_IN_3_6: Final = (
+_REMOVED_IN_3_6: Final = (
     "enable-v2",
     "experimental-enable-v2v3",
     "proxy",
@@ -246,15 +246,15 @@ _GONE_IN_3_6: Final = (
 )
 
 FLAG_LIVES: Final = {
-    **dict.fromkeys((*_ALWAYS, *OWN_FLAGS), FlagLife(_3_4)),
+    **dict.fromkeys((*_IN_ALL_RELEASES, *OWN_FLAGS), FlagLife(_3_4)),
     **dict.fromkeys(_NEW_IN_3_5, FlagLife(_3_5)),
-    **dict.fromkeys(_GONE_IN_3_6, FlagLife(_3_4, Version(3, 6, 0))),
+    **dict.fromkeys(_REMOVED_IN_3_6, FlagLife(_3_4, Version(3, 6, 0))),
     **dict.fromkeys((*_RENAMED, "log-format", "max-learners"), FlagLife(_3_6)),
     "auth-token-ttl": FlagLife((Version(3, 4, 10), Version(3, 5, 0))),  # etcd#11980
     "debug": FlagLife(_3_4, Version(3, 5, 0), "log-level"),
     "experimental-backend-bbolt-freelist-type": FlagLife(_3_4, Version(3, 5, 0), "backend-bbolt-freelist-type"),
     "feature-gates": FlagLife(FEATURE_GATES),
-    "listen-client-http-urls": FlagLife(TLS_MIN_VERSION),  # the same releases: etcd#15589
+    "listen-client-http-urls": FlagLife(TLS_MIN_VERSION),  # This flag came in the same releases (etcd#15589).
     "log-output": FlagLife(_3_4, Version(3, 5, 0), "log-outputs"),
     "log-package-levels": FlagLife(_3_4, Version(3, 5, 0), "log-level"),
     "max-concurrent-streams": FlagLife((Version(3, 4, 20), Version(3, 5, 5))),  # etcd#14251, etcd#14219
@@ -267,11 +267,12 @@ FLAG_LIVES: Final = {
         for name, (since, gate) in _GATED.items()
     },
 }
-"""Flags with known releases, by name without dashes. etcd may have other flags too.
+"""The releases that accept each flag, by the flag's name without dashes. etcd may have other flags too.
 
 Sources: what the binaries of 3.4 to 3.7 accept (tests/contract/test_etcd_flags.py), the dates in CHANGELOG-3.x.md, and
-"Flags added" and "Flags removed" in upgrade_3_6.md and upgrade_3_7.md. The early patch release that added a flag is
-only known if it is listed."""
+"Flags added" and "Flags removed" in upgrade_3_6.md and upgrade_3_7.md. If an early patch release added a flag, this
+table only knows so if these sources list it.
+"""
 
 GONE_VALUES: Final = {
     ("discovery-fallback", "proxy"): Version(3, 6, 0),
@@ -281,8 +282,8 @@ GONE_VALUES: Final = {
 """Values that a flag no longer accepts, with the first release that rejects them (server/etcdmain/config.go)."""
 
 
-_OTHER_VALUES: Final = ("log-level",)
-"""Replacements that do not take the value of the former flag."""
+_INCOMPATIBLE_REPLACEMENTS: Final = ("log-level",)
+"""Flags that replace a removed flag but take different values, so that the old value cannot be carried over."""
 
 
 def knows_flag(version: Version, name: str) -> bool | None:
@@ -294,19 +295,19 @@ def knows_flag(version: Version, name: str) -> bool | None:
     """
     if name.startswith("experimental-") and version >= _NO_EXPERIMENTS:
         return False
-    life = FLAG_LIVES.get(name)
-    if life is None:
+    support = FLAG_LIVES.get(name)
+    if support is None:
         return None
-    return has_feature(version, life.since) and (life.until is None or version < life.until)
+    return has_feature(version, support.since) and (support.until is None or version < support.until)
 
 
 def value_form(name: str) -> ValueForm:
     """Return which values a flag accepts."""
-    return _FORMS.get(name.removeprefix("experimental-"), TEXT if name in FLAG_LIVES else UNKNOWN)
+    return _SYNTAX_BY_FLAG.get(name.removeprefix("experimental-"), TEXT if name in FLAG_LIVES else UNKNOWN)
 
 
 class FlagFault(NamedTuple):
-    """Why etcd does not start with a flag. The flag has no dashes."""
+    """A reason why etcd does not start with a flag. `flag` is the name without leading dashes."""
 
     flag: str
     expected: str
@@ -315,7 +316,7 @@ class FlagFault(NamedTuple):
 
 
 def flag_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFault]:
-    """Yield why a release would not start with these flags.
+    """Yield a fault for each flag that a release does not have, and for each value that it no longer accepts.
 
     Args:
         flags: flags from etcd_extra_args or from a whole manifest, by name without dashes.
@@ -324,8 +325,8 @@ def flag_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFaul
     for name, value in flags.items():
         removed_in = GONE_VALUES.get((name, value))
         if knows_flag(version, name) is False:
-            life = FLAG_LIVES.get(name, FlagLife(_3_4, _NO_EXPERIMENTS))
-            history, remedy = _describe_support(life, version)
+            support = FLAG_LIVES.get(name, FlagLife(_3_4, _NO_EXPERIMENTS))
+            history, remedy = _describe_support(support, version)
             yield FlagFault(name, f"a flag that etcd {version} knows", f"one {history}", remedy)
         elif removed_in is not None and version >= removed_in:
             found = f"{value}, which was removed in {removed_in}"
@@ -333,7 +334,7 @@ def flag_faults(flags: Mapping[str, str], version: Version) -> Iterator[FlagFaul
 
 
 def refused_with_tls_min(flags: Mapping[str, str]) -> list[str]:
-    """Return the flags with which etcd does not start because of its --tls-min-version.
+    """Return the flags that conflict with --tls-min-version, so that etcd does not start.
 
     See Config.Validate in server/embed/config.go: "cipher suites cannot be configured when only TLS1.3 is enabled".
     """
@@ -343,20 +344,23 @@ def refused_with_tls_min(flags: Mapping[str, str]) -> list[str]:
     return [name for name, is_refused in refused.items() if is_refused and name in flags]
 
 
-def _describe_support(life: FlagLife, version: Version) -> tuple[str, str]:
-    """Return which releases know the flag, and what to do."""
-    if life.until is None or version < life.until:
-        since = " and ".join(map(str, life.since))
+def _describe_support(support: FlagLife, version: Version) -> tuple[str, str]:
+    """Return two phrases for a message: when a flag was added or removed, and the remedy."""
+    if support.until is None or version < support.until:
+        since = " and ".join(map(str, support.since))
         return f"that was added in {since}", f"remove it from etcd_extra_args while etcd is {version}"
-    if life.instead.startswith("feature-gates="):
-        gate = life.instead.partition("=")[2]
-        return f"that was removed in {life.until} (it became the feature gate {gate})", "remove it from etcd_extra_args"
-    put = f"write {life.instead} in its place" if life.instead else "remove it from etcd_extra_args"
-    return f"that was removed in {life.until}", put
+    if support.instead.startswith("feature-gates="):
+        gate = support.instead.partition("=")[2]
+        return (
+            f"that was removed in {support.until} (it became the feature gate {gate})",
+            "remove it from etcd_extra_args",
+        )
+    remedy = f"write {support.instead} in its place" if support.instead else "remove it from etcd_extra_args"
+    return f"that was removed in {support.until}", remedy
 
 
 def translate_flags(flags: Mapping[str, str], version: Version) -> tuple[dict[str, str | None], list[str]]:
-    """Return how flags have to change for a release, and the reason for each.
+    """Return the edits that replace renamed and removed flags for a release, and the reason for each edit.
 
     Args:
         flags: the present flags, by name without dashes.
@@ -369,20 +373,20 @@ def translate_flags(flags: Mapping[str, str], version: Version) -> tuple[dict[st
     reasons = []
     gates = flags.get("feature-gates", "")
     for name, value in flags.items():
-        life = FLAG_LIVES.get(name, FlagLife(_3_4))
-        removed_in = GONE_VALUES.get((name, value), life.until)
-        new, _, gate = life.instead.partition("=")
-        if not (removed_in and version >= removed_in) and not (new and knows_flag(version, new)):
+        support = FLAG_LIVES.get(name, FlagLife(_3_4))
+        removed_in = GONE_VALUES.get((name, value), support.until)
+        new_name, _, gate = support.instead.partition("=")
+        if not (removed_in and version >= removed_in) and not (new_name and knows_flag(version, new_name)):
             continue
         changes[name] = None
         if gate:
             if f"{gate}=" not in gates:
                 gates = ",".join(filter(None, (gates, f"{gate}={(value or 'true').lower()}")))
-            changes[new] = gates
+            changes[new_name] = gates
             reasons.append(f"--{name} is the feature gate {gate} now")
-        elif new and new not in _OTHER_VALUES:
-            changes |= {} if new in flags else {new: value}
-            reasons.append(f"--{name} is --{new} now")
+        elif new_name and new_name not in _INCOMPATIBLE_REPLACEMENTS:
+            changes |= {} if new_name in flags else {new_name: value}
+            reasons.append(f"--{name} is --{new_name} now")
         else:
             reasons.append(f"--{name}={value} is removed: etcd does not know it since {removed_in}")
     return changes, reasons
@@ -424,5 +428,5 @@ def server_flags(version: Version, tls_min_version: str) -> dict[str, str]:
 
 
 def is_on(flags: Mapping[str, str], name: str) -> bool:
-    """Whether a switch is set, in any spelling of Go. Without a value, it is."""
+    """Return whether a boolean flag is true, in any of Go's spellings. A flag without a value is true."""
     return flags.get(name, "false").lower() in {"", "1", "t", "true"}

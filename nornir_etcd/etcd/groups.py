@@ -1,4 +1,4 @@
-"""The API groups of the built-in resources, which their keys in etcd do not show."""
+"""The API groups of Kubernetes' built-in resources, which the keys in etcd do not contain."""
 
 _RESOURCES = {
     "": """configmaps endpoints events limitranges namespaces nodes persistentvolumeclaims persistentvolumes pods
@@ -25,7 +25,7 @@ _GROUPS = {resource: group for group, resources in _RESOURCES.items() for resour
 
 
 def with_group(resource: str) -> str:
-    """Return a resource of `place_of` with its group, such as `deployments.apps`; empty if the group is unknown."""
+    """Return a resource's name with its API group, such as `deployments.apps`; empty if the group is unknown."""
     if "." in resource:
         return resource
     return resource + _GROUPS[resource] if resource in _GROUPS else ""

@@ -1,7 +1,7 @@
-"""Where etcd serves /metrics, /version and its probes, by its flags.
+"""Works out from etcd's flags at which ports it serves /metrics, /version and its probes.
 
-Usually, the client port does. With --listen-client-http-urls, that port serves only gRPC (serve in
-server/embed/serve.go). The URLs of --listen-metrics-urls serve all but /version, and ignore --host-whitelist.
+Usually the client port serves them. With --listen-client-http-urls, that port serves only gRPC (serve in
+server/embed/serve.go). The URLs of --listen-metrics-urls serve all paths but /version, and ignore --host-whitelist.
 """
 
 import re
@@ -18,7 +18,7 @@ WHITELIST = "host-whitelist"
 
 
 class NoHttp(Unknown):
-    """A member answers gRPC, but serves HTTP only at a port or under a name that could not be used."""
+    """An unknown value of a member that answers gRPC, but whose HTTP port or host name could not be used."""
 
 
 class HttpPort(NamedTuple):
@@ -30,7 +30,7 @@ class HttpPort(NamedTuple):
 
     @property
     def url(self) -> str:
-        """Its URL, without a path."""
+        """The port's URL, without a path."""
         return f"{'https' if self.has_tls else 'http'}://{url_host(self.address)}:{self.number}"
 
 

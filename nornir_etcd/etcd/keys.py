@@ -1,4 +1,4 @@
-"""What the name of a key tells: the resource and the namespace of Kubernetes.
+"""Derives the Kubernetes resource and namespace from the name of a key in etcd.
 
 An API server stores an object as PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME. Only groups with a dot appear there.
 """
@@ -10,25 +10,31 @@ from nornir_etcd.etcd.resources import OPENSHIFT, RENAMED, RENAMED_IN_OPENSHIFT
 from nornir_etcd.util.escape import printable
 
 HELM = b"sh.helm.release.v1."
-"""How the names of the secrets begin in which Helm keeps each revision of a release."""
+"""The name prefix of the Secrets in which Helm keeps the revisions of a release."""
 TOP = "(top level)"
-"""The resource of keys that are in no folder."""
+"""The resource name that is shown for keys that are in no folder."""
 LONGEST = 300
-"""Bytes of a name that are shown. The name of an object has at most 253."""
+"""The number of bytes after which a key is cut for display. A Kubernetes object's name has at most 253."""
 
 StoredKey = tuple[bytes, int, int, int, str | None]
-"""What a database keeps of a key: its name; the bytes of its newest revision as an mvccpb.KeyValue, or 0 if it is
-deleted; the number of all its revisions; the bytes of the former ones; `header_of` its newest value, or None if
-that was not read. A million named tuples would take a second."""
+"""A summary of one key in a database. It is a plain tuple, because a million named tuples would take a second.
+
+1. The key.
+2. The size in bytes of its newest revision as an mvccpb.KeyValue, or 0 if the key is deleted.
+3. The number of its revisions.
+4. The size in bytes of its older revisions.
+5. The encryption header of its newest value (`header_of`), or None if that value was not read.
+"""
 
 
 class Place(NamedTuple):
-    """Where a key belongs.
+    """The resource and the namespace to which a key belongs.
 
     Attributes:
-        resource: as kubectl names it, such as `certificates.cert-manager.io`; of other keys, their first segment.
-        namespace: empty if it has none; of other keys, their second segment.
-        is_kubernetes: whether it is a key of Kubernetes.
+        resource: the resource as kubectl names it, such as `certificates.cert-manager.io`. For a key of another
+            program, this is the first path segment.
+        namespace: the namespace, or empty. For a key of another program, this is the second path segment.
+        is_kubernetes: whether a Kubernetes API server wrote the key.
     """
 
     resource: str
@@ -37,21 +43,22 @@ class Place(NamedTuple):
 
 
 def place_of(key: bytes, prefix: bytes | None = None) -> Place:
-    """Return where a key belongs. What follows its last slash does not matter.
+    """Return the resource and the namespace of a key. The part after its last slash does not matter.
 
     Args:
-        key: its name.
-        prefix: that of the API server that wrote it; empty if none did. By default, only the usual ones count.
+        key: the key's name in etcd.
+        prefix: the --etcd-prefix of the API server that wrote the key; empty if no API server did. If it is None, only
+            the default prefixes are recognised.
     """
     prefix = Prefixes().of(key) if prefix is None else prefix
     if prefix and (folders := key[len(prefix) :].split(b"/", 3)[:-1]) and folders[0]:
         renamed = RENAMED_IN_OPENSHIFT if prefix == OPENSHIFT else RENAMED
-        resource, *rest = folders
-        if rest and b"." in resource:
-            resource = rest.pop(0) + b"." + resource
-        elif rest and resource + b"/" + rest[0] in renamed:
-            resource += b"/" + rest.pop(0)
-        return Place(key_text(renamed.get(resource, resource)), key_text(b"".join(rest[:1])), is_kubernetes=True)
+        resource, *subfolders = folders
+        if subfolders and b"." in resource:
+            resource = subfolders.pop(0) + b"." + resource
+        elif subfolders and resource + b"/" + subfolders[0] in renamed:
+            resource += b"/" + subfolders.pop(0)
+        return Place(key_text(renamed.get(resource, resource)), key_text(b"".join(subfolders[:1])), is_kubernetes=True)
     root = b"/" if key.startswith(b"/") else b""
     folders = key.removeprefix(root).split(b"/", 2)[:-1]
     resource_name = key_text(root + folders[0]) + "/" if folders else TOP

@@ -13,9 +13,9 @@ from typing import Any
 from nornir_etcd.etcd.transport import ATTEMPT_NAME
 
 SHOWN = 200
-"""Maximum characters to quote from a line."""
+"""The maximum number of characters to quote from a log message."""
 LAST = 20
-"""Number of messages in a log to search for damage, from its end. A process exits with one or two."""
+"""The number of fatal messages at the end of a log that are searched for damage. An exit logs one or two."""
 
 _NO_IDENTITY = "its WAL does not identify its member"
 
@@ -63,9 +63,9 @@ with "no space left on device", "permission denied" or "version mismatch".
 """
 NO_DAMAGE = r"no space left|permission denied|version mismatch|input/output error|read-only file system"
 READY = "ready to serve client requests"
-"""Logged by serveCtx.serve once the member is part of the cluster (server/embed/serve.go): it has started."""
+"""The message that shows that a member has started and joined (serveCtx.serve in server/embed/serve.go)."""
 INCONSISTENT = "found data inconsistency with peers"  # InitialCheck of server/etcdserver/corrupt.go
-_DIFFERS = "found different hash values from remote peer"  # from the same file
+_HASH_DIFFERS = "found different hash values from remote peer"  # from the same file
 _RESTARTING = "restarting local member"  # bootstrapWALFromSnapshot in server/etcdserver/bootstrap.go
 _NIL_POINTER = "nil pointer dereference"
 
@@ -73,15 +73,15 @@ _CAPNSLOG = r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+ C \| \S+: (.*)$"
 _PANIC = r"^(?:panic: |(?=fatal error: ))(.*)$"  # Go's own messages
 
 
-_MISLEADING = "discovery failed: "
-"""Start of the last message of etcd 3.5 for every error at its start, also without discovery (etcdmain/etcd.go)."""
-_USAGE = r"^(?:flag provided but not defined: |invalid (?:boolean )?value ).*"
-"""Messages of Go's package flag, before the usage."""
-_FLAGS = "failed to verify flags"  # etcdmain/etcd.go
+_MISLEADING_PREFIX = "discovery failed: "
+"""The prefix that etcd 3.5 puts before every startup error, even without discovery (etcdmain/etcd.go)."""
+_FLAG_ERROR = r"^(?:flag provided but not defined: |invalid (?:boolean )?value ).*"
+"""A pattern for the errors that Go's package `flag` prints before the usage text."""
+_INVALID_FLAGS = "failed to verify flags"  # etcdmain/etcd.go
 
-_REJECTED = "rejected connection"  # later "... on peer endpoint" (HandshakeFailure in embed/config.go)
+_REJECTED = "rejected connection"  # Later releases append "on peer endpoint" (HandshakeFailure in embed/config.go).
 _REJECTED_3_4 = r'rejected connection from "([^"]{1,100})".{0,500}? DNSNames \["([^"]{1,300})"'
-_MISMATCH = "does not match any of DNSNames"  # checkCertSAN in client/pkg/transport/listener_tls.go
+_SAN_MISMATCH = "does not match any of DNSNames"  # checkCertSAN in client/pkg/transport/listener_tls.go
 
 
 def fatal_messages(lines: Iterable[str]) -> list[str]:
@@ -90,10 +90,10 @@ def fatal_messages(lines: Iterable[str]) -> list[str]:
 
 
 def exit_reason(lines: Sequence[str]) -> str:
-    """Return why an etcd exited, as its log ends; empty if the log does not show it."""
+    """Return the last fatal message or flag error in etcd's log; empty if there is none."""
     for line in reversed(lines):
         if message := _exit_message(line) or _flag_error(line):
-            return quoted_message(message.removeprefix(_MISLEADING))
+            return quoted_message(message.removeprefix(_MISLEADING_PREFIX))
     return ""
 
 
@@ -106,9 +106,9 @@ def damage(lines: Sequence[str]) -> str | None:
     if any(READY in line for line in lines):
         return None
     for message in fatal_messages(lines)[-LAST:]:
-        for pattern, means in DAMAGED:
+        for pattern, meaning in DAMAGED:
             if re.search(pattern, message) and not re.search(NO_DAMAGE, message):
-                return f"{means} ({quoted_message(message)})"
+                return f"{meaning} ({quoted_message(message)})"
         # With an empty WAL, 3.7 crashes in bootstrap, before raft can refuse the ID 0.
         if _NIL_POINTER in message and any(map(_restarts_without_id, lines)):
             return f"{_NO_IDENTITY} (member ID 0, then {quoted_message(message)})"
@@ -122,23 +122,24 @@ def _restarts_without_id(line: str) -> bool:
 
 
 def initial_check(lines: Sequence[str]) -> dict[int, frozenset[str]] | None:
-    """Return the peer URLs by the hashes that made an etcd refuse to start; None if it did start, or logged no hash.
+    """Return the peers' URLs by their data hash, if etcd's initial corruption check stopped the member.
 
-    A difference does not show which hash is wrong. capnslog (3.4) does not log peer URLs.
+    The result is None if the check did not fail, or logged no hash. A difference does not show which hash is wrong.
+    capnslog (3.4) does not log peer URLs.
     """
     if not any(INCONSISTENT in message for message in fatal_messages(lines)):
         return None
     peers = defaultdict[int, set[str]](set)
     for entry in map(zap_fields, lines):
-        number = entry.get("remote-peer-hash")
+        peer_hash = entry.get("remote-peer-hash")
         urls = entry.get("remote-peer-endpoints")
-        if entry.get("msg") == _DIFFERS and isinstance(number, int) and isinstance(urls, list):
-            peers[number] |= set(map(_text_or_empty, urls))
-    return {number: frozenset(urls) for number, urls in peers.items()} or None
+        if entry.get("msg") == _HASH_DIFFERS and isinstance(peer_hash, int) and isinstance(urls, list):
+            peers[peer_hash] |= set(map(_text_or_empty, urls))
+    return {peer_hash: frozenset(urls) for peer_hash, urls in peers.items()} or None
 
 
 def unnamed_addresses(lines: Iterable[str]) -> dict[str, set[str]]:
-    """Return the addresses of peers whose certificates do not contain that address, by the peer's name.
+    """Return the source addresses that etcd rejected because a peer's certificate lacks them, by peer name.
 
     Before a cluster forms, this is the only sign of NAT between members. The name is the first one in the certificate,
     as `member_request` writes it.
@@ -150,26 +151,26 @@ def unnamed_addresses(lines: Iterable[str]) -> dict[str, set[str]]:
             names = entry.get("dns-names")
             address = _text_or_empty(entry.get("remote-addr"))
             name = _text_or_empty(names[0]) if isinstance(names, list) and names else ""
-            matches = _MISMATCH in _text_or_empty(entry.get("error"))
-        elif _MISMATCH in line and (rejected := re.search(_REJECTED_3_4, line)):
+            is_san_mismatch = _SAN_MISMATCH in _text_or_empty(entry.get("error"))
+        elif _SAN_MISMATCH in line and (rejected := re.search(_REJECTED_3_4, line)):
             address = rejected[1]
             name = rejected[2]
-            matches = True
+            is_san_mismatch = True
         else:
             continue
-        if name and matches:
+        if name and is_san_mismatch:
             addresses[name].add(address.rpartition(":")[0].strip("[]"))
     return dict(addresses)
 
 
 def is_own_attempt(line: str) -> bool:
-    """Whether a line only shows that etcd has rejected one of our attempts to read without a certificate."""
+    """Return whether a log line only reports this program's own test connection without a client certificate."""
     return _REJECTED in line and f'"{ATTEMPT_NAME}"' in line
 
 
 def begins_dump(line: str) -> bool:
-    """Whether a line is followed by many others that have no format: the stacks of a panic, or the usage."""
-    return bool(re.match(_PANIC, line) or re.match(_USAGE, line))
+    """Return whether unformatted output follows a log line: the stack traces of a panic, or the usage text."""
+    return bool(re.match(_PANIC, line) or re.match(_FLAG_ERROR, line))
 
 
 def quoted_message(message: str) -> str:
@@ -189,10 +190,10 @@ def _exit_message(line: str) -> str:
 
 def _flag_error(line: str) -> str:
     """Return the message if the line shows a flag that etcd does not accept; otherwise empty."""
-    if usage := re.match(_USAGE, line):
+    if usage := re.match(_FLAG_ERROR, line):
         return usage[0]
     entry = zap_fields(line)
-    return _text_or_empty(entry.get("error")) if entry.get("msg") == _FLAGS else ""
+    return _text_or_empty(entry.get("error")) if entry.get("msg") == _INVALID_FLAGS else ""
 
 
 def zap_fields(line: str) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Reads etcd's log as entries with time, level and message, and finds when trouble began."""
+"""Parses etcd's log into entries, and finds when a peer was lost or an alarm was raised."""
 
 import json
 import re
@@ -10,27 +10,30 @@ from typing import Any, NamedTuple
 from nornir_etcd.etcd.log import begins_dump, is_own_attempt, zap_fields
 
 LOST = "peer became inactive"
-"""Logged once when a member loses a peer (server/etcdserver/api/rafthttp/peer_status.go)."""
+"""The message that a member logs once when it loses a peer (server/etcdserver/api/rafthttp/peer_status.go)."""
 REACHED = "peer became active"
-"""Logged once when it reaches the peer."""
+"""The message that a member logs once when it connects to a peer."""
 PROBED = "prober detected unhealthy status"
-"""Logged within 30 s after a peer has failed, and then every 5 s (probing_status.go there). If a host loses its power,
-this is the first sign: with 3.5.16, the leader lost the peer after 63 s, and a follower after 165 s."""
-PROBE_GAP = 15
-"""Seconds without a failed probe that separate two failures."""
-RAISED = "alarm raised"
-"""Logged by every member for the first alarm of a kind (Alarm in server/etcdserver/apply.go of 3.5)."""
+"""The message that a member logs within 30 s of a peer's failure, then every 5 s (rafthttp/probing_status.go).
 
-_NOISE = ("level", "ts", "caller", "logger", "msg", "stacktrace")
+If a host loses power, this is the first sign: with 3.5.16, the leader lost the peer after 63 s, and a follower after
+165 s.
+"""
+PROBE_GAP = 15
+"""The longest pause between two failed probes that still counts as the same outage."""
+RAISED = "alarm raised"
+"""The message that every member logs for the first alarm of a kind (Alarm in server/etcdserver/apply.go of 3.5)."""
+
+_STANDARD_FIELDS = ("level", "ts", "caller", "logger", "msg", "stacktrace")
 _TIME = r"(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:\.\d+)?(Z|[+-]\d\d:?\d\d)?"
 _CONSOLE = rf"(?P<ts>{_TIME})\t(?P<level>\w+)\t(?:[^\t]*\t){{0,2}}?(?P<msg>[^\t]*)(?:\t(?P<fields>\{{.*))?"
-"""--log-format=console: time, level, the logger's name and the caller if there are any, message, fields."""
+"""A pattern for a line of --log-format=console: time, level, optional logger and caller, message, fields."""
 _CAPNSLOG = rf"(?P<ts>{_TIME}) (?P<level>[CEWNIDT]) \| (?P<msg>.*)"
 _LEVELS = {"C": "fatal", "E": "error", "W": "warn", "N": "info", "I": "info", "D": "debug", "T": "debug"}
 
 
 class LogEntry(NamedTuple):
-    """A message in a log. Lines in another format, such as a panic, only have a message."""
+    """An entry of etcd's log output. A line in an unknown format, such as a panic, has no time and no fields."""
 
     message: str
     time: datetime | None = None  # in whole seconds, by the host's clock
@@ -39,23 +42,23 @@ class LogEntry(NamedTuple):
 
     @property
     def error(self) -> str:
-        """Its error; empty if it has none."""
+        """The entry's field `error`, or an empty string."""
         return str(self.fields.get("error", ""))
 
     @property
     def details(self) -> str:
-        """Its fields as text."""
+        """The entry's fields as `name=value` pairs in one line."""
         values = self.fields.items()
         return " ".join(f"{name}={value if isinstance(value, str) else json.dumps(value)}" for name, value in values)
 
 
 def entries(lines: Iterable[str]) -> Iterator[LogEntry]:
-    """Yield a log's entries, without the stacks after a panic, the usage after a wrong flag, and our own attempts."""
+    """Yield the entries of etcd's log, skipping stack traces, usage text and this program's test connections."""
     in_dump = False
     for line in lines:
         if is_own_attempt(line):
             continue
-        if entry := _entry(line):
+        if entry := _parse_entry(line):
             in_dump = False
             yield entry
         elif begins_dump(line):
@@ -66,13 +69,14 @@ def entries(lines: Iterable[str]) -> Iterator[LogEntry]:
 
 
 def folded(log: Iterable[LogEntry]) -> list[tuple[LogEntry, int]]:
-    """Return the last entry with each message and error, and how many there are, in the order of the log.
+    """Group entries with the same message and error, and return each group's last entry and size in log order.
 
     While a peer is down, a leader logs the same message ten times a second.
     """
     counted: dict[tuple[str, str, str], tuple[LogEntry, int]] = {}
     for entry in log:
-        key = entry.level, entry.message, re.sub(r"\d+", "", entry.error)  # ports and durations differ each time
+        # Digits are ignored, because ports and durations differ each time.
+        key = entry.level, entry.message, re.sub(r"\d+", "", entry.error)
         _, count = counted.pop(key, (entry, 0))
         counted[key] = entry, count + 1
     return list(counted.values())
@@ -86,18 +90,18 @@ def lost_at(log: Sequence[LogEntry], member_id: str, now: float) -> datetime | N
         member_id: the peer's ID.
         now: the time on the member's host, in seconds since the epoch.
     """
-    changes = _about(log, (LOST, REACHED), "peer-id", member_id)
+    changes = _matching_entries(log, (LOST, REACHED), "peer-id", member_id)
     if not changes:  # the peer was gone before the log begins, or the member has not noticed it yet
         return None
     is_lost = changes[-1].message.startswith(LOST)
-    reached = [entry.time for entry in changes if entry.time and entry.message.startswith(REACHED)]
+    connect_times = [entry.time for entry in changes if entry.time and entry.message.startswith(REACHED)]
     since = changes[-1].time if is_lost else None
-    for probe in reversed(_about(log, (PROBED,), "remote-peer-id", member_id)):
+    for probe in reversed(_matching_entries(log, (PROBED,), "remote-peer-id", member_id)):
         later = since.timestamp() if since else now
         if (
             probe.time
             and 0 <= later - probe.time.timestamp() <= PROBE_GAP
-            and not (reached and probe.time < reached[-1])
+            and not (connect_times and probe.time < connect_times[-1])
         ):
             since = probe.time
     return since
@@ -105,14 +109,14 @@ def lost_at(log: Sequence[LogEntry], member_id: str, now: float) -> datetime | N
 
 def raised_at(log: Sequence[LogEntry], alarm: str) -> datetime | None:
     """Return when an alarm of this kind was last raised; None if a member's log does not show it."""
-    return next((entry.time for entry in reversed(_about(log, (RAISED,), "alarm", alarm))), None)
+    return next((entry.time for entry in reversed(_matching_entries(log, (RAISED,), "alarm", alarm))), None)
 
 
-def _about(log: Iterable[LogEntry], messages: tuple[str, ...], field: str, value: str) -> list[LogEntry]:
+def _matching_entries(log: Iterable[LogEntry], messages: tuple[str, ...], field: str, value: str) -> list[LogEntry]:
     return [entry for entry in log if entry.message.startswith(messages) and entry.fields.get(field) == value]
 
 
-def _entry(line: str) -> LogEntry | None:
+def _parse_entry(line: str) -> LogEntry | None:
     """Return the entry in a line; None if it has none of etcd's formats."""
     fields = zap_fields(line)
     if not fields and (match := re.fullmatch(_CONSOLE, line) or re.fullmatch(_CAPNSLOG, line)):
@@ -121,12 +125,12 @@ def _entry(line: str) -> LogEntry | None:
     if not isinstance(message := fields.get("msg"), str):
         return None
     level = str(fields.get("level", ""))
-    details = {name: fields[name] for name in fields if name not in _NOISE}
-    return LogEntry(message, _time(str(fields.get("ts"))), _LEVELS.get(level, level), details)
+    details = {name: fields[name] for name in fields if name not in _STANDARD_FIELDS}
+    return LogEntry(message, _parse_time(str(fields.get("ts"))), _LEVELS.get(level, level), details)
 
 
-def _time(text: str) -> datetime | None:
-    """Return the time of an entry. 3.4's own format has no time zone; a container's is UTC."""
+def _parse_time(text: str) -> datetime | None:
+    """Parse a log timestamp. 3.4's own format has no time zone, so UTC is assumed, as in a container."""
     with suppress(ValueError):
         if match := re.fullmatch(_TIME, text):
             return datetime.strptime(f"{match[1]} {match[2]}{match[3] or 'Z'}", "%Y-%m-%d %H:%M:%S%z")

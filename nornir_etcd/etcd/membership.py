@@ -1,4 +1,4 @@
-"""Tells the members of a cluster from those that only its database still lists.
+"""Separates a cluster's current members from stale entries in its database.
 
 `etcdctl snapshot restore` of 3.4 leaves the members of the saved cluster in the database, and they stay there after an
 upgrade (etcd#20967). Before 3.6, etcd ignores them: it takes its members from the newest raft snapshot, a file
@@ -21,30 +21,30 @@ _CONF_CHANGE = 1
 def current_members(
     listed: Sequence[MemberInfo], applied: int, snapshot: bytes, files_after: Callable[[int], Iterable[bytes]]
 ) -> tuple[MemberInfo, ...]:
-    """Return the members in a database that raft knows too.
+    """Return the members in a database that raft's snapshot or log confirms.
 
-    If the snapshot or the log cannot show that, no peer URL is dropped: its member may have the newest data.
+    If the snapshot or the log is unusable, one member is kept for every peer URL: any of them may have the newest data.
 
     Args:
         listed: the members in the database.
         applied: the index of the database's last entry.
         snapshot: the newest raft snapshot; empty if there is none.
-        files_after: yields the WAL files with the entries after an index, the oldest first. It is only called if the
-            database has members that the snapshot lacks.
+        files_after: a function that yields the WAL files with the entries after an index, the oldest first. It is only
+            called if the database has members that the snapshot lacks.
     """
     listed_ids = {member.id for member in listed}
     try:
         index, saved_ids = _snapshot_members(snapshot)
-        changed_ids = set() if listed_ids <= saved_ids else _changed_members(files_after(index), index, applied)
+        changed_ids = set() if listed_ids <= saved_ids else _changed_member_ids(files_after(index), index, applied)
     except (DecodeError, ValueError):
-        return _distinct(listed)
+        return _unique_by_peer_urls(listed)
     if not saved_ids <= listed_ids | changed_ids:  # A restored member of 3.4 may only be listed once it has started.
-        return _distinct(listed)
+        return _unique_by_peer_urls(listed)
     known_ids = saved_ids | changed_ids
-    return _distinct([member for member in listed if member.id in known_ids])
+    return _unique_by_peer_urls([member for member in listed if member.id in known_ids])
 
 
-def _distinct(members: Sequence[MemberInfo]) -> tuple[MemberInfo, ...]:
+def _unique_by_peer_urls(members: Sequence[MemberInfo]) -> tuple[MemberInfo, ...]:
     """Return one member for each set of peer URLs. etcd refuses a second member with the same URL."""
     return tuple({frozenset(member.peer_urls): member for member in members}.values())
 
@@ -58,8 +58,8 @@ def _snapshot_members(content: bytes) -> tuple[int, set[int]]:
     return metadata.index, {*metadata.conf_state.voters, *metadata.conf_state.learners}
 
 
-def _changed_members(files: Iterable[bytes], after: int, applied: int) -> set[int]:
-    """Return the IDs that changes of the membership name after an index. The log must have no gap from there on."""
+def _changed_member_ids(files: Iterable[bytes], after: int, applied: int) -> set[int]:
+    """Return the IDs of the members added, changed or removed after an index. A gap in the log raises ValueError."""
     ids = set()
     last = after
     for file in files:

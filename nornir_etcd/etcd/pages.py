@@ -1,9 +1,9 @@
-"""Chooses the ranges in which all keys of a running etcd are read, so that each is little work.
+"""Splits the reading of all keys of a running etcd into Range requests that are cheap for the member.
 
-Two things make a range costly. etcd holds all values of its answer in memory. And whatever the limit, it counts all
-keys up to the range's end, while writes wait for its index: half a second for a million (observed with 3.5.30). Pages
-with an open end would do that thousands of times. So a page ends with the keys that share a prefix with its first one.
-The prefix gets longer if it has many keys, and shorter if it has few.
+Two things make a Range request costly. etcd holds all values of its response in memory. And whatever the limit, it
+counts all keys up to the range's end, while writes wait for its index: half a second for a million keys (observed with
+3.5.30). Pages with an open end would do that thousands of times. So a page's range covers only the keys that share a
+prefix with its first key. The prefix gets longer if it has many keys, and shorter if it has few.
 """
 
 from os.path import commonprefix
@@ -12,22 +12,22 @@ from typing import NamedTuple
 
 PAGE_BYTES = 512 * 1024
 MOST_KEYS = 256
-"""Of a page. The sizes of values are not known before they are read, and each may have 1.5 MiB."""
+"""The maximum number of keys in a page. Sizes are unknown before the values are read, and each may be 1.5 MiB."""
 MAX_RANGE_KEYS = 16 * MOST_KEYS
-"""A range with more keys than this is not asked for again."""
+"""The number of keys above which a range is narrowed for the next request."""
 NO_END = b"\0"
-_CUTS = tuple(f"/registry/{letter}".encode() for letter in ascii_lowercase)
-"""No range crosses these, so that even the first one does not count all resources of Kubernetes at once."""
+_BOUNDARIES = tuple(f"/registry/{letter}".encode() for letter in ascii_lowercase)
+"""Keys that no range crosses, so that even the first request does not count all Kubernetes resources at once."""
 
 
 class Page(NamedTuple):
-    """A range to ask for.
+    """One Range request in a scan of all keys.
 
     Attributes:
-        key: where it begins.
-        depth: the length of the prefix that its keys share.
-        limit: the most keys to return.
-        crowds: the prefixes around it that are known to have too many keys, each with the number still to come.
+        key: the first key of the range.
+        depth: the length of the prefix that all keys in the range share.
+        limit: the maximum number of keys to return.
+        large_prefixes: the prefixes of `key` with too many keys for one range, each with its number of unread keys.
     """
 
     key: bytes = b"\0"
@@ -37,22 +37,24 @@ class Page(NamedTuple):
 
     @property
     def range_end(self) -> bytes:
-        """The first key after it."""
+        """The first key after this page's range."""
         prefix = self.key[: self.depth].rstrip(b"\xff")
         ends = [prefix[:-1] + bytes([prefix[-1] + 1])] if prefix else []
-        return min([*ends, *(cut for cut in _CUTS if cut > self.key)], default=NO_END)
+        return min([*ends, *(boundary for boundary in _BOUNDARIES if boundary > self.key)], default=NO_END)
 
     def following(self, keys: list[bytes], size: int, count: int) -> "Page | None":
-        """Return the next page; None if this was the last.
+        """Return the next page to request, given the response to this page; None if this page was the last.
 
         Args:
-            keys: the keys in the answer.
-            size: its bytes.
-            count: all keys in the range, regardless of the limit.
+            keys: the keys in the response.
+            size: the size of the response in bytes.
+            count: the number of keys in the range, regardless of the limit.
         """
         limit = max(1, min(MOST_KEYS, 2 * self.limit, PAGE_BYTES * len(keys) // size)) if keys else self.limit
-        known = (*self.crowds, (self.key[: self.depth], count))
-        crowds = tuple((prefix, left - len(keys)) for prefix, left in known if left - len(keys) > MAX_RANGE_KEYS)
+        prefix_counts = (*self.crowds, (self.key[: self.depth], count))
+        large = tuple(
+            (prefix, unread - len(keys)) for prefix, unread in prefix_counts if unread - len(keys) > MAX_RANGE_KEYS
+        )
         if count > len(keys):
             key = keys[-1] + b"\0"
             depth = self.depth
@@ -62,6 +64,6 @@ class Page(NamedTuple):
             return None
         else:
             depth = min(self.depth, len(key)) - (count < limit)
-        crowds = tuple(crowd for crowd in crowds if key.startswith(crowd[0]))
-        depth = max(0, depth, *(len(prefix) + 1 for prefix, _ in crowds))
-        return Page(key, min(depth, len(key)), limit, crowds)
+        large = tuple(entry for entry in large if key.startswith(entry[0]))
+        depth = max(0, depth, *(len(prefix) + 1 for prefix, _ in large))
+        return Page(key, min(depth, len(key)), limit, large)

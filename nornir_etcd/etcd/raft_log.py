@@ -1,10 +1,18 @@
 """Reads the raft log in a member's WAL: how far it reaches, and which writes lie beyond the commit index.
 
-The rules are those of ReadAll and decodeRecord in etcd's server/storage/wal (wal.go, decoder.go). Each record has the
-CRC-32C of all data up to it, across files.
+After a loss of quorum, a cluster is rebuilt from one member. The database alone does not show which member has the
+newest data: a leader may have acknowledged a write that a follower has only in its WAL, not yet marked as committed.
 
-The commit index in the log may be older than the member's database: etcd does not flush it if it rises alone (MustSync
-in raft, Save in wal.go). What the database has was committed.
+The invariant is that an entry only counts as committed if the WAL's commit index or the database covers it. All later
+entries are returned as uncommitted. Both sources are needed, because the commit index in the WAL may lag behind the
+database: etcd does not flush it if nothing else changes (MustSync in raft, Save in wal.go).
+
+For example, a WAL has the entries up to 12 and the commit index 9, and the database has applied entry 10. Then `index`
+is 12, `commit` is 10, and the entries 11 and 12 are uncommitted. If a record in this WAL is damaged, etcd cannot replay
+it. Then only the database counts, so `index` is 10 too.
+
+The rules for reading are those of ReadAll and decodeRecord in etcd's server/storage/wal (wal.go, decoder.go). Each
+record has the CRC-32C of all data up to it, across files.
 """
 
 from collections.abc import Iterator, Sequence
@@ -28,11 +36,11 @@ from nornir_etcd.etcd.wal import (
 )
 from nornir_etcd.util.escape import printable
 
-_DAMAGE = 0  # no type of etcd's
-_CONTENT = {ENTRY: "Entry", STATE: "HardState", SNAPSHOT: "Snapshot"}
-_SECTOR = 512
-_MOST_NESTED = 100
-"""Transactions inside each other. Clients use two or three, and each level copies all that is in it."""
+_DAMAGE = 0  # This record type marks damage in `_read_records`. etcd does not use it.
+_MESSAGE_BY_RECORD_TYPE = {ENTRY: "Entry", STATE: "HardState", SNAPSHOT: "Snapshot"}
+_SECTOR_BYTES = 512
+_MAX_TXN_DEPTH = 100
+"""The maximum depth of nested transactions. Clients use two or three levels, and each level copies its content."""
 
 
 WriteKind = Literal["put", "delete", "txn", "other"]
@@ -45,18 +53,18 @@ class KeyRange(NamedTuple):
     end: bytes = b""
 
     def __str__(self) -> str:
-        """Return it as it can be shown: keys of Kubernetes are text, others may be not."""
+        """Return the range as printable text. Kubernetes' keys are text, but other keys may be binary."""
         return f"{_key_text(self.key)} to {_key_text(self.end)}" if self.end else _key_text(self.key)
 
 
 class Write(NamedTuple):
-    """A request that changes keys or leases. Its values are secret: `repr` shows none.
+    """A request that changes keys or leases. Its values are secret, so `repr` does not show them.
 
     Attributes:
-        kind: other: a lease, a compaction or an alarm, which cannot be made again.
-        keys: the keys that it may change.
-        size: its size in bytes.
-        operation: the request as an etcdserverpb.RequestOp, to make it again; empty for `other`.
+        kind: the type of the request. `other` is a lease, a compaction or an alarm, which cannot be replayed.
+        keys: the keys that the request may change.
+        size: the size of the request in bytes.
+        operation: the request as an etcdserverpb.RequestOp, for replaying it; empty for the kind `other`.
     """
 
     kind: WriteKind
@@ -65,7 +73,7 @@ class Write(NamedTuple):
     operation: bytes = b""
 
     def __repr__(self) -> str:
-        """Return it without the values."""
+        """Return a representation without the secret values."""
         return f"Write({self})"
 
     def __str__(self) -> str:
@@ -73,35 +81,36 @@ class Write(NamedTuple):
         return f"{self.kind} {', '.join(map(str, self.keys)) or '(no key)'} ({self.size} bytes)"
 
 
-@dataclass(frozen=True)  # a NamedTuple has a method `index`
+@dataclass(frozen=True)  # This is not a NamedTuple, because `index` would hide a method of tuples.
 class LogEntry:
     """An entry of the raft log that is not known to be committed."""
 
     index: int
     term: int
-    write: Write | None  # None: it changes no key, such as a new leader's first entry
+    write: Write | None  # None if the entry changes no key, such as a new leader's first entry.
 
 
 Entry = LogEntry
-"""Its earlier name."""
+"""The name of `LogEntry` in earlier releases."""
 
 
 @dataclass(frozen=True)
 class RaftLog:
-    """The raft log of one member, from the files that were read.
+    """The state of one member's raft log, according to the WAL files that were read.
 
-    If it is damaged, only the database can be used. Then `term`, `index` and `commit` are those of its last entry.
+    If the log is damaged, only the database can be used. Then `term`, `index` and `commit` describe the database's last
+    entry.
 
     Attributes:
-        node_id: ID of the member.
-        cluster_id: ID of its cluster.
-        term: term of the last entry.
-        index: index of the last entry.
+        node_id: the ID of the member.
+        cluster_id: the ID of the member's cluster.
+        term: the term of the last entry.
+        index: the index of the last entry.
         commit: the last index that is known to be committed, from the log or the database.
-        written: index of the last committed change of a key or a lease in these files. The database may lack it.
+        written: the index of the last committed change of a key or a lease in these files. The database may lack it.
         uncommitted: the readable entries beyond `commit`. A leader may have acknowledged them.
-        complete: whether these files have all that the database lacks. If not, the file before them is needed too.
-        damage: why the log cannot be replayed; empty if it can.
+        complete: whether these files have every entry that the database lacks. If not, an older file is needed too.
+        damage: the reason why the log cannot be replayed; empty if it can.
     """
 
     node_id: int
@@ -116,54 +125,54 @@ class RaftLog:
 
     @property
     def rank(self) -> tuple[int, int]:
-        """Which log is newer: the one with the higher last term, then with the higher index (isUpToDate in raft)."""
+        """A sort key that is higher for a newer log: the last term, then the last index (isUpToDate in raft)."""
         return self.term, self.index
 
 
 def read_raft_log(files: Sequence[bytes], applied: tuple[int, int] = (0, 0)) -> RaftLog:
-    """Read the last files of a WAL.
+    """Return the state of a raft log from the newest files of a WAL.
 
     Args:
-        files: their content, the oldest first. The preallocated zeros at the end may be missing.
-        applied: term and index of the last entry in the member's database (`database.last_applied_entry`).
+        files: the content of each file, the oldest first. The preallocated zeros at the end may be missing.
+        applied: the term and the index of the last entry in the member's database (`database.last_applied_entry`).
 
     Raises:
-        ValueError: the first of these files is no WAL file of etcd.
+        ValueError: the first file is not a WAL file of etcd.
     """
     node_id, cluster_id = identify(files[0])
-    entries: list[tuple[Any, Write | None]] = []  # those that the database lacks
+    entries: list[tuple[Any, Write | None]] = []  # The entries that the database lacks.
     commit = applied[1]
-    first = 0
+    first_index = 0
     last = (0, 0)
-    received = 0
+    snapshot_index = 0
     damage = ""
     for kind, content in _read_records(files):
         if kind == _DAMAGE:
             damage = damage or content
         elif kind == ENTRY:
-            # A later leader has replaced this entry and all after it.
+            # If an index appears again, a later leader has replaced the entries from that index on.
             while entries and entries[-1][0].index >= content.index:
                 entries.pop()
-            if content.index > applied[1]:  # entries of other types change the membership
+            if content.index > applied[1]:  # Only entries of type 0 hold writes; other types change the membership.
                 entries.append((content, decode_write(content.data) if content.type == 0 else None))
-            first = first if first and (damage or content.index <= last[1] + 1) else content.index
+            first_index = first_index if first_index and (damage or content.index <= last[1] + 1) else content.index
             last = (content.term, content.index)
         elif kind == STATE:
             commit = max(commit, content.commit)
         elif kind == SNAPSHOT and content.index > last[1]:
-            # One that the leader has sent replaces the log. One of the member itself is older than its last entry.
+            # A snapshot from the leader replaces the log. The member's own snapshots never lie beyond its last entry.
             entries = []
             last = (content.term, content.index)
-            received = content.index
-            first = content.index + 1
-    if last[1] < applied[1]:  # etcd starts, and applies no write until it is there
+            snapshot_index = content.index
+            first_index = content.index + 1
+    if last[1] < applied[1]:  # etcd would start, but apply no write until its log reaches the database's index.
         damage = damage or f"it ends at index {last[1]}, the database at {applied[1]}"
     if damage:
         commit = applied[1]
         last = (applied[0] or last[0], applied[1])  # etcd 3.4 does not save the term
-    written = max([received, *(entry.index for entry, write in entries if write and entry.index <= commit)])
+    written = max([snapshot_index, *(entry.index for entry, write in entries if write and entry.index <= commit)])
     uncommitted = tuple(LogEntry(entry.index, entry.term, write) for entry, write in entries if entry.index > commit)
-    complete = 0 < first <= max(applied[1], received) + 1
+    complete = 0 < first_index <= max(applied[1], snapshot_index) + 1
     return RaftLog(node_id, cluster_id, *last, commit, written, uncommitted, complete, damage)
 
 
@@ -181,9 +190,9 @@ def intact_entries(file: bytes) -> Iterator[Any]:
 
 
 def _read_records(files: Sequence[bytes]) -> Iterator[tuple[int, Any]]:
-    """Yield type and content of all records that can be read, and where others are damaged.
+    """Yield the type and the content of each WAL record, or `_DAMAGE` and a description for a damaged record.
 
-    etcd cuts off the end of the last file if its last write was interrupted, which is no damage.
+    An interrupted write at the end of the last file does not count as damage, because etcd cuts it off.
     """
     checksum = 0
     for number, wal in enumerate(files, start=1):
@@ -212,13 +221,19 @@ def _parse_content(record: Any, previous_checksum: int) -> Any:
         raise ValueError("a wrong checksum")
     if not METADATA <= record.type <= SNAPSHOT:  # "unexpected block type" in ReadAll
         raise ValueError(f"the unknown type {record.type}")
-    return wal_message(_CONTENT[record.type]).FromString(record.data) if record.type in _CONTENT else None
+    return (
+        wal_message(_MESSAGE_BY_RECORD_TYPE[record.type]).FromString(record.data)
+        if record.type in _MESSAGE_BY_RECORD_TYPE
+        else None
+    )
 
 
 def _is_torn(wal: bytes, frame: Frame) -> bool:
     """Whether a whole sector of a record is zero, so that it was never written (isTornEntry in decoder.go)."""
-    boundaries = range(frame.start // _SECTOR * _SECTOR, frame.following, _SECTOR)
-    sectors = (wal[max(boundary, frame.start) : min(boundary + _SECTOR, frame.following)] for boundary in boundaries)
+    boundaries = range(frame.start // _SECTOR_BYTES * _SECTOR_BYTES, frame.following, _SECTOR_BYTES)
+    sectors = (
+        wal[max(boundary, frame.start) : min(boundary + _SECTOR_BYTES, frame.following)] for boundary in boundaries
+    )
     return any(sector and not any(sector) for sector in sectors)
 
 
@@ -246,17 +261,17 @@ def decode_write(data: bytes) -> Write | None:
 
 
 def _describe_write(kind: WriteKind, operation: Any) -> Write | None:
-    """Return a write; None for a transaction that only reads."""
+    """Return the `Write` for a RequestOp; None for a transaction that only reads."""
     try:
         keys = tuple(dict.fromkeys(_changed_keys(operation)))
-    except RecursionError:  # it may change keys, but they are not known
+    except RecursionError:  # The transaction is nested too deeply to find the keys that it may change.
         return Write("other", (), operation.ByteSize())
     return Write(kind, keys, operation.ByteSize(), operation.SerializeToString()) if keys else None
 
 
 def _changed_keys(operation: Any, depth: int = 0) -> Iterator[KeyRange]:
     """Yield the keys that an operation may change, on either branch of a transaction."""
-    if depth > _MOST_NESTED:
+    if depth > _MAX_TXN_DEPTH:
         raise RecursionError
     if operation.request_put:
         yield KeyRange(wal_message("PutRequest").FromString(operation.request_put).key)

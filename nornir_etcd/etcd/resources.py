@@ -21,7 +21,7 @@ CLUSTER_WIDE = frozenset(
     validatingwebhookconfigurations volumeattachments volumeattributesclasses""".split()
 )
 INTERNAL = frozenset((b"masterleases", b"peerserverleases", b"ranges"))
-"""What API servers keep for themselves. kubectl cannot list it."""
+"""The folders with the API servers' internal state, which kubectl cannot list."""
 RENAMED = {
     b"minions": b"nodes",
     b"controllers": b"replicationcontrollers",
@@ -30,7 +30,7 @@ RENAMED = {
     b"services/specs": b"services",
     b"services/endpoints": b"endpoints",
 }
-"""The resources that are stored under another name."""
+"""The resource for each folder whose name differs from its resource's name."""
 RENAMED_IN_OPENSHIFT = {
     b"oauth/accesstokens": b"oauthaccesstokens",
     b"oauth/authorizetokens": b"oauthauthorizetokens",
@@ -52,15 +52,18 @@ _OPENSHIFT_GROUPS = {
     "template": ("brokertemplateinstances", "templateinstances", "templates"),
     "user": ("groups", "identities", "users"),
 }
-"""A command needs the group: custom resources have the same names, such as images.config.openshift.io."""
-_LISTED = frozenset(RENAMED.get(folder, folder).decode() for folder in NAMESPACED | CLUSTER_WIDE)
+"""OpenShift's resources by API group.
+
+kubectl needs the group, because custom resources have the same names, such as images.config.openshift.io.
+"""
+_KUBECTL_RESOURCES = frozenset(RENAMED.get(folder, folder).decode() for folder in NAMESPACED | CLUSTER_WIDE)
 
 
 def kubectl_name(prefix: bytes, resource: str) -> str:
-    """Return what `kubectl get` takes for a resource of `place_of`; empty if it has none, or that is unknown."""
-    if resource.partition(".")[2].count("."):  # with its group, which has a dot
+    """Return the name that `kubectl get` takes for a resource from `locate_key`; empty if no such name is known."""
+    if resource.partition(".")[2].count("."):  # The name already includes its group, which has a dot.
         return resource
     if prefix == OPENSHIFT:
         groups = (group for group, resources in _OPENSHIFT_GROUPS.items() if resource in resources)
         return next((f"{resource}.{group}.openshift.io" for group in groups), "")
-    return resource if resource in _LISTED else ""
+    return resource if resource in _KUBECTL_RESOURCES else ""

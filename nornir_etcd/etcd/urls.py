@@ -1,4 +1,4 @@
-"""Members' ports, and addresses in URLs.
+"""etcd's default ports, and functions that parse and compare its URLs.
 
 etcd stores a URL as it was written. Different spellings of an IPv6 address or of a name are still the same URL.
 """
@@ -14,10 +14,10 @@ METRICS_PORT = 2381
 PORTS = (CLIENT_PORT, PEER_PORT, METRICS_PORT)
 """All ports on which a member listens."""
 TEMPORARY_PEER_URL = "unix://localhost:2"
-"""The peer URL of this program's temporary etcds. It is a socket in their working directory, so they have no peers."""
+"""The peer URL of a temporary etcd. It is a Unix socket in the working directory, so no peer can connect."""
 
 HOST = r"(?<=://)(?:\[[^\]\s]+\]|[\w.-]+)"
-"""The host in a URL."""
+"""A pattern for the host in a URL."""
 WILDCARDS = ("", "0.0.0.0", "::")  # noqa: S104 - not bound to, but compared
 """The results of `host_in` for a URL that listens on all addresses."""
 
@@ -32,7 +32,7 @@ def url_host(address: str) -> str:
 
 
 def normal_host(host: str) -> str:
-    """Return the host of a URL as the inventory has it: an IP address in its shortest form, or a name in lower case."""
+    """Return a host as the inventory spells it: an IP address in its shortest form, or a name in lower case."""
     address = host.strip("[]")
     try:
         return str(ipaddress.ip_address(address))
@@ -41,7 +41,7 @@ def normal_host(host: str) -> str:
 
 
 def host_in(url: str) -> str:
-    """Return the `normal_host` of a URL; empty if it has none."""
+    """Return the normalised host of a URL; empty if it has none."""
     host = re.search(HOST, url)
     return normal_host(host[0]) if host else ""
 
@@ -54,12 +54,12 @@ def port_in(url: str) -> int:
 
 @lru_cache(maxsize=1024)
 def normal_url(url: str) -> str:
-    """Return a URL in the one spelling in which URLs are compared."""
+    """Return a URL normalised for comparison: lower case, shortest IP address, and no trailing slash."""
     return re.sub(HOST, lambda host: url_host(normal_host(host[0])), url.lower(), count=1).removesuffix("/")
 
 
 def urls_in(value: str) -> tuple[str, ...]:
-    """Return the URLs in the value of a flag, as they are spelled, each once."""
+    """Return the URLs in a flag's comma-separated value, in their original spelling and without duplicates."""
     urls: dict[str, str] = {}
     for url in filter(None, map(str.strip, value.split(","))):
         urls.setdefault(normal_url(url), url)
@@ -67,12 +67,12 @@ def urls_in(value: str) -> tuple[str, ...]:
 
 
 def has_url(urls: Iterable[str], url: str) -> bool:
-    """Whether a URL is among others, in any spelling."""
+    """Return whether `urls` contains `url`, in any spelling."""
     return normal_url(url) in map(normal_url, urls)
 
 
 def with_hosts(text: str, addresses: Mapping[str, str]) -> str:
-    """Return a text in whose URLs each of these addresses, in any spelling, is replaced by another one."""
+    """Return a text with the hosts in its URLs replaced. `addresses` maps each old, normalised host to a new host."""
 
     def replacement(host: re.Match[str]) -> str:
         address = addresses.get(normal_host(host[0]))

@@ -22,24 +22,26 @@ class Version(NamedTuple):
 
     @property
     def line(self) -> tuple[int, int]:
-        """Its minor version, as major and minor number."""
+        """The release series, such as (3, 5) for 3.5.16."""
         return self.major, self.minor
 
 
 SUPPORTED: Final = ((3, 4), (3, 5), (3, 6), (3, 7))
-"""The minor versions whose flags and probes this program knows."""
+"""The release series whose flags and probes this program knows."""
 
 SECURITY_FLOOR: Final = (Version(3, 5, 33), Version(3, 6, 14), Version(3, 7, 1))
-"""The first release of each minor version in which a client cannot cause a denial of service in the TLS handshake
-(CHANGELOG-3.x.md). Older minor versions no longer get fixes."""
+"""The first release of each series in which a client cannot cause a denial of service in the TLS handshake.
+
+The source is CHANGELOG-3.x.md. Older series no longer get fixes.
+"""
 
 
 NEWEST: Final = (Version(3, 4, 45), Version(3, 5, 36), Version(3, 6, 17), Version(3, 7, 4))
-"""The newest release of each minor version, as of 18 November 2026. 3.4 no longer gets releases."""
+"""The newest release of each series, as of 18 November 2026. 3.4 no longer gets releases."""
 
 
 class BadRelease(NamedTuple):
-    """Releases with a known bug."""
+    """A range of etcd releases with a known bug."""
 
     first: Version
     last: Version
@@ -87,7 +89,7 @@ KNOWN_BAD: Final = (
 
 
 class Floor(NamedTuple):
-    """The minimum release that can run beside the next minor version, and the reason."""
+    """The oldest release of a series that may run in one cluster with the next series, and the reason."""
 
     least: Version
     why: str
@@ -106,36 +108,47 @@ STEP_FLOORS: Final = (
         "https://etcd.io/docs/v3.7/upgrades/upgrade_3_7/",
     ),
 )
-"""Requirements for the members of the lower minor version while a cluster runs two minor versions."""
+"""The releases that all members must have reached before a rolling upgrade to the next series."""
 
 DOWNGRADES: Final = ((3, 6), (3, 7))
-"""The minor versions that can downgrade to the previous one (https://etcd.io/docs/v3.6/downgrades/): first `downgrade
-validate`, then `downgrade enable`, after which every member converts its storage within seconds."""
+"""The release series that can be downgraded to the previous series (https://etcd.io/docs/v3.6/downgrades/).
+
+A downgrade begins with `downgrade validate` and `downgrade enable`. Every member then converts its storage within
+seconds.
+"""
 
 AUTH_FORMAT: Final = (3, 5)
-"""From this minor version on, the WAL entries for authentication have a new format. With authentication on, it must not
-run beside the previous one (etcd#11943, https://etcd.io/docs/v3.5/upgrades/upgrade_3_5/)."""
+"""The release series that changed the format of the WAL entries for authentication.
+
+With authentication on, it must not run in one cluster with the previous series (etcd#11943,
+https://etcd.io/docs/v3.5/upgrades/upgrade_3_5/).
+"""
 
 WITHOUT_V2: Final = (3, 6)
-"""From this minor version on, etcd does not start with custom data in the v2 API's store (upgrade_3_6.md)."""
+"""The first release series that does not start with custom data in the v2 API's store (upgrade_3_6.md)."""
 
 V2_CHECK: Final = Version(3, 5, 32)
 """The first release whose `etcdutl check v2store` also reads the WAL (etcd#21889). Later releases of 3.5 have it; 3.6
 and 3.7 do not."""
 
 TLS_MIN_VERSION: Final = (Version(3, 4, 25), Version(3, 5, 8))
-"""--tls-min-version came with TLS 1.3 (etcd#15486 in 3.4, etcd#15483 in 3.5). Older releases require TLS 1.2."""
+"""The first releases with --tls-min-version and TLS 1.3 (etcd#15486, etcd#15483). Older ones require TLS 1.2."""
 
 ETCDUTL: Final = (Version(3, 5, 0),)
-"""etcdutl restores snapshots. 3.4 has only etcdctl for this, and 3.6 removed it from etcdctl (CHANGELOG-3.6.md)."""
+"""The first release with etcdutl, which restores snapshots.
+
+3.4 restores with etcdctl, which lost that command in 3.6 (CHANGELOG-3.6.md).
+"""
 
 BUMP_REVISION: Final = (Version(3, 4, 27), Version(3, 5, 10))
 """The first releases whose `snapshot restore` has --bump-revision and --mark-compacted (etcd#16193, etcd#16165)."""
 
 DEFRAGMENT: Final = (Version(3, 4, 38), Version(3, 5, 23), Version(3, 6, 5))
 """The first releases that keep their data if they receive a snapshot during a defragmentation (CHANGELOG-3.x.md).
-Older ones are defragmented while they are stopped. Their other faults also need a member that runs: a crash in between
-(etcd#14733), a panic after an error (etcd#18842), and options that the new file loses (etcd#13701)."""
+
+Members with older releases are defragmented offline. That also avoids their other bugs in online defragmentation: a
+crash midway (etcd#14733), a panic after an error (etcd#18842), and options that the new file loses (etcd#13701).
+"""
 
 AUTH_BYPASS_FIXED: Final = (Version(3, 4, 42), Version(3, 5, 28), Version(3, 6, 9))
 """The first releases whose authentication also guards the member list, alarms and leases (CVE-2026-33413)."""
@@ -177,12 +190,12 @@ def has_feature(version: Version, since: tuple[Version, ...]) -> bool:
 
 
 def security_floor(version: Version) -> Version | None:
-    """Return the minimum release of the same minor version without known security holes; None if there is none."""
+    """Return the oldest release of the same series without known security holes; None if there is none."""
     return next((floor for floor in SECURITY_FLOOR if floor.line == version.line), None)
 
 
 def has_ended(version: Version) -> bool:
-    """Return whether the release's minor version no longer gets fixes."""
+    """Return whether a release belongs to a series that no longer gets fixes."""
     return version.line < SECURITY_FLOOR[0].line
 
 
@@ -192,12 +205,12 @@ def known_bad(version: Version) -> BadRelease | None:
 
 
 def missed_floors(version: Version) -> tuple[Floor, ...]:
-    """Return the minimum releases that a release must reach to run beside the next minor version, lowest first."""
+    """Return the minimum releases for an upgrade to the next series that `version` is still below, lowest first."""
     return tuple(floor for floor in STEP_FLOORS if floor.least.line == version.line and version < floor.least)
 
 
 def version_or_none(tag: str) -> Version | None:
-    """Return the release that etcd or an image tag on a host reports; None if there is none, as in `latest`."""
+    """Return the release in an image tag or in etcd's output; None if the text names none, such as `latest`."""
     try:
         return parse_version(tag)
     except ValueError:
@@ -205,12 +218,12 @@ def version_or_none(tag: str) -> Version | None:
 
 
 def ready_path(version: Version) -> str:
-    """Return the path that shows whether a member can serve. It requires a leader and a linearizable read."""
+    """Return the HTTP path for a readiness probe. It succeeds only with a leader and a linearizable read."""
     return "/readyz" if has_feature(version, _LIVEZ_READYZ) else "/health"
 
 
 def live_path(version: Version) -> str:
-    """Return the path that shows whether a member's process works, independently of its peers. Also for startup probes.
+    """Return the HTTP path for liveness and startup probes, which must not depend on the member's peers.
 
     A container is restarted after either probe has failed. Plain /health would restart every member of a cluster that
     has lost its quorum (etcd#13340), and /readyz also every learner and all members under the alarm CORRUPT. For

@@ -16,9 +16,8 @@ from nornir_etcd.pki.leaf import USAGES_OF, LeafRequest
 _NO_CHECK_TIME = 0x200000
 """X509_V_FLAG_NO_CHECK_TIME (openssl/x509_vfy.h): this module checks dates itself, to suggest a remedy."""
 
-_WEAK = (hashes.MD5, hashes.SHA1)
-"""Go has rejected both since 1.18 (crypto/x509, InsecureAlgorithmError), as does OpenSSL 3 at its default security
-level."""
+_WEAK_HASHES = (hashes.MD5, hashes.SHA1)
+"""The signature hashes that Go 1.18+ (InsecureAlgorithmError in crypto/x509) and OpenSSL 3 reject by default."""
 
 
 def faults(
@@ -44,12 +43,12 @@ def faults(
     trusted = certificates.load_all(trusted_pem)
     try:
         info = certificates.describe(certificate_pem)
-        leaf, *between = certificates.load_all(certificate_pem)
+        leaf, *intermediates = certificates.load_all(certificate_pem)
         public_key = keys.public_key_of(key_pem)
     except PkiError as error:
         return [f"unreadable ({error})"]
     usages = USAGES_OF[request.usage]
-    cas = chain.issuers(leaf, between, trusted, usages)
+    cas = chain.issuers(leaf, intermediates, trusted, usages)
     return [
         *([] if leaf.public_key() == public_key else ["the certificate does not match its key"]),
         *chain.unreadable_by_etcd(trusted),
@@ -62,7 +61,7 @@ def faults(
 def _chain_faults(
     leaf: x509.Certificate, cas: chain.Chain, trusted: list[x509.Certificate], usages: Sequence[str]
 ) -> Iterator[str]:
-    """Yield why others cannot find a trusted CA for the certificate."""
+    """Yield the reasons why peers and clients cannot verify a certificate against the trusted CAs."""
     if _is_weakly_signed(leaf):
         yield "signed with MD5 or SHA-1, which etcd refuses"
     elif cas:
@@ -81,28 +80,28 @@ def _openssl_faults(leaf: x509.Certificate, cas: chain.Chain) -> list[str]:
     store = crypto.X509Store()
     store.set_flags(_NO_CHECK_TIME)
     store.add_cert(crypto.X509.from_cryptography(cas[-1]))
-    between = [crypto.X509.from_cryptography(ca) for ca in cas[:-1]]
+    intermediates = [crypto.X509.from_cryptography(ca) for ca in cas[:-1]]
     try:
-        crypto.X509StoreContext(store, crypto.X509.from_cryptography(leaf), between).verify_certificate()
+        crypto.X509StoreContext(store, crypto.X509.from_cryptography(leaf), intermediates).verify_certificate()
     except crypto.X509StoreContextError as error:
         return [f"refused below the CA '{certificates.subject_of(cas[0])}' ({error})"]
     return []
 
 
 def _request_faults(leaf: x509.Certificate, info: certificates.CertificateInfo, request: LeafRequest) -> Iterator[str]:
-    """Yield what the certificate lacks compared to the request."""
+    """Yield each way in which a certificate falls short of the request: CA flag, names, usages and key type."""
     if info.is_ca:
         yield "is a CA itself"
-    present = {name.lower() for name in info.dns_names} | set(info.ip_addresses)
-    lacking = [name for name in (*request.dns_names, *request.ip_addresses) if name.lower() not in present]
-    if lacking:
-        yield f"lacks the name{'s' if len(lacking) > 1 else ''} {', '.join(lacking)}"
-    usages = [usage for usage in USAGES_OF[request.usage] if usage not in info.usages]
+    names = {name.lower() for name in info.dns_names} | set(info.ip_addresses)
+    missing = [name for name in (*request.dns_names, *request.ip_addresses) if name.lower() not in names]
+    if missing:
+        yield f"lacks the name{'s' if len(missing) > 1 else ''} {', '.join(missing)}"
+    missing_usages = [usage for usage in USAGES_OF[request.usage] if usage not in info.usages]
     key_usage = certificates.extension(leaf, x509.KeyUsage)
     if key_usage is not None and not key_usage.digital_signature:  # TLS 1.3 requires it (RFC 8446, 4.4.2.2)
-        usages.append("digitalSignature")
-    if usages:
-        yield f"lacks the usage{'s' if len(usages) > 1 else ''} {', '.join(usages)}"
+        missing_usages.append("digitalSignature")
+    if missing_usages:
+        yield f"lacks the usage{'s' if len(missing_usages) > 1 else ''} {', '.join(missing_usages)}"
     if info.key_type != request.key_type:
         yield f"its key is {info.key_type}, expected {request.key_type}"
 
@@ -123,6 +122,6 @@ def _date_faults(info: certificates.CertificateInfo, cas: chain.Chain, now: date
 
 def _is_weakly_signed(leaf: x509.Certificate) -> bool:
     try:
-        return isinstance(leaf.signature_hash_algorithm, _WEAK)
+        return isinstance(leaf.signature_hash_algorithm, _WEAK_HASHES)
     except UnsupportedAlgorithm:
         return False

@@ -15,23 +15,22 @@ from nornir_etcd.pki import certificate as certificates
 from nornir_etcd.pki import chain, keys
 
 CA_DAYS = 3650
-"""Ten years, as in kubeadm (kubernetes cmd/kubeadm/app/constants, CACertificateValidityPeriod)."""
+"""The default lifetime of a CA, as in kubeadm (CACertificateValidityPeriod in cmd/kubeadm/app/constants)."""
 
 BACKDATE = timedelta(minutes=5)
-"""Certificates are valid from this long before they are issued, because clocks differ (kubeadm:
-CertificateBackdate)."""
+"""How long before its issue a certificate becomes valid, because clocks differ (kubeadm's CertificateBackdate)."""
 
 _KEY_USAGES = tuple(inspect.signature(x509.KeyUsage).parameters)
 
 
 @dataclass(frozen=True)
 class Authority:
-    """A CA that can sign.
+    """A CA together with its private key, so that it can sign certificates.
 
     Attributes:
-        certificate: the certificate that signs.
-        key: its private key.
-        pem: the certificate in its distributed form; a bundle stays a bundle.
+        certificate: the CA's certificate.
+        key: the CA's private key.
+        pem: the CA file as it is distributed to hosts, which may be a bundle.
         issuers: the CAs above an intermediate CA, the root last.
     """
 
@@ -42,7 +41,7 @@ class Authority:
 
     @property
     def not_after(self) -> datetime:
-        """When it or one of its issuers expires (UTC). No certificate that it signs is trusted longer."""
+        """The earliest expiry (UTC) of this CA and its issuers. No certificate that it signs is trusted longer."""
         return chain.earliest_expiry((self.certificate, *self.issuers))
 
     @property
@@ -64,14 +63,14 @@ def load_authority(
     root (see pki.chain).
 
     Args:
-        certificate_pem: the CA certificate; in a bundle, the first one signs.
-        key_pem: its private key.
-        now: the time at which it must be valid, with a time zone.
+        certificate_pem: the CA certificate; in a bundle, the first certificate signs.
+        key_pem: the CA's private key.
+        now: the time at which the CA must be valid, with a time zone.
         passphrase: the key's passphrase, if it has one.
 
     Raises:
-        PkiError: it is unreadable, not a CA, must not sign certificates, does not match the key, is not valid, or is an
-            intermediate CA without its issuers.
+        PkiError: the certificate is unreadable, is not a CA, must not sign certificates, does not match the key, is not
+            valid, or is an intermediate CA without its issuers.
     """
     certificate, *bundled = certificates.load_all(certificate_pem)
     key = keys.load_key(key_pem, passphrase)
@@ -106,9 +105,9 @@ def make_authority(
 
     Args:
         common_name: subject and issuer; at most 64 characters.
-        days: how long it is valid.
+        days: the lifetime of the CA.
         now: the current time, with a time zone; the CA is valid from 5 minutes before it.
-        key_type: type of its key.
+        key_type: the type of the CA's key.
 
     Raises:
         PkiError: the common name is not allowed in a certificate.
@@ -146,12 +145,12 @@ def distinguished_name(common_name: str) -> x509.Name:
 
 
 def key_usage(*bits: str) -> x509.KeyUsage:
-    """Return a key usage with these bits set. The names are those of x509.KeyUsage."""
+    """Return a keyUsage extension with the given bits set, named like the arguments of x509.KeyUsage."""
     return x509.KeyUsage(**{name: name in bits for name in _KEY_USAGES})
 
 
 def signature_hash(key: keys.PrivateKey) -> hashes.SHA256 | None:
-    """Return the hash for signatures: SHA-256, or none for Ed25519, which has its own (RFC 8410)."""
+    """Return the hash with which a key signs: SHA-256, or None for Ed25519, whose hash is built in (RFC 8410)."""
     return None if isinstance(key, ed25519.Ed25519PrivateKey) else hashes.SHA256()
 
 

@@ -21,21 +21,23 @@ USAGES = {"serverAuth": ExtendedKeyUsageOID.SERVER_AUTH, "clientAuth": ExtendedK
 """The extended key usages that etcd needs, by their names in RFC 5280, 4.2.1.12."""
 
 _MAX_CERTIFICATES = 8
-"""Maximum certificates to check in a chain, and maximum CAs with the same name. Verifying a signature takes up to a
-millisecond, and a file on a host may have hundreds of certificates."""
+"""The maximum number of certificates to check in one chain, and of trusted CAs with the same name.
 
-_KEPT_BYTES = 16 * 1024
-"""Each check reads the same certificates again. So short texts are kept with their result, unless they have a key."""
+Verifying a signature takes up to a millisecond, and a file on a host may have hundreds of certificates.
+"""
+
+_MAX_CACHED_BYTES = 16 * 1024
+"""The size up to which a parsed PEM text without a key is cached. Every check reads the same certificates."""
 
 DAMAGED_NAME = (ValueError, TypeError, KeyError)
-"""cryptography parses a name when it is used, and raises these then. Version 45 raises KeyError for an unknown tag."""
+"""The errors that cryptography raises on access to a damaged name. Version 45 has KeyError for an unknown tag."""
 
 ANY_USAGE = "2.5.29.37.0"
-"""anyExtendedKeyUsage (RFC 5280, 4.2.1.12)."""
+"""The OID of anyExtendedKeyUsage (RFC 5280, 4.2.1.12)."""
 
 
 class CertificateInfo(NamedTuple):
-    """The content of one certificate."""
+    """The parsed fields of one X.509 certificate."""
 
     subject: str  # common name; empty if there is none
     issuer: str
@@ -57,7 +59,7 @@ class CertificateInfo(NamedTuple):
         return not self.usages or usage in self.usages or ANY_USAGE in self.usages
 
     def names(self, name: str) -> bool:
-        """Whether it is valid for a DNS name or an IP address."""
+        """Return whether the certificate is valid for a DNS name or an IP address."""
         return covers(self.dns_names, self.ip_addresses, name)
 
 
@@ -75,8 +77,8 @@ def covers(dns_names: Collection[str], ip_addresses: Collection[str], name: str)
         return address in ip_addresses
     expected = name.lower().removesuffix(".")
     label, _, domain = expected.partition(".")
-    forms = {expected, f"*.{domain}"} if label and domain else {expected}
-    return any(dns_name.lower() in forms for dns_name in dns_names)
+    matching_names = {expected, f"*.{domain}"} if label and domain else {expected}
+    return any(dns_name.lower() in matching_names for dns_name in dns_names)
 
 
 def ip_address(text: str) -> str | None:
@@ -91,33 +93,33 @@ def load_all(pem: bytes) -> list[x509.Certificate]:
     """Return the certificates in a PEM text, at least one.
 
     Raises:
-        PkiError: there is none or one is unreadable.
+        PkiError: the text has no certificate, or an unreadable certificate.
     """
-    is_kept = len(pem) <= _KEPT_BYTES and b"PRIVATE" not in pem
+    is_cacheable = len(pem) <= _MAX_CACHED_BYTES and b"PRIVATE" not in pem
     try:
-        return list(_kept(pem)) if is_kept else x509.load_pem_x509_certificates(pem)
+        return list(_load_cached(pem)) if is_cacheable else x509.load_pem_x509_certificates(pem)
     except (ValueError, x509.InvalidVersion) as error:
         reason = str(error).partition(" See http")[0]
         raise PkiError("certificate", expected="a certificate in PEM", found=reason) from error
 
 
-_kept = lru_cache(maxsize=256)(x509.load_pem_x509_certificates)
+_load_cached = lru_cache(maxsize=256)(x509.load_pem_x509_certificates)
 
 
 def load_certificate(pem: bytes) -> x509.Certificate:
     """Return the first certificate in a PEM text: the leaf of a chain, or the signing CA of a bundle.
 
     Raises:
-        PkiError: there is none or one is unreadable.
+        PkiError: the text has no certificate, or an unreadable certificate.
     """
     return load_all(pem)[0]
 
 
 def describe(pem: bytes) -> CertificateInfo:
-    """Return the content of the first certificate in a PEM text.
+    """Return the parsed fields of the first certificate in a PEM text.
 
     Raises:
-        PkiError: there is none or it is invalid.
+        PkiError: the text has no certificate, or an invalid certificate.
     """
     return _certificate_info(load_certificate(pem))
 
@@ -152,7 +154,7 @@ def _certificate_info(certificate: x509.Certificate) -> CertificateInfo:
 
 
 def days_left(info: CertificateInfo, now: datetime) -> int:
-    """Return the full days until it expires: 0 on its last day, negative afterwards."""
+    """Return the full days until a certificate expires: 0 on its last day, negative afterwards."""
     return (info.not_after - now) // timedelta(days=1)
 
 
@@ -170,7 +172,7 @@ def trust_anchors(leaf_pem: bytes, ca_pem: bytes, between: Sequence[bytes] = ())
         between: PEMs that may have additional intermediate certificates.
 
     Raises:
-        PkiError: one of them is unreadable.
+        PkiError: a certificate is unreadable.
     """
     leaf, *served = load_all(leaf_pem)
     trusted = load_all(ca_pem)
@@ -191,7 +193,10 @@ def trust_anchors(leaf_pem: bytes, ca_pem: bytes, between: Sequence[bytes] = ())
 
 @lru_cache(maxsize=256)
 def is_named(issuer: x509.Certificate, issued: x509.Certificate) -> bool:
-    """Return whether a certificate names the other one as its issuer. Each access parses the names."""
+    """Return whether `issued` names `issuer` as its issuer, without checking the signature.
+
+    The result is cached, because cryptography parses a name again on each access.
+    """
     try:
         return issuer.subject == issued.issuer
     except DAMAGED_NAME:
@@ -202,7 +207,7 @@ def split_certificates(pem: bytes) -> list[bytes]:
     """Return the certificates in a PEM text, each as a separate PEM.
 
     Raises:
-        PkiError: there is none or one is unreadable.
+        PkiError: the text has no certificate, or an unreadable certificate.
     """
     return [certificate.public_bytes(Encoding.PEM) for certificate in load_all(pem)]
 
@@ -211,7 +216,7 @@ def only_certificates(pem: bytes) -> bytes:
     """Return only the certificates in a PEM text, without keys, CRLs, parameters and comments.
 
     Raises:
-        PkiError: there is none or one is unreadable.
+        PkiError: the text has no certificate, or an unreadable certificate.
     """
     return b"".join(split_certificates(pem))
 
@@ -220,14 +225,14 @@ def fingerprints(pem: bytes) -> frozenset[str]:
     """Return the SHA-256 of each certificate in a PEM text, in lower-case hex.
 
     Raises:
-        PkiError: there is none or one is unreadable.
+        PkiError: the text has no certificate, or an unreadable certificate.
     """
     return frozenset(certificate.fingerprint(hashes.SHA256()).hex() for certificate in load_all(pem))
 
 
 @lru_cache(maxsize=256)
 def issued_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
-    """Return whether one certificate was issued by another. Checks issuer name and signature."""
+    """Return whether `issuer` issued a certificate, by checking the issuer's name and the signature."""
     try:
         certificate.verify_directly_issued_by(issuer)
     except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm):
@@ -254,7 +259,7 @@ def common_name(name: x509.Name) -> str:
 
 
 def subject_of(certificate: x509.Certificate) -> str:
-    """Return the common name of a certificate for a message, also if it is damaged."""
+    """Return a certificate's common name for a message, or a placeholder if the name is damaged."""
     try:
         return common_name(certificate.subject)
     except DAMAGED_NAME:

@@ -21,11 +21,10 @@ from nornir_etcd.pki.certificate import describe, extension, ip_address, is_name
 Chain = tuple[x509.Certificate, ...]
 """The CAs above a certificate: its issuer first, the root last."""
 
-_MAX_LENGTH = 8
-"""Maximum certificates in a chain above the leaf. Real PKIs have two or three. Cross-signed certificates allow many
-chains."""
+_MAX_CHAIN_LENGTH = 8
+"""The maximum number of CAs above a leaf. Real PKIs have two or three, but cross-signing allows many chains."""
 
-_SUPPORTED = (
+_SUPPORTED_EXTENSIONS = (
     x509.BasicConstraints,
     x509.KeyUsage,
     x509.ExtendedKeyUsage,
@@ -42,11 +41,11 @@ supports policy constraints, policy mappings and inhibitAnyPolicy since 1.24, wh
 _CURVES = (ec.SECP224R1, ec.SECP256R1, ec.SECP384R1, ec.SECP521R1)
 """The curves in namedCurveFromOID in Go's x509.go. Go cannot read a certificate with another curve."""
 
-_Text = x509.DNSName | x509.RFC822Name | x509.UniformResourceIdentifier
-_Name = x509.IPAddress | _Text
+_TextName = x509.DNSName | x509.RFC822Name | x509.UniformResourceIdentifier
+_SupportedName = x509.IPAddress | _TextName
 """The types of names that Go supports (parseSANExtension and parseNameConstraintsExtension in parser.go)."""
 _LABELS = r"[!-\-/-~]+(?:\.[!-\-/-~]+)*"
-"""A valid domain for Go (domainToReverseLabels in verify.go)."""
+"""A pattern for the domains that Go accepts (domainToReverseLabels in verify.go)."""
 _MAILBOX = rf"[!-?A-~]+@{_LABELS}"
 
 
@@ -61,7 +60,7 @@ def is_ca(certificate: x509.Certificate) -> bool:
 
 
 def may_sign(certificate: x509.Certificate) -> bool:
-    """Return whether it is a CA, and keyUsage, if present, contains keyCertSign (RFC 5280, 4.2.1.3)."""
+    """Return whether a certificate is a CA whose keyUsage, if present, has keyCertSign (RFC 5280, 4.2.1.3)."""
     if not is_ca(certificate):
         return False
     usage = extension(certificate, x509.KeyUsage)
@@ -70,31 +69,31 @@ def may_sign(certificate: x509.Certificate) -> bool:
 
 def issuers(
     certificate: x509.Certificate,
-    between: Sequence[x509.Certificate],
+    intermediates: Sequence[x509.Certificate],
     trusted: Sequence[x509.Certificate],
     usages: Collection[str] = (),
 ) -> Chain:
     """Return the CAs above a certificate, its issuer first, a trusted root last; empty if there is no such chain.
 
-    If there are several chains, prefers those that etcd accepts, and then the one that is valid longest.
+    If there are several chains, a chain that etcd accepts is preferred, and then the chain that is valid longest.
 
     Args:
         certificate: a leaf or an intermediate CA.
-        between: certificates that are served with it.
-        trusted: certificates that peers and clients trust.
-        usages: serverAuth, clientAuth: the certificate's purpose, if it matters.
+        intermediates: the intermediate CAs that are served with the certificate.
+        trusted: the CAs that peers and clients trust.
+        usages: the extended key usages that the chain should allow (serverAuth, clientAuth).
     """
-    chains = [cas for cas in _chains(certificate, (*trusted, *between), ()) if cas[-1] in trusted]
+    chains = [cas for cas in _chains(certificate, (*trusted, *intermediates), ()) if cas[-1] in trusted]
     return max(chains, key=lambda cas: (not limits(cas, usages), earliest_expiry(cas)), default=())
 
 
 def earliest_expiry(cas: Sequence[x509.Certificate]) -> datetime:
-    """Return when the first certificate in a chain expires. The chain is then no longer valid."""
+    """Return the earliest expiry date in a chain, after which the whole chain is invalid."""
     return min(certificate.not_valid_after_utc for certificate in cas)
 
 
 def unreadable_by_etcd(trusted: Sequence[x509.Certificate]) -> list[str]:
-    """Return the certificates in a trust bundle that etcd cannot read. It does not start if there is one."""
+    """Return a message for each CA in a trust bundle that etcd cannot parse. Such a CA keeps etcd from starting."""
     return [
         f"the CA '{subject_of(certificate)}' has {part}, which etcd cannot read"
         for certificate in trusted
@@ -103,7 +102,7 @@ def unreadable_by_etcd(trusted: Sequence[x509.Certificate]) -> list[str]:
 
 
 def _unsupported_curve(certificate: x509.Certificate) -> str:
-    """Return the key's curve if Go does not support it; otherwise empty."""
+    """Return a phrase that names the curve of a certificate's key if Go does not support it; otherwise empty."""
     try:
         key = certificate.public_key()
     except (UnsupportedAlgorithm, ValueError):
@@ -123,14 +122,14 @@ def _unsupported_name(certificate: x509.Certificate) -> str:
         return ""  # Go parses fewer extensions than cryptography, and accepts empty ones
     for value in [part.value for part in extensions]:
         names: Iterable[x509.GeneralName] = ()
-        is_valid = _is_name
+        is_valid = _is_valid_name
         if isinstance(value, x509.SubjectAlternativeName):
             names = value
         elif isinstance(value, x509.NameConstraints):
             names = _subtrees(value)
-            is_valid = _is_constraint
+            is_valid = _is_valid_constraint
         for name in names:
-            if isinstance(name, _Text) and not is_valid(name):
+            if isinstance(name, _TextName) and not is_valid(name):
                 return f"the name {name.value!r}"
         if isinstance(value, x509.CertificatePolicies):
             policies = [policy.policy_identifier for policy in value]
@@ -143,7 +142,7 @@ def _subtrees(constraints: x509.NameConstraints) -> list[x509.GeneralName]:
     return [*(constraints.permitted_subtrees or ()), *(constraints.excluded_subtrees or ())]
 
 
-def _is_name(name: _Text) -> bool:
+def _is_valid_name(name: _TextName) -> bool:
     """Return whether Go accepts a name in a certificate (parseSANExtension)."""
     if not isinstance(name, x509.UniformResourceIdentifier):
         return name.value.isascii()
@@ -154,7 +153,7 @@ def _is_name(name: _Text) -> bool:
     return name.value.isascii() and (not host or re.fullmatch(_LABELS, host) is not None)
 
 
-def _is_constraint(name: _Text) -> bool:
+def _is_valid_constraint(name: _TextName) -> bool:
     """Return whether Go accepts a name in name constraints (parseNameConstraintsExtension)."""
     text = name.value
     if isinstance(name, x509.RFC822Name) and "@" in text:
@@ -165,17 +164,17 @@ def _is_constraint(name: _Text) -> bool:
 
 
 def limits(cas: Sequence[x509.Certificate], usages: Collection[str]) -> list[str]:
-    """Return why etcd rejects every certificate below these CAs.
+    """Return the reasons why etcd would reject every certificate below these CAs; empty if there are none.
 
     Args:
-        cas: the CAs, starting with the one that signs.
-        usages: serverAuth, clientAuth: the leaf's purpose. Every CA above it must allow them, or have no extended key
-            usages (checkChainForKeyUsage in verify.go of Go's crypto/x509).
+        cas: the chain, starting with the signing CA.
+        usages: the leaf's extended key usages (serverAuth, clientAuth). Every CA must allow them, or have no extended
+            key usages (checkChainForKeyUsage in verify.go of Go's crypto/x509).
     """
-    return [f"its CA '{subject_of(ca)}' {limit}" for ca in cas for limit in _limits(ca, usages)]
+    return [f"its CA '{subject_of(ca)}' {fault}" for ca in cas for fault in _single_ca_faults(ca, usages)]
 
 
-def _limits(ca: x509.Certificate, usages: Collection[str]) -> Iterator[str]:
+def _single_ca_faults(ca: x509.Certificate, usages: Collection[str]) -> Iterator[str]:
     if ca.public_key_algorithm_oid == PublicKeyAlgorithmOID.RSASSA_PSS:
         yield "has an RSA-PSS key, which etcd cannot read"  # getPublicKeyAlgorithmFromOID in x509.go
     critical = (extension.value for extension in ca.extensions if extension.critical)
@@ -189,23 +188,27 @@ def _limits(ca: x509.Certificate, usages: Collection[str]) -> Iterator[str]:
 def _is_supported(value: x509.ExtensionType) -> bool:
     """Return whether Go's crypto/x509 fully supports an extension."""
     if isinstance(value, x509.NameConstraints):
-        return all(isinstance(name, _Name) for name in _subtrees(value))
+        return all(isinstance(name, _SupportedName) for name in _subtrees(value))
     if isinstance(value, x509.SubjectAlternativeName):
-        return any(isinstance(name, _Name) for name in value)
-    return isinstance(value, _SUPPORTED)
+        return any(isinstance(name, _SupportedName) for name in value)
+    return isinstance(value, _SUPPORTED_EXTENSIONS)
 
 
-def _chains(certificate: x509.Certificate, pool: Sequence[x509.Certificate], below: Chain) -> Iterator[Chain]:
+def _chains(certificate: x509.Certificate, pool: Sequence[x509.Certificate], partial_chain: Chain) -> Iterator[Chain]:
     for issuer in pool:
-        is_possible = issuer not in below and len(below) < _MAX_LENGTH and _allows_below(issuer, len(below))
+        is_possible = (
+            issuer not in partial_chain
+            and len(partial_chain) < _MAX_CHAIN_LENGTH
+            and _allows_intermediates(issuer, len(partial_chain))
+        )
         if is_possible and issued_by(certificate, issuer):
             if is_root(issuer):
-                yield (*below, issuer)
+                yield (*partial_chain, issuer)
             else:
-                yield from _chains(issuer, pool, (*below, issuer))
+                yield from _chains(issuer, pool, (*partial_chain, issuer))
 
 
-def _allows_below(issuer: x509.Certificate, intermediates: int) -> bool:
+def _allows_intermediates(issuer: x509.Certificate, intermediates: int) -> bool:
     """Return whether a CA allows this many intermediate CAs below it (pathLenConstraint, RFC 5280, 4.2.1.9)."""
     limit = _constraints(issuer).path_length
     return may_sign(issuer) and (limit is None or intermediates <= limit)
@@ -216,7 +219,7 @@ def _constraints(certificate: x509.Certificate) -> x509.BasicConstraints:
         constraints = extension(certificate, x509.BasicConstraints)
     except (x509.DuplicateExtension, x509.UnsupportedGeneralNameType, ValueError):
         return x509.BasicConstraints(ca=False, path_length=None)
-    # Before version 3, there were no extensions. Go and OpenSSL accept such a root as a CA, but no other such
-    # certificate.
+    # Before X.509 version 3, there were no extensions. Go and OpenSSL accept a version 1 certificate as a CA only if it
+    # is a root.
     old_root = certificate.version is x509.Version.v1 and is_root(certificate)
     return constraints or x509.BasicConstraints(ca=old_root, path_length=None)

@@ -15,12 +15,12 @@ KeyType = Literal["ecdsa-p256", "rsa-2048", "rsa-3072", "rsa-4096"]
 """Key types for new certificates and CAs."""
 
 PrivateKey = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey | ed25519.Ed25519PrivateKey
-"""Types of keys for existing CAs: those that cfssl 1.6 and kubeadm write (ecdsa, rsa, ed25519)."""
+"""The key types that an existing CA may have: ECDSA, RSA and Ed25519, which cfssl 1.6 and kubeadm write."""
 
 PublicKey = ec.EllipticCurvePublicKey | rsa.RSAPublicKey | ed25519.Ed25519PublicKey
 
-_LOADING = threading.Lock()  # with lru_cache alone, all threads that miss at the same time would load
-_LEAST_RSA = 2048
+_LOAD_LOCK = threading.Lock()  # Without this lock, all threads that miss the cache together would load the key.
+_MIN_RSA_BITS = 2048
 _PUBLIC_EXPONENT = 65537  # the documentation of cryptography recommends it for all new keys
 
 # cfssl writes PKCS#8 with its own label (csr/csr.go, ParseRequest) and reads it again (helpers/derhelpers).
@@ -34,7 +34,7 @@ _ANY_KEY = (
     rb"|UFJJVkFURSBLRV|BSSVZBVEUgS0VZ|QUklWQVRFIEtFW"  # PRIVATE KEY in base64, as in a Secret or kubeconfig
     rb"|MII..[AQgw]IBA[AD]|MI[GH].AgE[AB]|MHcCAQEE|MC4CAQAw"  # the first bytes of PKCS#1, PKCS#8 and SEC1 in base64
 )
-"""PEM, the formats of OpenSSH, RFC 4716 (SSH2) and PuTTY, and their base64 encodings."""
+"""A pattern that detects a private key as PEM, OpenSSH, RFC 4716 (SSH2) or PuTTY, even if base64-encoded."""
 
 _ENCRYPTED_KEY_REMEDY = (
     "for a CA's key, set etcd_ca_passphrase_file or etcd_ca_passphrase_env, or pass --ask-ca-passphrase; "
@@ -50,7 +50,7 @@ def make_key(key_type: KeyType) -> PrivateKey:
 
 
 def make_like(public_key: object) -> PrivateKey:
-    """Return a new private key of the same type and size as an existing one; an RSA key has at least 2048 bits.
+    """Return a new private key with the type and size of `public_key`, but at least 2048 bits for RSA.
 
     Raises:
         PkiError: etcd does not support this type of key.
@@ -58,7 +58,7 @@ def make_like(public_key: object) -> PrivateKey:
     if isinstance(public_key, ec.EllipticCurvePublicKey):
         return ec.generate_private_key(public_key.curve)
     if isinstance(public_key, rsa.RSAPublicKey):
-        return rsa.generate_private_key(_PUBLIC_EXPONENT, max(public_key.key_size, _LEAST_RSA))
+        return rsa.generate_private_key(_PUBLIC_EXPONENT, max(public_key.key_size, _MIN_RSA_BITS))
     if isinstance(public_key, ed25519.Ed25519PublicKey):
         return ed25519.Ed25519PrivateKey.generate()
     raise PkiError("private key", expected="an ECDSA, RSA or Ed25519 key", found=type_of(public_key))
@@ -70,10 +70,10 @@ def load_key(pem: bytes, passphrase: bytes | None = None, *, test_primes: bool =
     Args:
         pem: the key. If encrypted, it must be PKCS#8 or OpenSSL's traditional format (RFC 1421).
         passphrase: the key's passphrase; ignored if the key is not encrypted.
-        test_primes: of an RSA key, which is slow. A key that only takes part in a handshake does not need it.
+        test_primes: whether to test an RSA key's primes, which is slow and not needed for a mere handshake.
 
     Raises:
-        PkiError: it is unreadable, the passphrase is missing or wrong, or etcd does not support this type of key.
+        PkiError: the key is unreadable, the passphrase is missing or wrong, or etcd does not support this type of key.
     """
     pem = pem.replace(CFSSL_ED25519, _PKCS8)
     encrypted = b"BEGIN ENCRYPTED PRIVATE KEY" in pem or b"Proc-Type: 4,ENCRYPTED" in pem
@@ -84,31 +84,33 @@ def load_key(pem: bytes, passphrase: bytes | None = None, *, test_primes: bool =
         key = serialization.load_pem_private_key(pem, password, unsafe_skip_rsa_key_validation=not test_primes)
     except (TypeError, ValueError, UnsupportedAlgorithm) as error:
         # Do not chain the original exception, so that no key material gets into a traceback.
-        raise _unreadable(error, encrypted=encrypted) from None
+        raise _unreadable_key_error(error, encrypted=encrypted) from None
     if not isinstance(key, PrivateKey):
         raise PkiError("private key", expected="an ECDSA, RSA or Ed25519 key", found=type_of(key.public_key()))
     return key
 
 
 def public_key_of(pem: bytes) -> PublicKey:
-    """Return the public key of an unencrypted private key. Each is loaded once: that tests the primes of an RSA key.
+    """Return the public key of an unencrypted private key.
+
+    The result is cached, because loading an RSA key tests its primes, which is slow.
 
     Raises:
         PkiError: see `load_key`.
     """
-    with _LOADING:
+    with _LOAD_LOCK:
         return _public_key_of(pem)
 
 
-@lru_cache(maxsize=256)  # the keys of the clusters that run at the same time
+@lru_cache(maxsize=256)  # This is enough for the keys of the clusters that run at the same time.
 def _public_key_of(pem: bytes) -> PublicKey:
     return load_key(pem).public_key()
 
 
 def first_key(pem: bytes) -> bytes:
-    """Return only the first private key in a PEM text, unchanged; empty if there is none.
+    """Return only the first private key in a PEM text; empty if there is none.
 
-    It is not encoded again. So a key is the same file here and on its host, whichever tool created it.
+    The key is not re-encoded, so its file is the same on the controller and on its host, whichever tool created it.
     """
     return next(iter(blocks(pem)), b"")
 
@@ -134,7 +136,7 @@ def dump_key(key: PrivateKey, passphrase: bytes | None = None) -> bytes:
     return key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, encryption)
 
 
-def _unreadable(error: Exception, *, encrypted: bool) -> PkiError:
+def _unreadable_key_error(error: Exception, *, encrypted: bool) -> PkiError:
     if not encrypted:
         return PkiError("private key", expected="a key in PEM", found="no readable private key")
     # "Key encrypted with unknown cipher" and "Unknown key encryption algorithm" are also ValueErrors.

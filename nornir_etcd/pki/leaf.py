@@ -19,15 +19,18 @@ from nornir_etcd.pki.certificate import USAGES, CertificateInfo, extension, ip_a
 Usage = Literal["member", "client"]
 
 USAGES_OF: dict[Usage, tuple[str, ...]] = {"member": ("serverAuth", "clientAuth"), "client": ("clientAuth",)}
-"""A member uses the same certificate as a server for clients and peers, and as a client of its peers. So it needs both
-usages (https://etcd.io/docs/v3.5/op-guide/security/; peers also check for clientAuth)."""
+"""The extended key usages of each kind of certificate.
+
+A member uses one certificate both as a server and as a client of its peers, which check for clientAuth
+(https://etcd.io/docs/v3.5/op-guide/security/).
+"""
 
 LEAF_DAYS = 365
-"""One year, as in kubeadm (kubernetes cmd/kubeadm/app/constants, CertificateValidityPeriod)."""
+"""The default lifetime of a certificate, as in kubeadm (CertificateValidityPeriod in cmd/kubeadm/app/constants)."""
 
 # Host names that Go's crypto/x509 accepts (validHostname): underscores and one leading wildcard label are allowed.
 _DNS_NAME = r"(?a)(?=.{1,253}\Z)(\*\.)?\w[\w-]{0,62}(\.\w[\w-]{0,62})*"
-_FAILED_IPV4 = r"[0-9]+(\.[0-9]+)+"  # no top-level domain is a number
+_INVALID_IPV4 = r"[0-9]+(\.[0-9]+)+"  # This is a mistyped address, because no top-level domain is a number.
 
 
 class LeafRequest(NamedTuple):
@@ -44,7 +47,7 @@ class LeafRequest(NamedTuple):
         """Return a copy with these subject alternative names.
 
         Raises:
-            PkiError: one of them is neither an IP address nor a DNS name.
+            PkiError: a name is neither an IP address nor a DNS name.
         """
         dns_names, ip_addresses = split_alternative_names(names)
         return self._replace(dns_names=dns_names, ip_addresses=ip_addresses)
@@ -52,7 +55,7 @@ class LeafRequest(NamedTuple):
 
 @dataclass(frozen=True)
 class Leaf:
-    """An issued leaf certificate."""
+    """An issued leaf certificate and its private key."""
 
     certificate_pem: bytes
     key_pem: bytes = field(repr=False)
@@ -71,27 +74,27 @@ def member_request(
         name: the member's name.
         address: the address that its peers and clients connect to: an IPv4 or IPv6 address or a DNS name.
         extra_sans: additional names and addresses.
-        days: how long it is valid.
-        key_type: type of its key.
+        days: the lifetime of the certificate.
+        key_type: the type of the certificate's key.
 
     Returns:
         A request with these SANs, each once and in this order: name, localhost, address, 127.0.0.1, ::1 and the extra
         ones. kubeadm's etcd certificates have the same (cmd/kubeadm/app/util/pkiutil, GetEtcdAltNames).
 
     Raises:
-        PkiError: one of them is neither an IP address nor a DNS name.
+        PkiError: a name is neither an IP address nor a DNS name.
     """
     names = split_alternative_names((name, "localhost", address, "127.0.0.1", "::1", *extra_sans))
     return LeafRequest(name, "member", *names, days=days, key_type=key_type)
 
 
 def split_alternative_names(sans: Iterable[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the DNS names and the IP addresses among these names, each once and in this order.
+    """Split subject alternative names into DNS names and IP addresses, in order and without duplicates.
 
     Raises:
-        PkiError: one of them is neither an IP address nor a DNS name.
+        PkiError: a name is neither an IP address nor a DNS name.
     """
-    dns_names: dict[str, str] = {}  # by their normalized form; a dict keeps the order
+    dns_names: dict[str, str] = {}  # The key is the name in lower case. A dict keeps the order.
     ip_addresses: dict[str, None] = {}
     for san in sans:
         if ip := ip_address(san):
@@ -99,7 +102,7 @@ def split_alternative_names(sans: Iterable[str]) -> tuple[tuple[str, ...], tuple
                 raise PkiError(f"address '{san}' has a zone (after the %), which a certificate cannot contain")
             ip_addresses[ip] = None
         else:
-            dns_name = _dns(san)
+            dns_name = _validate_dns_name(san)
             dns_names.setdefault(dns_name.lower(), dns_name)
     return tuple(dns_names.values()), tuple(ip_addresses)
 
@@ -111,8 +114,8 @@ def client_request(common_name: str, days: int = LEAF_DAYS, key_type: keys.KeyTy
 
     Args:
         common_name: the etcd user, if etcd's authentication is enabled.
-        days: how long it is valid.
-        key_type: type of its key.
+        days: the lifetime of the certificate.
+        key_type: the type of the certificate's key.
     """
     return LeafRequest(common_name, "client", days=days, key_type=key_type)
 
@@ -126,8 +129,8 @@ def apiserver_request(days: int = LEAF_DAYS, key_type: keys.KeyType = "ecdsa-p25
     key's owner a cluster administrator.
 
     Args:
-        days: how long it is valid.
-        key_type: type of its key.
+        days: the lifetime of the certificate.
+        key_type: the type of the certificate's key.
     """
     return client_request("kube-apiserver-etcd-client", days=days, key_type=key_type)
 
@@ -135,8 +138,8 @@ def apiserver_request(days: int = LEAF_DAYS, key_type: keys.KeyType = "ecdsa-p25
 def issue(authority: Authority, request: LeafRequest, *, now: datetime) -> Leaf:
     """Return a new key and its certificate, signed by the CA.
 
-    It is valid from 5 minutes before `now`, and never outside the validity of its CA. Its PEM includes the intermediate
-    CAs above it, if there are any.
+    The certificate is valid from 5 minutes before `now`, and never outside the validity of its CA. Its PEM includes the
+    intermediate CAs above it, if there are any.
 
     Args:
         authority: the CA that signs.
@@ -164,13 +167,13 @@ def issue(authority: Authority, request: LeafRequest, *, now: datetime) -> Leaf:
 def sign_leaf(
     authority: Authority, builder: x509.CertificateBuilder, key: keys.PrivateKey, request: LeafRequest, now: datetime
 ) -> Leaf:
-    """Return a certificate, signed by the CA, with the intermediate CAs above it.
+    """Sign a certificate with the CA, and return it with its intermediate CAs and its key.
 
     Args:
         authority: the CA that signs.
-        builder: its subject and extensions.
-        key: its private key.
-        request: how long it is valid.
+        builder: a builder that has the certificate's subject and extensions.
+        key: the certificate's private key.
+        request: the request that sets the certificate's lifetime.
         now: the current time, with a time zone.
 
     Raises:
@@ -230,10 +233,10 @@ def signing_request(request: LeafRequest, key: keys.PrivateKey) -> bytes:
 
 
 def alternative_names(request: LeafRequest) -> x509.SubjectAlternativeName | None:
-    """Return the names and addresses of a request; None if it has none.
+    """Return the subjectAltName extension for a request; None if the request has no names or addresses.
 
     Raises:
-        PkiError: one of them is not allowed in a certificate.
+        PkiError: a name is not allowed in a certificate.
     """
     try:
         addresses = [x509.IPAddress(ipaddress.ip_address(address)) for address in request.ip_addresses]
@@ -250,7 +253,7 @@ def expiry(ca_not_after: datetime, request: LeafRequest, *, now: datetime) -> da
 
 
 def shortfall(ca: CertificateInfo, request: LeafRequest, *, now: datetime) -> str | None:
-    """Return a warning if the CA expires before a certificate that is issued now would; otherwise None."""
+    """Return a warning if the CA's expiry would shorten a certificate that is issued now; otherwise None."""
     if expiry(ca.not_after, request, now=now) < ca.not_after:
         return None
     days = (ca.not_after - now) // timedelta(days=1)
@@ -258,10 +261,10 @@ def shortfall(ca: CertificateInfo, request: LeafRequest, *, now: datetime) -> st
     return f"the new certificate is valid for {days} instead of {request.days} days: {cause}"
 
 
-def _dns(text: str) -> str:
-    """Return a DNS name without the final dot, which is not allowed in a SAN (Go: validHostnamePattern)."""
+def _validate_dns_name(text: str) -> str:
+    """Validate a DNS name, and remove its final dot, which a SAN must not have (Go: validHostnamePattern)."""
     name = text.removesuffix(".")
-    if not re.fullmatch(_DNS_NAME, name) or re.fullmatch(_FAILED_IPV4, name):
+    if not re.fullmatch(_DNS_NAME, name) or re.fullmatch(_INVALID_IPV4, name):
         raise PkiError("certificate name", expected="an IP address or a DNS name in ASCII", found=f"'{text}'")
     return name
 

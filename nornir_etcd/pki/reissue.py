@@ -22,22 +22,22 @@ _DAY = timedelta(days=1)
 
 
 def valid_days(info: CertificateInfo, ca: CertificateInfo, *, by_kubeadm: bool) -> int:
-    """Return for how many days a certificate was issued. See `issued_at`."""
+    """Return a certificate's lifetime in days, counted from its issue (see `issued_at`)."""
     return max(1, round((info.not_after - issued_at(info, ca, by_kubeadm=by_kubeadm)) / _DAY))
 
 
 def issued_at(info: CertificateInfo, ca: CertificateInfo, *, by_kubeadm: bool) -> datetime:
     """Return when a certificate was issued.
 
-    Many releases of kubeadm let a certificate begin with its CA, and end a year after it was issued (NewSignedCert in
-    cmd/kubeadm/app/util/pkiutil/pki_helpers.go).
+    This is usually its notBefore. But many releases of kubeadm copy notBefore from the CA, and set notAfter to a year
+    after the issue (NewSignedCert in cmd/kubeadm/app/util/pkiutil/pki_helpers.go).
     """
     if by_kubeadm and info.not_before == ca.not_before:
         return max(info.not_before, info.not_after - LEAF_DAYS * _DAY)
     return info.not_before
 
 
-def _unchanged(name: str) -> str:
+def _keep_name(name: str) -> str:
     return name
 
 
@@ -47,24 +47,24 @@ def reissue(
     request: LeafRequest,
     *,
     now: datetime,
-    exchange: Callable[[str], str] = _unchanged,
+    exchange: Callable[[str], str] = _keep_name,
 ) -> Leaf:
-    """Return a new key and a certificate like an existing one, signed by the CA.
+    """Return a new key and a certificate with the subject and extensions of an existing certificate.
 
     Args:
         authority: the CA that signs.
         pem: the existing certificate.
-        request: how long the new one is valid, and names that it must have besides those of the existing one.
+        request: the lifetime of the new certificate, and names to add to it.
         now: the current time, with a time zone.
-        exchange: returns the name or address that replaces one of the existing certificate.
+        exchange: a function that maps each name or address in the existing certificate to its replacement.
 
     Raises:
         PkiError: the certificate is unreadable, the CA has expired, or a name is not allowed in a certificate.
     """
     certificate = load_certificate(pem)
-    describe(pem)  # its extensions can be read
+    describe(pem)  # This raises PkiError if the extensions are unreadable.
     key = keys.make_like(certificate.public_key())
-    builder = x509.CertificateBuilder().subject_name(_subject(certificate.subject, exchange))
+    builder = x509.CertificateBuilder().subject_name(_new_subject(certificate.subject, exchange))
     for extension in certificate.extensions:
         value: x509.ExtensionType = extension.value
         if isinstance(value, x509.SubjectKeyIdentifier):
@@ -72,33 +72,35 @@ def reissue(
         elif isinstance(value, x509.AuthorityKeyIdentifier):
             value = authority_key_identifier(authority)
         elif isinstance(value, x509.SubjectAlternativeName):
-            value = _names(value, request, exchange)
+            value = _new_alternative_names(value, request, exchange)
         builder = builder.add_extension(value, critical=extension.critical)
     return sign_leaf(authority, builder, key, request, now)
 
 
-def _subject(name: x509.Name, exchange: Callable[[str], str]) -> x509.Name:
-    """Return a distinguished name. Only a common name has a host's name in it."""
+def _new_subject(name: x509.Name, exchange: Callable[[str], str]) -> x509.Name:
+    """Return a subject with `exchange` applied to its common name, the only part that may name a host."""
 
-    def exchanged(attribute: x509.NameAttribute[str | bytes]) -> x509.NameAttribute[str | bytes]:
+    def new_attribute(attribute: x509.NameAttribute[str | bytes]) -> x509.NameAttribute[str | bytes]:
         is_common_name = attribute.oid == x509.NameOID.COMMON_NAME
         value = exchange(str(attribute.value)) if is_common_name else attribute.value
         return attribute if value == attribute.value else x509.NameAttribute(attribute.oid, value)
 
-    return x509.Name(x509.RelativeDistinguishedName(map(exchanged, part)) for part in name.rdns)
+    return x509.Name(x509.RelativeDistinguishedName(map(new_attribute, part)) for part in name.rdns)
 
 
-def _names(
+def _new_alternative_names(
     existing: x509.SubjectAlternativeName, request: LeafRequest, exchange: Callable[[str], str]
 ) -> x509.SubjectAlternativeName:
-    """Return the names of the existing certificate, and then those of the request that it lacks."""
+    """Return the existing alternative names with `exchange` applied, followed by the request's additional names."""
     names: dict[x509.GeneralName, None] = {}  # a dict keeps the order
     for name in existing:
         text = str(name.value) if isinstance(name, (x509.DNSName, x509.IPAddress)) else ""
         replacement = exchange(text)
-        names |= dict.fromkeys([name] if replacement == text else _general(*split_alternative_names((replacement,))))
-    return x509.SubjectAlternativeName(names | dict.fromkeys(_general(request.dns_names, request.ip_addresses)))
+        names |= dict.fromkeys(
+            [name] if replacement == text else _general_names(*split_alternative_names((replacement,)))
+        )
+    return x509.SubjectAlternativeName(names | dict.fromkeys(_general_names(request.dns_names, request.ip_addresses)))
 
 
-def _general(dns_names: tuple[str, ...], ip_addresses: tuple[str, ...]) -> list[x509.GeneralName]:
+def _general_names(dns_names: tuple[str, ...], ip_addresses: tuple[str, ...]) -> list[x509.GeneralName]:
     return [*map(x509.DNSName, dns_names), *(x509.IPAddress(ip_address(address)) for address in ip_addresses)]

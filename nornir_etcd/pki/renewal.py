@@ -9,7 +9,7 @@ from nornir_etcd.pki.certificate import CertificateInfo
 from nornir_etcd.pki.leaf import LeafRequest, expiry, shortfall
 
 ASKED_FOR = "renewal was asked for"
-"""The reason if there is no other."""
+"""The reason that is shown for a forced renewal of a certificate that is not due."""
 
 
 def due(  # noqa: PLR0913 - the decision depends on all of them
@@ -33,8 +33,8 @@ def due(  # noqa: PLR0913 - the decision depends on all of them
         ca_pem: the certificate of the cluster's CA; None if there is none yet.
         request: the expected certificate.
         now: the current time, with a time zone.
-        renew_days: renew certificates with fewer full days left.
-        force: renew it in any case.
+        renew_days: a certificate with fewer full days left is due.
+        force: whether to renew the certificate even if it is not due.
 
     Returns:
         The first reason, for a plan: "expires in 12 days (due with fewer than 30 left)".
@@ -50,27 +50,27 @@ def due(  # noqa: PLR0913 - the decision depends on all of them
         return "the CA that signed it is missing"
     for fault in faults(certificate_pem, key_pem, trusted_pem=ca_pem, request=request, now=now):
         return fault
-    ca, *others = certificates.load_all(ca_pem)
-    until = expiry(chain.earliest_expiry((ca, *chain.issuers(ca, (), others))), request, now=now)
+    ca, *bundled_cas = certificates.load_all(ca_pem)
+    until = expiry(chain.earliest_expiry((ca, *chain.issuers(ca, (), bundled_cas))), request, now=now)
     return due_by_date(certificates.describe(certificate_pem), until, now=now, renew_days=renew_days, force=force)
 
 
 def due_by_date(
     info: CertificateInfo, until: datetime, *, now: datetime, renew_days: int, force: bool = False
 ) -> str | None:
-    """Return why a certificate must be renewed although it can be used, or None if it can stay.
+    """Return why an otherwise usable certificate must be renewed (near expiry, or forced); otherwise None.
 
-    This is the only decision about that. If a new certificate would not be valid longer, it is kept.
+    Every renewal by date is decided here. A certificate is not due if a new certificate would not be valid longer.
 
     Args:
         info: the certificate.
-        until: when a new one would expire: with its CA, or earlier.
+        until: the time at which a new certificate would expire, which is never later than its CA.
         now: the current time, with a time zone.
-        renew_days: renew certificates with fewer full days left.
-        force: renew it in any case.
+        renew_days: a certificate with fewer full days left is due.
+        force: whether to renew the certificate even if it is not due.
     """
-    is_longer = info.not_after < until - timedelta(seconds=1)  # certificates only store seconds
-    if certificates.expires_within(info, renew_days, now) and is_longer:
+    would_last_longer = info.not_after < until - timedelta(seconds=1)  # certificates only store seconds
+    if certificates.expires_within(info, renew_days, now) and would_last_longer:
         if info.not_after <= now:
             return f"expired on {info.not_after:%Y-%m-%d}"
         days = certificates.days_left(info, now)

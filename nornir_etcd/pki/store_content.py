@@ -1,4 +1,4 @@
-"""The content of a certificate store, as it was read."""
+"""The CAs, certificates and keys that were read from a cluster's certificate folder on the controller."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -24,15 +24,15 @@ class Pair:
 
 
 class StoreContent(NamedTuple):
-    """The content of a certificate store."""
+    """The CAs, certificates and keys in one cluster's certificate store on the controller."""
 
     directory: Path
-    ca: Pair  # the CA that signs
-    leaves: dict[str, Pair]  # by member name
-    client: Pair  # the controller's own
+    ca: Pair  # The CA that signs new certificates.
+    leaves: dict[str, Pair]  # The members' certificates, by member name.
+    client: Pair  # The controller's client certificate.
     apiservers: Mapping[str, Pair] = {}  # API servers' client certificates, by host name
     trust: Trust = Trust()
-    other_authorities: Mapping[str, Pair] = {}  # the other CAs by name, including those no longer trusted
+    other_authorities: Mapping[str, Pair] = {}  # The CAs that do not sign, by name, even if no longer trusted.
 
     @property
     def authorities(self) -> dict[str, Pair]:
@@ -50,10 +50,14 @@ class StoreContent(NamedTuple):
         return [pair.certificate for pair in self.authorities.values() if pair.certificate is not None]
 
     def placeable(self, pairs: Mapping[str, Pair], host: str) -> tuple[bytes, bytes, bytes]:
-        """Return the certificate and the key for a host, from `leaves` or `apiservers`, and the CAs to trust.
+        """Return the certificate, the key and the CA bundle to install on a host.
+
+        Args:
+            pairs: either `leaves` or `apiservers`.
+            host: the name of the host.
 
         Raises:
-            PkiError: one of them is missing.
+            PkiError: the certificate, the key or the CA is missing.
         """
         pair = pairs.get(host, Pair())
         if pair.certificate and pair.key and self.trusted:
@@ -62,14 +66,14 @@ class StoreContent(NamedTuple):
         raise PkiError(f"{self.directory}", host=host, found=cause, remedy=RUN_CERTS)
 
     def authority(self, *, now: datetime, passphrase: bytes | None = None) -> Authority:
-        """Return the CA for issuing certificates. It is not needed to use existing certificates.
+        """Load the signing CA with its private key, which is only needed to issue certificates.
 
         Args:
-            now: the time at which it must be valid, with a time zone.
+            now: the time at which the CA must be valid, with a time zone.
             passphrase: the key's passphrase; None if it has none.
 
         Raises:
-            PkiError: it or its key is missing or unusable.
+            PkiError: the CA or its key is missing or unusable.
         """
         if self.ca.certificate is None or self.ca.key is None:
             raise PkiError(

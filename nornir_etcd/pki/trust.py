@@ -1,4 +1,4 @@
-"""Which CA signs, and which ones are trusted. A CA rotation changes this in phases.
+"""Records which CA signs and which CAs are trusted. A CA rotation changes this in phases.
 
 A rotation has three steps. Each one starts when every member runs with the result of the previous one. (etcd reads its
 trusted CA only when it starts: https://etcd.io/docs/v3.5/op-guide/security/.)
@@ -18,7 +18,7 @@ from typing import Literal, NamedTuple
 from nornir_etcd.exceptions import PkiError
 
 CLUSTER = "cluster"
-"""The CA of the Kubernetes cluster. It signs more than etcd's certificates, so it is used but never replaced."""
+"""The name of the Kubernetes cluster's CA. It signs more than etcd's certificates, so it is never replaced."""
 
 Phase = Literal["settled", "trust-both", "new-leaves"]
 
@@ -27,11 +27,11 @@ _MAX_TRUSTED = 2
 
 
 class Trust(NamedTuple):
-    """CAs by name, the oldest first.
+    """The names of the CA that signs and of the CAs that are trusted.
 
     Attributes:
-        signer: the CA that signs.
-        trusted: the CAs that members and clients trust: one, or the old and the new one during a rotation.
+        signer: the CA that signs new certificates.
+        trusted: the CAs that members and clients trust. During a rotation, these are the old and then the new CA.
     """
 
     signer: str = CLUSTER
@@ -45,25 +45,25 @@ class Trust(NamedTuple):
         return "trust-both" if self.signer == self.trusted[0] else "new-leaves"
 
     def adding(self, name: str) -> Trust:
-        """Return the phase after settled: the new CA is also trusted."""
+        """Return a copy in which a new CA is also trusted: the phase `trust-both`."""
         return Trust(self.signer, (*self.trusted, name))
 
     def switched(self) -> Trust:
-        """Return the phase after trust-both: the new CA signs."""
+        """Return a copy in which the new CA signs: the phase `new-leaves`."""
         return Trust(self.trusted[-1], self.trusted)
 
     def retired(self) -> Trust:
-        """Return the phase after new-leaves: the old CA is no longer trusted."""
+        """Return a copy in which the old CA is no longer trusted: the phase `settled`."""
         return Trust(self.signer, (self.signer,))
 
 
 def dump_trust(trust: Trust) -> bytes:
-    """Return the content of the trust file."""
+    """Return the JSON for the store's trust file, which names the signing CA and the trusted CAs."""
     return (json.dumps({"signer": trust.signer, "trusted": trust.trusted}, indent=1) + "\n").encode()
 
 
 def load_trust(text: bytes, where: str) -> Trust:
-    """Return the CAs from the trust file.
+    """Parse the store's trust file, which names the signing CA and the trusted CAs.
 
     Args:
         text: the file's content.

@@ -10,7 +10,7 @@ from nornir_etcd.settings.values import checked_items, matched, string
 _LABEL = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 _ENTRY = r"([^=,\s]+)=(https?)://(\[[^\]\s,]+\]|[^:/\[\]\s,]+):([0-9]{1,5})/?"
 _ENDPOINT = r"(?:(https?)://)?(\[[^\]]+\]|[^:/\[\]]+)(?::([0-9]{1,5}))?/?"
-_MAX_DNS_NAME = 253
+_MAX_DNS_NAME_LENGTH = 253
 MAX_PORT = 65535
 # The grammar of image references is at the top of https://github.com/distribution/reference/blob/main/reference.go.
 _COMPONENT = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
@@ -23,12 +23,12 @@ def is_dns_name(text: str) -> bool:
     labels = text.split(".")
     # If the last label has only digits, it is an invalid IPv4 address (RFC 1123, 2.1).
     are_valid = all(re.fullmatch(_LABEL, label) for label in labels) and not labels[-1].isdigit()
-    return are_valid and len(text) <= _MAX_DNS_NAME
+    return are_valid and len(text) <= _MAX_DNS_NAME_LENGTH
 
 
-@lru_cache(maxsize=1024)  # the few addresses of a cluster are parsed some 50 times for each member
+@lru_cache(maxsize=1024)  # The few addresses of a cluster are parsed about 50 times for each member.
 def ip(text: str) -> IPv4Address | IPv6Address | None:
-    """Return a string as an IP address, without brackets; None if it is not an IP address."""
+    """Parse an IP address that is written without brackets; return None for any other text."""
     try:
         return ip_address(text)
     except ValueError:
@@ -36,7 +36,7 @@ def ip(text: str) -> IPv4Address | IPv6Address | None:
 
 
 def ip_or_name(value: object) -> str:
-    """Return an IP address in its shortest form, or a DNS name in lower case."""
+    """Validate an IP address or a DNS name, and return it in its shortest form or in lower case."""
     expected = "an IPv4 or IPv6 address or a DNS name"
     text = string(value, expected)
     if "%" in text:
@@ -52,20 +52,23 @@ def ip_or_name(value: object) -> str:
 
 
 def member_address(value: object) -> str:
-    """Return an address at which other members can reach this one.
+    """Validate and normalise the address at which the other members reach a member.
 
-    Whether loopback is allowed depends on the cluster (is_loopback).
+    A loopback address passes, because it depends on the whole cluster whether that is allowed (see `is_loopback`).
     """
     text = ip_or_name(value)
     address = ip(text)
-    link_local = isinstance(address, IPv6Address) and address.is_link_local  # requires a zone
+    link_local = isinstance(address, IPv6Address) and address.is_link_local  # Such an address would need a zone.
     if address and (address.is_unspecified or address.is_multicast or link_local or text == "255.255.255.255"):
         raise Unwanted("an address of this host that the other members reach")
     return text
 
 
 def metrics_address(value: object) -> str:
-    """Return `member`, `all`, or an IP address. etcd binds to no DNS name (checkBindURLs in embed/config.go)."""
+    """Validate etcd_metrics_address, and return `member`, `all` or an IP address.
+
+    A DNS name is refused, because etcd does not bind to it (checkBindURLs in embed/config.go).
+    """
     expected = "member, all or an IP address of the host"
     if not isinstance(value, str):
         raise Unwanted(expected)
@@ -85,7 +88,7 @@ def is_loopback(text: str) -> bool:
 
 
 def subject_alternative_names(value: object) -> tuple[str, ...]:
-    """Return IP addresses and DNS names (also with *. in front), without duplicates, see `list_items`."""
+    """Validate a list of IP addresses and DNS names, which may begin with `*.`, and remove duplicates."""
     return checked_items(_subject_alternative_name, value, "a list of IP addresses and DNS names")
 
 
@@ -95,7 +98,7 @@ def _subject_alternative_name(value: object) -> str:
 
 
 def initial_cluster(value: object) -> str:
-    """Return a user-defined --initial-cluster.
+    """Validate and normalise a user's value for --initial-cluster.
 
     The order is kept, and URLs are normalized. etcd does not start if an address is spelled differently than in
     --initial-advertise-peer-urls, if a URL ends with a slash, or if an entry occurs twice. A later check compares the
@@ -123,14 +126,14 @@ def initial_cluster_entries(text: str) -> tuple[tuple[str, str], ...]:
 
 
 def endpoint(text: str, default_port: int) -> tuple[str, int]:
-    """Return address and port of an etcd endpoint in etcdctl's format: a client URL, or its part after the scheme.
+    """Parse an etcd endpoint as etcdctl takes it, with or without a scheme, and return its address and port.
 
     Args:
         text: https://10.0.0.1:2379, 10.0.0.1:2379 or 10.0.0.1; an IPv6 address in brackets.
         default_port: the port if the text has none.
 
     Raises:
-        Unwanted: it is not an endpoint.
+        InvalidValue: the text is not an endpoint.
     """
     expected = "an endpoint such as https://10.0.0.1:2379, an IPv6 address in brackets"
     _, host, port = matched(_ENDPOINT, text, expected).groups()
@@ -145,7 +148,7 @@ def endpoint(text: str, default_port: int) -> tuple[str, int]:
 
 
 def registry(value: object) -> str:
-    """Return a registry: host or host:port.
+    """Validate and return the name of an image registry: host or host:port.
 
     A host without a dot or port would be read as a project on docker.io (splitDockerDomain,
     https://github.com/distribution/reference/blob/main/normalize.go).
@@ -166,7 +169,7 @@ def registry(value: object) -> str:
 
 
 def registry_project(value: object) -> str:
-    """Return the path of a project in a registry; empty if images are at its top."""
+    """Validate and return a project's path in a registry. It is empty if the images are at the top level."""
     if value == "":
         return ""
     expected = "a project in the registry, in lower case, such as ikubeops or team/etcd"
@@ -174,14 +177,14 @@ def registry_project(value: object) -> str:
 
 
 def image(value: object) -> str:
-    """Return a full image reference: registry/path:tag, optionally with a digest."""
+    """Validate and return a full image reference: registry/path:tag, optionally with a digest."""
     expected = "an image with registry and tag, such as registry.example.com/project/etcd:3.5.16-0"
     # An empty registry_project leaves two slashes.
     reference = matched(_IMAGE, re.sub("^([^/]*[^/:])//", r"\1/", string(value, expected)), expected)
     try:
         registry(reference[1])
-    except Unwanted as unwanted:
-        raise Unwanted(expected, unwanted.remedy) from None
+    except Unwanted as error:
+        raise Unwanted(expected, error.remedy) from None
     return reference[0]
 
 
@@ -191,9 +194,14 @@ def image_tag(reference: str) -> str:
 
 
 def tag_like(release: str, tag: str) -> str:
-    """Return a release in the form of a tag: 3.5.36-0 for 3.5.36 beside 3.5.21-0. Empty if that form is unknown."""
+    """Return the image tag for a release in the style of an existing tag; empty if that style is unknown.
+
+    For example, the release 3.5.36 and the tag 3.5.21-0 give 3.5.36-0.
+    """
     if not re.fullmatch(r"[0-9.]+", release) or not re.fullmatch(r"v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9]+)?", tag):
         return ""
     if re.fullmatch(rf"v?{re.escape(release)}(-.*)?", tag):
         return tag
-    return f"{'v' * tag.startswith('v')}{release}{'-0' * ('-' in tag)}"
+    prefix = "v" if tag.startswith("v") else ""
+    suffix = "-0" if "-" in tag else ""
+    return f"{prefix}{release}{suffix}"

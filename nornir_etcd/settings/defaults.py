@@ -23,11 +23,11 @@ Preset = Literal["cfssl", "kubeadm", "found"]
 
 
 class Settings(BaseModel):
-    """All variables of one host, resolved and checked. Made by load_settings. Names and meanings are the role's."""
+    """All variables of one host, rendered and validated by load_settings. Names follow the Ansible role."""
 
     model_config = ConfigDict(frozen=True, extra="ignore", validate_default=True)
 
-    # Variables of the role.
+    # These variables have the same names and meanings as in the Ansible role.
     etcd_deploy_mode: Literal["manifest", "systemd", "docker", "process"] = "manifest"
     """How etcd runs on the host. `manifest`: as a static Pod. `systemd`: as a service. Change it and run `deploy` to
     move a live cluster. Only for adopted clusters: `docker` is a service that runs a Docker container, and `process` is
@@ -61,9 +61,9 @@ class Settings(BaseModel):
     cfssl_version: Annotated[str, BeforeValidator(values.plain_version)] = "1.6.5"
     """Version of cfssl that is expected with `cert_signer: cfssl`."""
     cfssl_dir: ControllerPath = "{{ generate_certs_dir }}/cfssl"
-    """Folder with the cfssl programs. If it does not exist, cfssl is searched in `PATH`."""
+    """Folder with the cfssl binaries. If it does not exist, cfssl is searched in `PATH`."""
 
-    # Which tool created the files, and where verify finds them. Names and paths of kubeadm:
+    # These variables name the tool that created the files, and where `verify` finds them. kubeadm's paths are from
     # https://kubernetes.io/docs/setup/best-practices/certificates/ ("Certificate paths").
     etcd_preset: Preset = "cfssl"
     """Who built the cluster, which decides the default file names. `cfssl`: nornir-etcd or the Ansible role. `kubeadm`:
@@ -97,7 +97,7 @@ class Settings(BaseModel):
         "{{ '[\"' ~ etcd_pki_dir ~ '/healthcheck-client.crt\"]' if etcd_preset == 'kubeadm' else '[]' }}"  # type: ignore[assignment]  # as below
     )
     """Client certificates on the host that etcd's CA has signed, in an adopted cluster. They are renewed together with
-    etcd's own. Those of kubespray are found without this list."""
+    etcd's own. kubespray's certificates are found without this list."""
     etcd_manifest_path: NodePath = "{{ kube_base_dir }}/manifests/etcd.yaml"
     """Manifest of the static Pod on the host."""
     etcd_unit_path: NodePath = "/etc/systemd/system/etcd.service"
@@ -106,7 +106,7 @@ class Settings(BaseModel):
     """User that runs the service and owns its data and keys. It is created if it does not exist. In an adopted
     cluster, the default is root."""
     etcd_programs: ControllerPath | None = None
-    """For a service: a folder or release archive with the programs etcd, etcdctl and etcdutl. Default: they are taken
+    """For a service: a folder or release archive with the binaries etcd, etcdctl and etcdutl. Default: they are taken
     from etcd_image."""
     etcd_apiserver_preset: Preset = "{{ etcd_preset }}"  # type: ignore[assignment]  # rendered before it is validated
     """Selects the default file names of the API server's client certificate: `.crt` and `.key` with `kubeadm`,
@@ -122,7 +122,7 @@ class Settings(BaseModel):
     etcd_apiserver_manifest: NodePath = "{{ kube_base_dir }}/manifests/kube-apiserver.yaml"
     """Manifest of the static Pod of an API server on the host."""
 
-    # Variables of nornir-etcd.
+    # The Ansible role does not have the following variables.
     etcd_apiserver_endpoints: Literal["ask", "all", "keep"] = "ask"
     """Which members the API server on the host uses. `all`: `deploy`, `upgrade` and `members apply` give it all
     members. `ask`: if it has only one, `verify`, `deploy` and `upgrade` suggest all. `keep`: they do not suggest it."""
@@ -137,17 +137,18 @@ class Settings(BaseModel):
     etcd_via: Literal["direct", "ssh", "auto"] = "auto"
     """How the controller reaches etcd. `direct`: at its ports. `ssh`: through the host's SSH session. `auto`: through
     SSH if the ports cannot be reached."""
-    # Enough for three elections with etcd's default (1 s).
+    # The default is enough for three elections with etcd's default election timeout (1 s).
     etcd_timeout: Seconds = 3
     """Seconds that the controller waits for an answer from a port or a member."""
     # A healthy host takes well under one second. If a runtime does not answer, crictl alone waits for 2 s.
     etcd_host_timeout: Seconds = 30
-    """Seconds for a command that reads a host over SSH. All hosts of a cluster wait for the slowest one."""
+    """Seconds to wait for a command that reads a host over SSH. A cluster waits for its slowest host."""
     etcd_initial_cluster_token: Name = "etcd-{{ deploy_name }}"  # noqa: S105 - no secret
     """Value of etcd's --initial-cluster-token, from which a new cluster derives its ID."""
     etcd_quota_backend_bytes: Annotated[int, BeforeValidator(values.size(2**20))] = 2**31
     """Size of the database at which etcd rejects writes. etcd recommends at most 8 GiB."""
-    # Six WAL segments of 64 MiB (SegmentSizeBytes, https://github.com/etcd-io/etcd/blob/v3.5.16/server/storage/wal/wal.go;
+    # The default is enough for six WAL segments of 64 MiB (SegmentSizeBytes,
+    # https://github.com/etcd-io/etcd/blob/v3.5.16/server/storage/wal/wal.go;
     # --max-wals keeps 5, one is allocated ahead) and 128 MiB for snapshots.
     etcd_free_data_bytes: Bytes = 536870912
     """Free space that the disk of the data directory must have before a member is started."""
@@ -180,7 +181,7 @@ class Settings(BaseModel):
     etcd_renew_days: Days = 30
     """A certificate with fewer days left is due for renewal, and `verify` warns. Must be less than etcd_cert_days."""
     cert_signer: Literal["local", "cfssl"] = "local"
-    """What signs certificates. `local`: nornir-etcd itself. `cfssl`: cfssl on the controller."""
+    """Tool that signs certificates. `local`: nornir-etcd itself. `cfssl`: cfssl on the controller."""
     etcd_ca_passphrase_env: EnvironmentVariable | None = None
     """Environment variable on the controller with the passphrase of the CA's key."""
     etcd_ca_passphrase_file: ControllerPath | None = None
@@ -202,11 +203,11 @@ class Settings(BaseModel):
     etcd_divert_clients: Literal["auto", "always", "never"] = "auto"
     """Whether a firewall rule rejects a member's clients while it is defragmented, so that they use the other members.
     `auto`: only if API servers on the members' hosts use this member, and each of them also has another one."""
-    # As in the example of https://etcd.io/docs/v3.5/op-guide/maintenance/ ("Auto Compaction").
+    # The default is from the example in https://etcd.io/docs/v3.5/op-guide/maintenance/ ("Auto Compaction").
     etcd_compaction_revisions: Entries = 1000
     """Number of newest revisions that `maintain` keeps when it compacts a database that is near its quota and that
     nothing else compacts."""
-    # Backups. Names of the settings for retention: those of restic's `forget --keep-...`.
+    # The settings for the retention of backups are named after restic's `forget --keep-...`.
     etcd_backup_store: Annotated[str, BeforeValidator(backups.backup_location)] = "backups"
     """Where backups are stored: a folder on the controller, or `s3://BUCKET/PREFIX`."""
     etcd_backup_endpoint: Annotated[str, BeforeValidator(backups.store_url)] | None = None
@@ -216,8 +217,8 @@ class Settings(BaseModel):
     """Public keys for which backups are encrypted: age (`age1...`) or SSH (`ssh-ed25519 ...`). Without one, backups are
     not encrypted, although they contain every Secret of Kubernetes."""
     etcd_backup_identity: Annotated[str, BeforeValidator(backups.identity)] | None = None
-    """File with the private key that decrypts backups. It is needed to check, rehearse, count or restore an encrypted
-    backup, but not to save one."""
+    """File with the private key that decrypts backups. It is needed to check, test-restore, count or restore an
+    encrypted backup, but not to save one."""
     etcd_backup_content: Literal["all", "database"] = "all"
     """What an encrypted backup contains. `all`: the database, the CAs with their keys, the manifests and the API
     server's encryption configuration. `database`: only the database. A backup that is not encrypted always has only the
@@ -238,29 +239,29 @@ class Settings(BaseModel):
     """`verify` warns if the newest backup is older than this. 0: it does not warn."""
     etcd_rehearsal_host: Name | None = None
     """Inventory name of the host on which `backup check --rehearse` restores backups. Default: the controller if it
-    has etcd's programs, otherwise a member's host."""
+    has etcd's binaries, otherwise a member's host."""
     # Thresholds of verify.
     etcd_cert_critical_days: Days = 7
-    """A certificate with fewer days left is critical. The warning begins at etcd_renew_days."""
+    """A certificate with fewer days left than this is critical. The warning begins at etcd_renew_days."""
     etcd_ca_warning_days: Days = 365
-    """`verify` warns if a CA has fewer days left."""
+    """`verify` warns if a CA has fewer days left than this."""
     etcd_ca_critical_days: Days = 30
-    """A CA with fewer days left is critical."""
+    """A CA with fewer days left than this is critical."""
     # https://etcd.io/docs/v3.5/faq/ ("What does the etcd warning ... mean"): p99 of wal_fsync below 10 ms, of
     # backend_commit below 25 ms.
     etcd_wal_fsync_warning_ms: Milliseconds = 10
-    """`verify` warns if the 99th percentile of the time for a WAL fsync is higher."""
+    """`verify` warns if the 99th percentile of the time for a WAL fsync is higher than this."""
     etcd_backend_commit_warning_ms: Milliseconds = 25
-    """`verify` warns if the 99th percentile of the time for a backend commit is higher."""
+    """`verify` warns if the 99th percentile of the time for a backend commit is higher than this."""
     etcd_metrics_window: Annotated[int, BeforeValidator(values.duration(0, 300, "seconds"))] | None = None
     """Minimum time for which `verify` measures the disks. A longer time also finds a slow disk under little load. 0: do
     not measure them. Default: `verify` waits 2 s, and only if a disk looks slow."""
     etcd_read_warning_ms: Milliseconds = 500
-    """`verify` warns if a linearizable read from a member takes longer."""
+    """`verify` warns if a linearizable read from a member takes longer than this."""
     etcd_index_lag_warning: Entries = 1000
-    """`verify` warns if a member is more entries behind in receiving or applying the raft log."""
+    """`verify` warns if a member is more than this many entries behind in receiving or applying the raft log."""
     etcd_leader_changes_warning: Annotated[int, BeforeValidator(values.whole_number(1, 1000000, "changes"))] = 10
-    """`verify` warns if a member has seen more leader changes per day, on average since it started."""
+    """`verify` warns if a member has seen more leader changes per day than this, on average since it started."""
     etcd_quota_warning_percent: Annotated[int, BeforeValidator(values.percentage(1))] = 80
     """`verify` warns if a database takes more than this share of its quota."""
     # etcd names no threshold. The operator of OpenShift takes 45 % and 100 MiB (maxFragmentedPercentage and
@@ -271,10 +272,11 @@ class Settings(BaseModel):
     etcd_fragmentation_warning_percent: Annotated[int, BeforeValidator(values.percentage(0))] = (
         "{{ 45 if etcd_fragmentation_warning_bytes | bytes == 104857600 else 0 }}"  # type: ignore[assignment]  # as above
     )
-    """The same limit as a share of the file. Its default becomes 0 if you change etcd_fragmentation_warning_bytes, so
-    that the bytes alone decide. 100: defragment only a database that is near its quota."""
+    """Share of a database file that must be free before `verify` warns and `maintain` defragments it. Its default
+    becomes 0 if you change etcd_fragmentation_warning_bytes, so that the bytes alone decide. 100: defragment only a
+    database that is near its quota."""
     etcd_restarts_warning: Annotated[int, BeforeValidator(values.whole_number(1, 1000000, "restarts"))] = 3
-    """`verify` warns if a member's container has restarted more often."""
+    """`verify` warns if a member's container has restarted more often than this."""
     etcd_waivers: Annotated[tuple[waivers.WaiverRule, ...], BeforeValidator(waivers.waivers)] = ()
     """Findings that you accept. They stay in the report, but no longer count. Each waiver has `code` (a code, its
     beginning or a pattern) and `reason`, and may have `subject` (a member or the cluster; default: all) and `until`

@@ -1,4 +1,4 @@
-"""Reads a list or a mapping from text, which is all that --set and templates provide."""
+"""Parses a list or a mapping from a string, because --set and Jinja templates only produce strings."""
 
 import json
 from contextlib import suppress
@@ -7,22 +7,22 @@ from functools import lru_cache
 from nornir_etcd.settings.problems import Unwanted
 
 MAX_LENGTH = 65536
-"""Characters of YAML. This many take about a second."""
+"""The maximum length of a YAML value. Parsing this many characters takes about a second."""
 MAX_DEPTH = 8
 
 
 def parsed(value: object, expected: str) -> object:
-    """Return the content of a text in JSON, or in YAML as the inventory has it. Other values stay unchanged."""
+    """Parse a string as JSON, or else as YAML like the inventory. Return a value of any other type unchanged."""
     if not isinstance(value, str):
         return value
     with suppress(ValueError, RecursionError):
         return json.loads(value)
-    return _yaml(value, f"{expected}, as YAML or JSON")
+    return _parse_yaml(value, f"{expected}, as YAML or JSON")
 
 
-@lru_cache(maxsize=64)  # --set is read for each host
-def _yaml(text: str, expected: str) -> object:
-    from ruamel.yaml import YAML, events  # noqa: PLC0415 - most runs have no such value
+@lru_cache(maxsize=64)  # The same value of --set is parsed for every host.
+def _parse_yaml(text: str, expected: str) -> object:
+    from ruamel.yaml import YAML, events  # noqa: PLC0415 - ruamel.yaml is slow to import
 
     if len(text) > MAX_LENGTH:
         raise Unwanted(f"{expected} of at most {MAX_LENGTH} characters")

@@ -21,11 +21,11 @@ _BARE_NAME = r"(?a)\{\{\s*([A-Za-z_]\w*)\s*\}\}"
 _MAX_DEPTH = 8
 _MAX_REFERENCES = 50
 _MAX_POWER = 1024
-_MAX_MESSAGE = 200
+_MAX_MESSAGE_LENGTH = 200
 _DIGITS = r"[0-9]"
-_WORDS = r"[-_. ]"
-_MAX_SLIPS = 2
-_MAX_SLIP_RATE = 0.15
+_WORD_SEPARATOR = r"[-_. ]"
+_MAX_TYPOS = 2
+_MAX_TYPO_RATE = 0.15
 
 
 class HostVariables(NamedTuple):
@@ -45,7 +45,7 @@ class HostVariables(NamedTuple):
 
 
 class Unresolvable(Exception):
-    """A variable has no value. The reason is in the problems of its Variables."""
+    """A variable cannot be rendered. The reason is recorded in `Variables.problems`."""
 
 
 class _Sandbox(ImmutableSandboxedEnvironment):
@@ -61,13 +61,13 @@ class _Sandbox(ImmutableSandboxedEnvironment):
 
 
 _ENVIRONMENT = _Sandbox(undefined=StrictUndefined, keep_trailing_newline=True, autoescape=False)
-_ENVIRONMENT.globals = {"range": _ENVIRONMENT.globals["range"]}  # from the sandbox, which limits it
+_ENVIRONMENT.globals = {"range": _ENVIRONMENT.globals["range"]}  # This is the sandbox's `range`, whose size is limited.
 _ENVIRONMENT.filters["bytes"] = bytes_in
 
 
 @functools.lru_cache(maxsize=1024)
-def _compiled(text: str) -> tuple[Template, frozenset[str]]:
-    """Return a template and the names that it uses."""
+def _compile(text: str) -> tuple[Template, frozenset[str]]:
+    """Compile a Jinja template, and return it with the names of the variables that it uses."""
     return _ENVIRONMENT.from_string(text), frozenset(meta.find_undeclared_variables(_ENVIRONMENT.parse(text)))
 
 
@@ -75,7 +75,7 @@ class Variables:
     """The variables of one host, rendered on access.
 
     Args:
-        layers: names and values, nearest first.
+        layers: the name and the variables of each layer, the highest precedence first.
         facts: values for names that no layer sets. They are never rendered.
 
     Attributes:
@@ -93,7 +93,7 @@ class Variables:
                     self._sources[key] = source
         self._values: dict[str, Any] = {key: value for key, value in facts.items() if key not in self._raw}
         self._failed: set[str] = set()
-        self._chain: list[str] = []  # the variable that is being rendered, after those that refer to it
+        self._chain: list[str] = []  # The stack of variables that are being rendered; each refers to the next.
         self.problems: list[tuple[str, str]] = []
         self.references: dict[str, frozenset[str]] = {}
 
@@ -101,15 +101,15 @@ class Variables:
         return key in self._raw or key in self._values
 
     def raw(self, key: str) -> Any:
-        """Return a value unrendered."""
+        """Return a variable's value without rendering its Jinja."""
         return self._raw[key] if key in self._raw else self._values[key]
 
     def source(self, key: str) -> str:
-        """Return the layer that sets a variable; empty for a fact."""
+        """Return the name of the layer that sets a variable; empty if no layer does."""
         return self._sources.get(key, "")
 
     def resolved(self, keys: Iterable[str]) -> dict[str, Any]:
-        """Return the values of these variables, without those that have none."""
+        """Return the rendered values of these variables, skipping any that are unset or cannot be rendered."""
         values = {}
         for key in filter(self.__contains__, keys):
             with suppress(Unresolvable):
@@ -120,7 +120,7 @@ class Variables:
         """Return a variable's rendered value.
 
         Raises:
-            Unresolvable: it has no value; the reason is added to problems, once.
+            Unresolvable: the variable cannot be rendered. The reason is added to `problems` once.
         """
         if key in self._values:
             return self._values[key]
@@ -133,7 +133,7 @@ class Variables:
         try:
             if len(self._chain) > _MAX_REFERENCES:
                 self._fail(f"refers to others that refer to others, more than {_MAX_REFERENCES} deep", self._chain[0])
-            self._values[key] = self._rendered(self._raw[key], 0)
+            self._values[key] = self._render_value(self._raw[key], 0)
         except Unresolvable:
             self._failed.add(key)
             raise
@@ -145,18 +145,18 @@ class Variables:
         self.problems.append((key or self._chain[-1], text))
         raise Unresolvable(key)
 
-    def _rendered(self, value: Any, depth: int) -> Any:
+    def _render_value(self, value: Any, depth: int) -> Any:
         if depth > _MAX_DEPTH:
             self._fail(f"lists and mappings are nested more than {_MAX_DEPTH} deep")
         if isinstance(value, str) and any(mark in value for mark in ("{{", "{%", "{#")):
-            return self._render(value)
+            return self._render_template(value)
         if isinstance(value, Mapping):
-            return {key: self._rendered(item, depth + 1) for key, item in value.items()}
-        return [self._rendered(item, depth + 1) for item in value] if isinstance(value, (list, tuple)) else value
+            return {key: self._render_value(item, depth + 1) for key, item in value.items()}
+        return [self._render_value(item, depth + 1) for item in value] if isinstance(value, (list, tuple)) else value
 
-    def _render(self, text: str) -> Any:
+    def _render_template(self, text: str) -> Any:
         try:
-            template, names = _compiled(text)
+            template, names = _compile(text)
         except Exception as error:  # noqa: BLE001 - compiled Jinja code can raise anything
             reason = error.message if isinstance(error, TemplateSyntaxError) else type(error).__name__
             self._fail(f"{shortened(text)} is not valid Jinja: {reason}")
@@ -164,16 +164,16 @@ class Variables:
         self.references[key] = self.references.get(key, frozenset()) | names
         reference = re.fullmatch(_BARE_NAME, text)
         if reference and reference[1] in self:
-            return self.value(reference[1])  # keeps its type: a list stays a list
+            return self.value(reference[1])  # A bare reference keeps the value's type: a list stays a list.
         values = {name: self.value(name) for name in sorted(names) if name in self}
         try:
             return template.render(values)
         except Exception as error:  # noqa: BLE001 - a template may raise anything
-            self._fail(f"{shortened(text)} {self._reason(error, names)}")
+            self._fail(f"{shortened(text)} {self._explain_error(error, names)}")
 
-    def _reason(self, error: Exception, names: Iterable[str]) -> str:
-        """Return why a template with these names could not be rendered."""
-        message = str(error)[:_MAX_MESSAGE]
+    def _explain_error(self, error: Exception, names: Iterable[str]) -> str:
+        """Return a phrase that explains a rendering error. `names` are the variables that the template uses."""
+        message = str(error)[:_MAX_MESSAGE_LENGTH]
         if isinstance(error, SecurityError):
             return f"is refused: {message}"
         if not isinstance(error, UndefinedError):
@@ -193,24 +193,26 @@ def nearest_hint(name: str, variables: Iterable[str]) -> str:
 
 
 @functools.lru_cache(maxsize=4096)
-def near_miss(name: str, ours: tuple[str, ...]) -> str:
+def near_miss(name: str, valid_names: tuple[str, ...]) -> str:
     """Return the variable that a misspelt name probably means, or an empty string.
 
     A name counts as misspelt if only case, dashes and underscores differ, or if it has the same number of words and at
     most two letters differ (one mistyped or two swapped). Names with a different word or digit do not count:
     etcd_backup_dir, etcdctl_version, registry2.
     """
-    return "" if name in ours else next((variable for variable in ours if _is_misspelt(name, variable)), "")
+    return (
+        "" if name in valid_names else next((variable for variable in valid_names if _is_misspelt(name, variable)), "")
+    )
 
 
 def _is_misspelt(name: str, variable: str) -> bool:
-    letters, expected = (re.sub(_WORDS, "", text).lower() for text in (name, variable))
+    letters, expected = (re.sub(_WORD_SEPARATOR, "", text).lower() for text in (name, variable))
     if letters == expected:
         return True
-    has_same_words = len(re.split(_WORDS, name)) == len(re.split(_WORDS, variable))
+    has_same_words = len(re.split(_WORD_SEPARATOR, name)) == len(re.split(_WORD_SEPARATOR, variable))
     has_same_digits = re.findall(_DIGITS, name) == re.findall(_DIGITS, variable)
-    if not has_same_words or not has_same_digits or abs(len(letters) - len(expected)) > _MAX_SLIPS:
+    if not has_same_words or not has_same_digits or abs(len(letters) - len(expected)) > _MAX_TYPOS:
         return False
     blocks = difflib.SequenceMatcher(None, letters, expected, autojunk=False).get_matching_blocks()
     total = len(letters) + len(expected)
-    return total - 2 * sum(block.size for block in blocks) <= min(_MAX_SLIPS, _MAX_SLIP_RATE * total)
+    return total - 2 * sum(block.size for block in blocks) <= min(_MAX_TYPOS, _MAX_TYPO_RATE * total)

@@ -18,10 +18,10 @@ from nornir_etcd.settings.layers import DEFAULTS, HostVariables, Variables, near
 from nornir_etcd.settings.problems import Unwanted, VariableProblem, problem_lines, shortened
 
 NAMES = tuple(Settings.model_fields)
-_INVENTORY_ALONE = ("etcd_sudo_password_env",)
+_INVENTORY_ONLY = ("etcd_sudo_password_env",)
 """Variables that are needed to connect to a host. They are read unchanged from Nornir's host."""
 WORKSPACE = "nornir_etcd_workspace"
-"""The key in the inventory's defaults with the folder of the workspace. Without it, that is the working directory."""
+"""The key in the inventory's defaults that holds the workspace's folder. The default is the working directory."""
 CONTROLLER_PATHS = (
     "generate_certs_dir",
     "cfssl_dir",
@@ -33,9 +33,10 @@ CONTROLLER_PATHS = (
 ROLE_DEFAULTS = {
     name: field.default
     for name, field in Settings.model_fields.items()
-    if not field.is_required() and field.default is not None  # None: derived later, so other variables cannot use it
+    # A default of None is derived later, so other variables cannot refer to it.
+    if not field.is_required() and field.default is not None
 }
-"""Values of variables that no layer sets. They are not rendered with Jinja."""
+"""The default values of the variables, with their Jinja references not yet rendered."""
 
 
 class HostSettings(NamedTuple):
@@ -88,12 +89,15 @@ def _override_problems(hosts: Sequence[HostVariables], overrides: Mapping[str, s
     for name in overrides:
         if name not in names or near_miss(name, NAMES):
             yield VariableProblem(argument("overrides"), name, f"no such variable{nearest_hint(name, NAMES)}")
-        elif name in _INVENTORY_ALONE:
+        elif name in _INVENTORY_ONLY:
             yield VariableProblem(argument("overrides"), name, "it is only read from the inventory: set it there")
 
 
 def _layers(host: HostVariables) -> list[tuple[str, Mapping[object, Any]]]:
-    """Return the layers that are mappings. `registry_project:` without a value is empty; Jinja would write None."""
+    """Return a host's layers of variables, skipping any layer that is not a mapping.
+
+    `registry_project:` without a value becomes an empty string, because Jinja would render it as "None".
+    """
     return [
         (source, {**data, "registry_project": ""} if data.get("registry_project", "") is None else data)
         for source, data in host.layers
@@ -102,36 +106,42 @@ def _layers(host: HostVariables) -> list[tuple[str, Mapping[object, Any]]]:
 
 
 def _check_host(host: HostVariables, overrides: Mapping[str, str]) -> HostSettings:
-    facts = {"etcd_address": host.hostname or host.name, "inventory_hostname": host.name}  # Ansible's variable
+    # `inventory_hostname` is Ansible's variable for the host's name.
+    facts = {"etcd_address": host.hostname or host.name, "inventory_hostname": host.name}
     layers: list[tuple[str, Mapping[Any, Any]]] = [(argument("overrides"), overrides), *_layers(host)]
-    earlier = [
-        (source, {today: f"{{{{ {name} }}}}"})
+    alias_layers = [
+        (source, {current_name: f"{{{{ {name} }}}}"})
         for source, data in layers
-        for name, today in earlier_names.VARIABLES.items()
+        for name, current_name in earlier_names.VARIABLES.items()
         if name in data
     ]
-    variables = Variables([*layers, *earlier, (DEFAULTS, ROLE_DEFAULTS)], facts)
+    variables = Variables([*layers, *alias_layers, (DEFAULTS, ROLE_DEFAULTS)], facts)
     resolved = variables.resolved(NAMES)
-    settings, unwanted = _validated(resolved)
+    settings, errors = _validate(resolved)
     faults = dict(variables.problems)
-    faults |= {name: error.against(_origin(name, resolved[name], variables)) for name, error in unwanted.items()}
-    causes = {name: text for name, text in faults.items() if not _depends_on(unwanted.keys() - {name}, name, variables)}
-    faulty = frozenset(name for name in NAMES if name in variables and name not in resolved) | unwanted.keys()
+    faults |= {name: error.against(_describe_value(name, resolved[name], variables)) for name, error in errors.items()}
+    causes = {name: text for name, text in faults.items() if not _depends_on(errors.keys() - {name}, name, variables)}
+    faulty = frozenset(name for name in NAMES if name in variables and name not in resolved) | errors.keys()
 
     def problem(name: str, text: str) -> VariableProblem:
         return VariableProblem(host.name, name, text, variables.source(name))
 
-    broken = [problem(names[0], text) for names, text in rules.broken(settings) if faulty.isdisjoint(names)]
+    conflicts = [problem(names[0], text) for names, text in rules.broken(settings) if faulty.isdisjoint(names)]
     advice = [problem(names[0], text) for names, text in rules.recommendations(settings) if faulty.isdisjoint(names)]
-    problems = (*_host_problems(host), *starmap(problem, causes.items()), *broken, *_near_misses(host, variables))
+    problems = (
+        *_host_problems(host),
+        *starmap(problem, causes.items()),
+        *conflicts,
+        *_misspelling_problems(host, variables),
+    )
     sources = {name: variables.source(name) for name in NAMES}
     if WORKSPACE in variables:
-        settings = _in_folder(settings, str(variables.raw(WORKSPACE)))
+        settings = _anchor_paths(settings, str(variables.raw(WORKSPACE)))
     return HostSettings(settings, faulty, sources, problems, tuple(advice))
 
 
-def _in_folder(settings: Settings, folder: str) -> Settings:
-    """Return the settings with the controller's relative paths below a folder."""
+def _anchor_paths(settings: Settings, folder: str) -> Settings:
+    """Return a copy of the settings in which the controller's relative paths begin at `folder`."""
     paths = {name: path for name in CONTROLLER_PATHS if (path := getattr(settings, name)) and not path.startswith(S3)}
     return settings.model_copy(update={name: posixpath.join(folder, path) for name, path in paths.items()})
 
@@ -148,18 +158,20 @@ def _host_problems(host: HostVariables) -> Iterable[VariableProblem]:
             )
 
 
-def _validated(resolved: Mapping[str, Any]) -> tuple[Settings, dict[str, Unwanted]]:
-    """Return the settings, and the invalid variables, which have a placeholder."""
+def _validate(resolved: Mapping[str, Any]) -> tuple[Settings, dict[str, Unwanted]]:
+    """Validate the variables, and return the settings and the errors by name. Invalid values get a placeholder."""
     values = resolved if len(resolved) == len(NAMES) else {**_placeholders(), **resolved}
     try:
         return Settings.model_validate(values), {}
     except ValidationError as error:
-        unwanted = {}
+        errors = {}
         for fault in error.errors(include_url=False):
             name = str(fault["loc"][0])
-            words = " or ".join(map(repr, get_args(Settings.model_fields[name].annotation)))  # the values of a Literal
-            unwanted[name] = fault.get("ctx", {}).get("error") or Unwanted(words or fault["type"].partition("_")[0])
-    return Settings.model_validate({**values, **{name: _placeholders()[name] for name in unwanted}}), unwanted
+            choices = " or ".join(
+                map(repr, get_args(Settings.model_fields[name].annotation))
+            )  # the values of a Literal
+            errors[name] = fault.get("ctx", {}).get("error") or Unwanted(choices or fault["type"].partition("_")[0])
+    return Settings.model_validate({**values, **{name: _placeholders()[name] for name in errors}}), errors
 
 
 @cache
@@ -169,20 +181,20 @@ def _placeholders() -> dict[str, Any]:
     return Variables([(DEFAULTS, ROLE_DEFAULTS)], {"etcd_address": "192.0.2.1", **unset}).resolved(NAMES)
 
 
-def _depends_on(unwanted: AbstractSet[str], name: str, variables: Variables) -> bool:
-    """Return whether a variable depends on an invalid one, even indirectly. Then only the invalid one is reported."""
+def _depends_on(invalid_names: AbstractSet[str], name: str, variables: Variables) -> bool:
+    """Return whether a variable refers to an invalid variable, even indirectly. Only that cause is reported."""
     checked: set[str] = set()
     names = {name}
     while names:
         checked |= names
         names = {reference for name in names for reference in variables.references.get(name, ())} - checked
-        if names & unwanted:
+        if names & invalid_names:
             return True
     return False
 
 
-def _origin(name: str, value: object, variables: Variables) -> str:
-    """Return a value for a message, with where it comes from if that is not obvious."""
+def _describe_value(name: str, value: object, variables: Variables) -> str:
+    """Return a variable's value for a message, with the template or fallback that produced it."""
     if variables.references.get(name):
         return f"{shortened(value)} from {shortened(variables.raw(name))}"
     if name == "etcd_address" and not variables.source(name):
@@ -190,7 +202,7 @@ def _origin(name: str, value: object, variables: Variables) -> str:
     return shortened(value)
 
 
-def _near_misses(host: HostVariables, variables: Variables) -> Iterable[VariableProblem]:
+def _misspelling_problems(host: HostVariables, variables: Variables) -> Iterable[VariableProblem]:
     references = frozenset[str]().union(*variables.references.values())
     for source, data in _layers(host):
         for name in data:

@@ -1,4 +1,4 @@
-"""Problems with an inventory, each in one line."""
+"""Describes problems with the inventory's variables, and formats each problem as one line."""
 
 import re
 import reprlib
@@ -7,29 +7,29 @@ from typing import NamedTuple
 
 from nornir_etcd.util.escape import printable
 
-_MAX_NAME = 100
+_MAX_NAME_LENGTH = 100
 
 
 _PRIVATE_KEY = r"(?i)(AGE-SECRET-KEY-)\w+"
-"""In place of a public key, for example. It must not get into a message or log."""
+"""A pattern for a private age key, such as one pasted instead of a public key. Messages must never show it."""
 
 
-class _Short(reprlib.Repr):
+class _RedactingRepr(reprlib.Repr):
     def repr_str(self, x: str, level: int) -> str:
         return super().repr_str(re.sub(_PRIVATE_KEY, r"\1...", x), level)
 
     def repr_int(self, x: int, level: int) -> str:
-        str(x)  # raises ValueError if x is too long; Python 3.14 would show an address in memory
+        str(x)  # This raises ValueError if x is too long, for which Python 3.14 would show a memory address.
         return super().repr_int(x, level)
 
 
-_REPR = _Short()
+_REPR = _RedactingRepr()
 _REPR.maxstring = _REPR.maxother = _REPR.maxlong = 80
 _REPR.maxlevel = 3
 
 
 class Unwanted(ValueError):
-    """A value is not allowed.
+    """A variable's value is invalid.
 
     Args:
         expected: the allowed values.
@@ -42,28 +42,30 @@ class Unwanted(ValueError):
         super().__init__(expected, remedy)
 
     def against(self, value: str) -> str:
-        """Return the problem as text: expected, found, remedy."""
+        """Return the message "expected X, found VALUE; REMEDY" for the invalid value."""
         if value == "None":
             return f"expected {self.expected}, found no value; set one, or remove the variable"
         return f"expected {self.expected}, found {value}" + (f"; {self.remedy}" if self.remedy else "")
 
 
 def shortened(value: object) -> str:
-    """Return any value for a message, shortened and on one line."""
+    """Return a short, one-line repr of any value for a message, with private age keys hidden."""
     try:
         return " ".join(_REPR.repr(value).split())
-    except (ValueError, RecursionError):  # an integer too long for Python to convert; a list that contains itself
+    except (ValueError, RecursionError):  # An integer is too long to convert, or a list contains itself.
         return f"a value of type {type(value).__name__}"
 
 
 def shown_name(name: object) -> str:
     """Return the name of a host, variable or layer for a message."""
-    plain = isinstance(name, str) and name.isprintable() and name == name.strip() != "" and len(name) <= _MAX_NAME
+    plain = (
+        isinstance(name, str) and name.isprintable() and name == name.strip() != "" and len(name) <= _MAX_NAME_LENGTH
+    )
     return str(name) if plain else shortened(name)
 
 
 class VariableProblem(NamedTuple):
-    """A problem or warning for a host or a whole cluster."""
+    """A problem or warning about an inventory variable of a host or of a whole cluster."""
 
     subject: str  # name of the host, or "cluster NAME"
     key: str  # the variable
@@ -78,16 +80,16 @@ def problem_lines(problems: Iterable[VariableProblem]) -> tuple[str, ...]:
         # Without a layer, the hosts have no common source.
         key = (problem.source or problem.subject, problem.key, problem.text)
         groups.setdefault(key, []).append(problem)
-    return tuple(_line(group[0], len(group)) for group in groups.values())
+    return tuple(_format_problem(group[0], len(group)) for group in groups.values())
 
 
-def _line(problem: VariableProblem, hosts: int) -> str:
+def _format_problem(problem: VariableProblem, host_count: int) -> str:
     text = f"{shown_name(problem.key)}: {problem.text}" if problem.key else problem.text
-    if hosts > 1:
-        line = f"{shown_name(problem.source)} ({hosts} hosts): {text}"
+    if host_count > 1:
+        line = f"{shown_name(problem.source)} ({host_count} hosts): {text}"
     elif problem.source in {"", f"host {problem.subject}"}:
         line = f"{shown_name(problem.subject)}: {text}"
     else:
         line = f"{shown_name(problem.subject)}: {text} (set in {shown_name(problem.source)})"
-    # It may contain text from a template.
+    # The line may contain control characters from a template.
     return printable(" ".join(line.split()), "?")

@@ -1,4 +1,4 @@
-"""Validates variables. Each function returns a normalized value, or raises Unwanted."""
+"""Validates variables. Each function returns a normalized value, or raises InvalidValue."""
 
 import posixpath
 import re
@@ -38,77 +38,85 @@ def not_text(value: object, expected: str) -> Unwanted:
 
 
 def string(value: object, expected: str) -> str:
-    """Return a value if it is a string."""
+    """Return a value if it is a string; otherwise raise InvalidValue."""
     if isinstance(value, str):
         return value
     raise not_text(value, expected)
 
 
 def matched(pattern: str, value: object, expected: str) -> re.Match[str]:
-    """Return the match of a string that must have this form."""
+    """Match a whole string against a pattern and return the match; otherwise raise InvalidValue."""
     if match := re.fullmatch(pattern, string(value, expected)):
         return match
     raise Unwanted(expected)
 
 
 def matching(pattern: str, expected: str) -> Callable[[object], str]:
-    """Return a check for text that matches a pattern."""
+    """Return a validator for strings that must match a pattern."""
     return lambda value: matched(pattern, value, expected)[0]
 
 
 plain_version = matching(r"[0-9]{1,5}\.[0-9]{1,5}\.[0-9]{1,5}", "a version such as 1.6.5")
 environment_variable = matching(r"[A-Za-z_][A-Za-z0-9_]*", "the name of an environment variable, not its value")
-"""POSIX, Base Definitions 8.1."""
+"""A validator for the name of an environment variable (POSIX, Base Definitions 8.1)."""
 simple_name = matching(
     r"(?!.*\.\.)[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?",
     "at most 63 letters, digits, dots, dashes or underscores, with a letter or digit first and last",
 )
-"""Safe in file names, in --initial-cluster, in tokens and as a common name (at most 64 characters)."""
+"""A validator for a name that is safe in file names, in --initial-cluster, in tokens and as a common name.
+
+A certificate's common name has at most 64 characters.
+"""
 
 
-def whole_number(least: int, most: int, unit: str) -> Callable[[object], int]:
-    """Return a check for a count within limits."""
-    return _within(least, most, unit, quantities.number_in)
+def whole_number(minimum: int, maximum: int, unit: str) -> Callable[[object], int]:
+    """Return a validator for a whole number from `minimum` to `maximum`."""
+    return _range_validator(minimum, maximum, unit, quantities.number_in)
 
 
-def size(least: int) -> Callable[[object], int]:
-    """Return a check for bytes, or a size with its unit."""
-    return _within(least, 2**63 - 1, "bytes", quantities.bytes_in, "sizes such as 512Mi or 1.5 GiB are read too")
+def size(minimum: int) -> Callable[[object], int]:
+    """Return a validator for a size, which is a number of bytes or has a unit, such as 512Mi."""
+    return _range_validator(
+        minimum, 2**63 - 1, "bytes", quantities.bytes_in, "sizes such as 512Mi or 1.5 GiB are read too"
+    )
 
 
-def duration(least: int, most: int, unit: str) -> Callable[[object], int]:
-    """Return a check for a number of these units, or a duration that is exactly such a number."""
+def duration(minimum: int, maximum: int, unit: str) -> Callable[[object], int]:
+    """Return a validator that converts a number or a duration such as 1.5h to a whole number of `unit`."""
 
     def read(value: object) -> Fraction | None:
         seconds = quantities.seconds_in(value, _TIME_UNITS[unit])
         return None if seconds is None else seconds / _TIME_UNITS[unit]
 
-    return _within(least, most, unit, read, "the units are ms, s, m, h, d, w and y, as in 1.5h")
+    return _range_validator(minimum, maximum, unit, read, "the units are ms, s, m, h, d, w and y, as in 1.5h")
 
 
-def percentage(least: int) -> Callable[[object], int]:
-    """Return a check for a percentage, with or without its sign."""
-    return _within(least, 100, "percent", quantities.percent_in, "write 80% or 80, not 0.8")
+def percentage(minimum: int) -> Callable[[object], int]:
+    """Return a validator for a percentage, with or without the % sign."""
+    return _range_validator(minimum, 100, "percent", quantities.percent_in, "write 80% or 80, not 0.8")
 
 
-def _within(
-    least: int, most: int, unit: str, read: Callable[[object], Fraction | int | None], notation: str = ""
+def _range_validator(
+    minimum: int, maximum: int, unit: str, read: Callable[[object], Fraction | int | None], notation: str = ""
 ) -> Callable[[object], int]:
-    """Return a check for a whole number. `notation` is the remedy for a value that is not just out of range."""
+    """Return a validator that parses a value with `read`, and requires a whole number within the limits.
+
+    `notation` is the remedy that is shown if the value is written wrongly, and not just out of range.
+    """
 
     def check(value: object) -> int:
         number = read(value)
-        if number is not None and number.denominator == 1 and least <= number <= most:
+        if number is not None and number.denominator == 1 and minimum <= number <= maximum:
             return int(number)
         is_misread = number is None or (unit == "percent" and 0 < number < 1)
         remedy = quantities.length_remedy(value) or (notation if is_misread else "")
-        raise Unwanted(f"a whole number of {unit} from {least} to {most}", remedy)
+        raise Unwanted(f"a whole number of {unit} from {minimum} to {maximum}", remedy)
 
     return check
 
 
 def etcd_version(value: object) -> str:
-    """Return an etcd version for use as an image tag. It stays unchanged, with or without a leading v."""
+    """Validate a supported etcd version. Return it unchanged, with any leading v, because it is an image tag."""
     expected = "a version such as 3.5.16-0"
     text = matched(_VERSION, value, expected)[0]
     release = versions.version_or_none(text)
@@ -120,7 +128,7 @@ def etcd_version(value: object) -> str:
 
 
 def member_name(value: object) -> str:
-    """Return a member name (see `simple_name`) whose files do not collide with those of other members.
+    """Validate a member's name: it must be a `simple_name` whose files cannot collide with another member's.
 
     For example, NAME.pem of a member called x-key would be the key of x.
     """
@@ -138,7 +146,7 @@ def _path_text(value: object, expected: str) -> str:
 
 
 def node_path(value: object) -> str:
-    """Return a normalized absolute path on a host, without a trailing slash.
+    """Validate an absolute path on a host, and return it normalised and without a trailing slash.
 
     Colons are not allowed, because a volume's mountPath must not contain one (Kubernetes API, VolumeMount).
     """
@@ -153,12 +161,12 @@ def node_path(value: object) -> str:
 
 
 def node_paths(value: object) -> tuple[str, ...]:
-    """Return a list of paths on a host (see `node_path`), see `list_items`."""
+    """Validate a list of absolute paths on a host. `list_items` describes how a list may be written."""
     return checked_items(node_path, value, "a list of absolute paths", start="/")
 
 
 def controller_path(value: object) -> str:
-    """Return a path on the controller, absolute or relative to the working directory."""
+    """Validate and normalise a path on the controller, which is absolute or relative to the working directory."""
     expected = "a path, absolute or relative to the working directory"
     text = _path_text(value, expected)
     if text.startswith("~"):
@@ -176,15 +184,17 @@ def controller_path(value: object) -> str:
 
 
 def extra_flags(value: object) -> dict[str, str]:
-    """Return etcd flags as name (without dashes) -> value, from a mapping or from its text."""
+    """Validate etcd_extra_args, a mapping or its text, and return the values by flag name without dashes."""
     expected = "a mapping of flag names (without dashes in front) to values"
     flags = parsed(value, expected)
     if not isinstance(flags, Mapping):
         raise Unwanted(expected, "write it as {log-level: debug, max-txn-ops: 256}")
-    return {checked_item(_flag_name, name): _flag_value(name, content) for name, content in flags.items()}
+    return {
+        checked_item(_validate_flag_name, name): _validate_flag_value(name, content) for name, content in flags.items()
+    }
 
 
-def _flag_name(value: object) -> str:
+def _validate_flag_name(value: object) -> str:
     expected = "names of etcd's flags"
     name = string(value, expected)
     if name.startswith("-"):
@@ -200,31 +210,31 @@ def _flag_name(value: object) -> str:
     return name
 
 
-def _flag_value(flag: str, value: object) -> str:
-    """Return a flag's value as etcd reads it, from any type that inventories give it."""
-    form = value_form(flag)
-    unwanted = Unwanted(f"{form.expected} for {flag!r} (not {shortened(value)})")
+def _validate_flag_value(flag: str, value: object) -> str:
+    """Validate a flag's value of any YAML type, and return it as the string to pass to etcd."""
+    syntax = value_form(flag)
+    error = Unwanted(f"{syntax.expected} for {flag!r} (not {shortened(value)})")
     match value:
         case bool():
             text = str(value).lower()
         case str():
             text = value
-        case int() | float() if abs(value) < 2**63 and not (form is TEXT and isinstance(value, float)):
+        case int() | float() if abs(value) < 2**63 and not (syntax is TEXT and isinstance(value, float)):
             text = str(int(value) if value == int(value) else value)
         case [_, *_] if all(isinstance(item, str) for item in value):
             text = ",".join(map(str, value))
         case _:
-            raise not_text(value, unwanted.expected) if form is TEXT else unwanted
-    if form is BOOLEAN:
+            raise not_text(value, error.expected) if syntax is TEXT else error
+    if syntax is BOOLEAN:
         text = _YAML_1_1.get(text.lower(), text)
-    elif form is WHOLE_NUMBER and not re.fullmatch(f"0[0-9_]+|{form.pattern}", text):
+    elif syntax is WHOLE_NUMBER and not re.fullmatch(f"0[0-9_]+|{syntax.pattern}", text):
         number = quantities.bytes_in(text) if flag.endswith("-bytes") else whole(quantities.number_in(text))
         text = text if number is None else str(number)
-    elif form is UNKNOWN and text.lower() in _YAML_1_1:
-        unwanted.remedy = f"write {_YAML_1_1[text.lower()]}"
-        raise unwanted
+    elif syntax is UNKNOWN and text.lower() in _YAML_1_1:
+        error.remedy = f"write {_YAML_1_1[text.lower()]}"
+        raise error
     if not text.isprintable():
-        raise unwanted
+        raise error
     if expected := flag_values.expected_instead(flag, text):
         spelling = flag_values.spelling(flag, text)
         raise Unwanted(f"{expected} for {flag!r} (not {shortened(value)})", spelling and f"write {spelling}")
@@ -232,12 +242,12 @@ def _flag_value(flag: str, value: object) -> str:
 
 
 def list_items(value: object, expected: str, start: str = "") -> Sequence[object]:
-    """Return the items of a list, of its text in YAML or JSON, or of a text with commas or spaces between them.
+    """Return the items of a variable that holds a list.
 
     Args:
-        value: any of these, or a single item.
-        expected: for errors.
-        start: see `items_in`.
+        value: a list, a string with YAML or JSON, a string with commas or spaces between items, or a single item.
+        expected: a description of valid values, for errors.
+        start: a pattern for the beginning of an item, if items may contain commas or spaces.
     """
     if isinstance(value, str) and not value.lstrip().startswith(("[", "{", "- ")):
         return items_in(value, start=start) or [value]
@@ -250,13 +260,13 @@ def list_items(value: object, expected: str, start: str = "") -> Sequence[object
 
 
 def checked_items(check: Callable[[object], str], value: object, expected: str, start: str = "") -> tuple[str, ...]:
-    """Return the checked items of a list, see `list_items`, without duplicates."""
+    """Validate each item of a list (see `list_items`) with `check`, and return the results without duplicates."""
     return tuple(dict.fromkeys(checked_item(check, item) for item in list_items(value, expected, start)))
 
 
 def checked_item(check: Callable[[object], str], item: object) -> str:
-    """Check an item of a list or mapping. The error also names the item, because the message shows the whole value."""
+    """Validate one item of a list or mapping. The error names the item, since the message shows the whole value."""
     try:
         return check(item)
-    except Unwanted as unwanted:
-        raise Unwanted(f"{unwanted.expected} (not {shortened(item)})", unwanted.remedy) from None
+    except Unwanted as error:
+        raise Unwanted(f"{error.expected} (not {shortened(item)})", error.remedy) from None

@@ -13,7 +13,7 @@ _MAX_BYTES = 1023
 """Maximum number of bytes that OpenSSL accepts (PEM_BUFSIZE minus one, which cryptography also uses)."""
 
 entered: list[bytes] = []
-"""The user's answer. It is kept until the process ends, so that a run asks only once for all its clusters."""
+"""The passphrase typed at the prompt, if any. It is kept until the process ends, so a run asks only once."""
 
 
 def ca_passphrase(settings: Settings) -> bytes | None:
@@ -26,47 +26,48 @@ def ca_passphrase(settings: Settings) -> bytes | None:
         PkiError: the source is missing or empty, or is a file that other users can read.
     """
     if entered:
-        return _checked(entered[0], "--ask-ca-passphrase")
+        return _check_length(entered[0], "--ask-ca-passphrase")
     if (variable := settings.etcd_ca_passphrase_env) is not None:
         source = f"environment variable {variable} (etcd_ca_passphrase_env)"
         if (value := os.environ.get(variable)) is None:
             remedy = "set it to the passphrase of the CA's key, or pass --ask-ca-passphrase"
             raise PkiError(f"{source} is not set", remedy=remedy)
-        return _checked(os.fsencode(value), source)
+        return _check_length(os.fsencode(value), source)
     if (path := settings.etcd_ca_passphrase_file) is not None:
         source = f"{path} (etcd_ca_passphrase_file)"
         if (content := private_files.read_private_file(Path(path), secret=True)) is None:
             raise PkiError(source, found="no such file", remedy="write the passphrase of the CA's key into it")
-        return _checked(_without_line_end(content, Path(settings.generate_certs_dir)), source)
+        return _check_length(_passphrase_from_file(content, Path(settings.generate_certs_dir)), source)
     return None
 
 
-def _without_line_end(content: bytes, store: Path) -> bytes:
-    """Return the passphrase in a file, without a byte-order mark and the line's end.
+def _passphrase_from_file(content: bytes, store: Path) -> bytes:
+    """Return the passphrase in a file's content, without a byte-order mark and the line ending.
 
-    Earlier releases took these for a part of it. If they encrypted a CA's key in the store, its passphrase stays.
+    Earlier releases treated a byte-order mark and a carriage return as part of the passphrase. If a CA key in the store
+    can only be decrypted that way, the earlier reading is returned.
     """
     try:
         text = textfile.decoded(content, "").encode()
-    except InventoryError:  # in another encoding, its bytes are the passphrase
+    except InventoryError:  # The file has another encoding, so its raw bytes are the passphrase.
         text = content.replace(b"\r\n", b"\n")
     passphrase = text.removesuffix(b"\n")
     earlier = content.removesuffix(b"\n")
     if passphrase != earlier:
         for path in store.rglob("ca-key.pem"):
-            if not _opens(path, passphrase) and _opens(path, earlier):
+            if not _can_decrypt(path, passphrase) and _can_decrypt(path, earlier):
                 return earlier
     return passphrase
 
 
-def _opens(path: Path, passphrase: bytes) -> bool:
+def _can_decrypt(path: Path, passphrase: bytes) -> bool:
     try:
         return bool(keys.load_key(private_files.read_private_file(path, secret=True) or b"", passphrase))
     except PkiError:
         return False
 
 
-def _checked(passphrase: bytes, source: str) -> bytes:
+def _check_length(passphrase: bytes, source: str) -> bytes:
     if 0 < len(passphrase) <= _MAX_BYTES:
         return passphrase
     length = f"{len(passphrase)} bytes" if passphrase else "an empty one"

@@ -15,36 +15,36 @@ from nornir_etcd.util import textfile
 GIT_IGNORE = ".gitignore"
 IGNORE_ALL = b"*\n"
 SNAPSHOTS = "etcd-*.db"
-"""Snapshots in the root of a store, which may be a folder with other files."""
+"""The pattern for snapshot files at the top of a backup store, whose folder may also hold other files."""
 
 _OTHER_USERS = stat.S_IRWXG | stat.S_IRWXO
 
 
 def check_folder(folder: Path) -> None:
-    """Check that a folder, if it exists, is not a link, belongs to this user and is inaccessible to others.
+    """Check that a folder, if it exists, is not a link, belongs to this user and is inaccessible to other users.
 
     Raises:
-        PkiError: it is not.
+        PkiError: the folder fails one of these checks.
     """
     try:
         state = folder.lstat()
     except FileNotFoundError:
         return
     except OSError as error:
-        raise _cannot("checked", folder, error) from error
+        raise _file_error("checked", folder, error) from error
     if not stat.S_ISDIR(state.st_mode):
-        raise PkiError(f"{folder}", expected="a folder", found=_kind(state), remedy="name the folder itself")
+        raise PkiError(f"{folder}", expected="a folder", found=_file_type(state), remedy="name the folder itself")
     _check_private(folder, state, expected_mode=0o700)
 
 
 def write_private_files(*files: tuple[Path, bytes]) -> None:
-    """Replace files in the given order, each by one rename. All data is on disk before the first rename.
+    """Replace files with mode 0600 in the given order, each by one rename. All data is on disk before any rename.
 
     Args:
-        files: path and content of each.
+        files: the path and the content of each file.
 
     Raises:
-        PkiError: they cannot be written.
+        PkiError: a file cannot be written.
     """
     try:
         for path, content in files:
@@ -53,45 +53,45 @@ def write_private_files(*files: tuple[Path, bytes]) -> None:
             staging_path(path).replace(path)
             sync(path.parent)
     except OSError as error:
-        # Before the first rename, nothing is replaced. After it, the staged files have what is still to be replaced.
+        # Remove the staged files only if nothing was renamed yet. Otherwise they hold the rest of a partial update.
         if staging_path(files[0][0]).exists():
             for unused, _ in files:
                 staging_path(unused).unlink(missing_ok=True)
-        raise _cannot("written", path, error) from error
+        raise _file_error("written", path, error) from error
 
 
 def write_private_file(path: Path, content: bytes) -> None:
-    """Replace one file, see `write_private_files`."""
+    """Replace one file atomically, with mode 0600. A failure raises PkiError."""
     write_private_files((path, content))
 
 
 def staging_path(path: Path) -> Path:
-    """Return the path of a file's new content until it replaces the file."""
+    """Return the temporary path to which a file's new content is written before the rename."""
     return path.with_name(f".{path.name}.new")
 
 
 def make_private_folder(folder: Path) -> None:
-    """Create a folder and those above it, as far as they are missing. Only this user can enter them."""
+    """Create a folder and its missing parents with mode 0700."""
     for missing in reversed([path for path in (folder, *folder.parents) if not path.exists()]):
         missing.mkdir(mode=0o700, exist_ok=True)
 
 
 def ignore(folder: Path, files: bytes = IGNORE_ALL) -> None:
-    """Make Git ignore the files in a folder, if it has no such rules yet.
+    """Write a .gitignore with the patterns `files` into a folder, unless the folder already has one.
 
     Raises:
         PkiError: the rules cannot be written.
     """
     if folder.is_dir() and not os.path.lexists(folder / GIT_IGNORE):
         try:
-            textfile.write(folder / GIT_IGNORE, files, 0o600)  # other runs may do the same at this moment
+            textfile.write(folder / GIT_IGNORE, files, 0o600)  # Other runs may write the same file at this moment.
         except OSError as error:
-            raise _cannot("written", folder / GIT_IGNORE, error) from error
+            raise _file_error("written", folder / GIT_IGNORE, error) from error
 
 
 @contextmanager
 def writing(*folders: Path) -> Iterator[None]:
-    """Create folders with mode 0700, and lock the first one while files are written. Git ignores the first one.
+    """Create private folders, give the first folder a .gitignore, and lock it for the `with` block.
 
     The kernel releases the lock if the process is killed.
 
@@ -104,7 +104,7 @@ def writing(*folders: Path) -> Iterator[None]:
             check_folder(folder)
         lock = os.open(folders[0] / ".lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
     except OSError as error:
-        raise _cannot("written", folders[0], error) from error
+        raise _file_error("written", folders[0], error) from error
     try:
         _lock(lock, folders[0])
         try:
@@ -124,27 +124,26 @@ def _lock(descriptor: int, folder: Path) -> None:
         remedy = "wait until it ends, then run again"
         raise PkiError(f"{folder}", found="another run is writing there", remedy=remedy) from None
     except OSError as error:
-        raise _cannot("locked", folder, error) from error
+        raise _file_error("locked", folder, error) from error
 
 
 def read_private_file(path: Path, *, secret: bool = False) -> bytes | None:
-    """Return the content of a file, or None if there is none.
+    """Return the content of a regular file, or None if the file does not exist.
 
     Args:
-        path: path of the file.
-        secret: whether it has a private key or a passphrase. Then it must belong to this user and be inaccessible to
-            others.
+        path: the path of the file.
+        secret: whether the file holds a private key or a passphrase. Then it must not be a link, must belong to this
+            user, and must be inaccessible to other users.
 
     Raises:
-        PkiError: it cannot be read; with `secret`, also if it is a link, belongs to another user, or is accessible to
-            others.
+        PkiError: the file cannot be read, or breaks a rule for secret files.
     """
     try:
         # Without O_NONBLOCK, opening a named pipe would block.
-        with _opened(path, os.O_RDONLY | os.O_NONBLOCK | (os.O_NOFOLLOW if secret else 0)) as descriptor:
-            state = os.fstat(descriptor)  # state of the opened file, even if the path was replaced
+        with _open_descriptor(path, os.O_RDONLY | os.O_NONBLOCK | (os.O_NOFOLLOW if secret else 0)) as descriptor:
+            state = os.fstat(descriptor)  # Check the opened file, because the path may have been replaced since.
             if not stat.S_ISREG(state.st_mode):
-                raise PkiError(f"{path}", expected="a file", found=_kind(state))
+                raise PkiError(f"{path}", expected="a file", found=_file_type(state))
             if secret:
                 _check_private(path, state, expected_mode=0o600)
             return textfile.content_of(descriptor)
@@ -153,7 +152,7 @@ def read_private_file(path: Path, *, secret: bool = False) -> bytes | None:
     except OSError as error:
         if secret and path.is_symlink():
             raise PkiError(f"{path}", expected="a file", found="a link", remedy="put the key itself there") from error
-        raise _cannot("read", path, error) from error
+        raise _file_error("read", path, error) from error
 
 
 def _check_private(path: Path, state: os.stat_result, *, expected_mode: int) -> None:
@@ -170,7 +169,8 @@ def _check_private(path: Path, state: os.stat_result, *, expected_mode: int) -> 
 
 
 def _stage(path: Path, content: bytes) -> None:
-    staging_path(path).unlink(missing_ok=True)  # left by an interrupted run: this run holds the lock
+    # This run holds the lock, so an existing staged file was left by an interrupted run.
+    staging_path(path).unlink(missing_ok=True)
     with created(staging_path(path)) as file:
         file.write(content)
 
@@ -185,13 +185,13 @@ def created(path: Path) -> Iterator[BinaryIO]:
 
 
 def sync(folder: Path) -> None:
-    """Flush the rename itself to the disk."""
-    with _opened(folder, os.O_RDONLY | os.O_DIRECTORY) as descriptor:
+    """Flush a folder to disk, so that a rename in it survives a crash."""
+    with _open_descriptor(folder, os.O_RDONLY | os.O_DIRECTORY) as descriptor:
         os.fsync(descriptor)
 
 
 @contextmanager
-def _opened(path: Path, flags: int) -> Iterator[int]:
+def _open_descriptor(path: Path, flags: int) -> Iterator[int]:
     descriptor = os.open(path, flags | os.O_CLOEXEC)
     try:
         yield descriptor
@@ -199,10 +199,10 @@ def _opened(path: Path, flags: int) -> Iterator[int]:
         os.close(descriptor)
 
 
-def _kind(state: os.stat_result) -> str:
+def _file_type(state: os.stat_result) -> str:
     kinds = {stat.S_IFLNK: "a link", stat.S_IFDIR: "a folder", stat.S_IFREG: "a file"}
     return kinds.get(stat.S_IFMT(state.st_mode), "a device, pipe or socket")
 
 
-def _cannot(participle: str, path: Path, error: OSError) -> PkiError:
+def _file_error(participle: str, path: Path, error: OSError) -> PkiError:
     return PkiError(f"{path} cannot be {participle}", found=error.strerror or str(error))

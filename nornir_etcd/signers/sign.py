@@ -1,4 +1,4 @@
-"""Lets the configured signer sign a certificate, and checks the result before it is used."""
+"""Signs a certificate locally or with cfssl, and checks the result before it is used."""
 
 import json
 import os
@@ -22,7 +22,7 @@ from nornir_etcd.settings import Settings
 from nornir_etcd.ssh.result import last_lines
 
 TIMEOUT = 30
-"""Seconds. cfssl needs only a few hundredths of a second."""
+"""The time limit for one call of cfssl, which normally needs a few hundredths of a second."""
 
 UNSTAMPED = "dev"
 """The version that cfssl reports if it was built without its Makefile, as in distributions (cli/version/version.go)."""
@@ -63,7 +63,7 @@ def find_cfssl(settings: Settings) -> str:
     """Return the path of cfssl: from cfssl_dir, otherwise from PATH.
 
     Raises:
-        PkiError: there is none, it cannot be run, or its version is not cfssl_version.
+        PkiError: cfssl is missing, cannot be run, or has another version than cfssl_version.
     """
     path = Path(settings.cfssl_dir).absolute() / "cfssl"
     program = str(path) if path.exists() else shutil.which("cfssl")
@@ -77,14 +77,14 @@ def find_cfssl(settings: Settings) -> str:
         raise PkiError(
             program,
             expected=f"cfssl {settings.cfssl_version} (cfssl_version)",
-            found=f"version {_without_keys(version.encode())}" if version else "no version in its output",
+            found=f"version {_safe_output(version.encode())}" if version else "no version in its output",
             remedy="set cfssl_version to this version, or cfssl_dir to the folder of the right one",
         )
     return program
 
 
 def _sign_with_cfssl(authority: Authority, request: LeafRequest, program: str, *, now: datetime) -> Leaf:
-    """Return a new key and its certificate from cfssl. Only checks the certificate's format.
+    """Return a new key and its certificate from cfssl. Only the certificate's format is checked here.
 
     cfssl gets a certificate signing request, never the certificate's private key. It reads the CA's key from a pipe
     (its stdin, as /dev/stdin), so the unencrypted key is never on disk or in an argument.
@@ -97,30 +97,32 @@ def _sign_with_cfssl(authority: Authority, request: LeafRequest, program: str, *
     with tempfile.TemporaryDirectory(prefix="nornir-etcd-") as folder:
         ca, config, csr = (Path(folder, name) for name in ("ca.pem", "config.json", "leaf.csr"))
         ca.write_bytes(authority.certificate.public_bytes(Encoding.PEM))  # cfssl does not accept bundles
-        config.write_text(json.dumps(_config(request, key, not_before, not_after)), encoding="utf-8")
+        config.write_text(json.dumps(_cfssl_config(request, key, not_before, not_after)), encoding="utf-8")
         csr.write_bytes(signing_request(request, key))
         arguments = ["sign", "-loglevel=3", f"-ca={ca}", "-ca-key=/dev/stdin", f"-config={config}", str(csr)]
         output = _run_program([program, *arguments], keys.dump_key(authority.key))
-    return Leaf(_certificate(output, program) + authority.served_pem, keys.dump_key(key))
+    return Leaf(_parse_certificate(output, program) + authority.served_pem, keys.dump_key(key))
 
 
-def _config(request: LeafRequest, key: keys.PrivateKey, not_before: datetime, not_after: datetime) -> dict[str, object]:
+def _cfssl_config(
+    request: LeafRequest, key: keys.PrivateKey, not_before: datetime, not_after: datetime
+) -> dict[str, object]:
     """Return cfssl's configuration: one profile with exact dates, so that no certificate outlives its CA."""
     usages = [usage.replace("_", " ") for usage in key_usages(key)]
     profile = {
         "usages": usages + [_USAGES[usage] for usage in USAGES_OF[request.usage]],
         "expiry": f"{request.days * 24}h",  # required, but the dates take precedence (signer.FillTemplate)
-        "not_before": _utc(not_before),
-        "not_after": _utc(not_after),
+        "not_before": _format_utc(not_before),
+        "not_after": _format_utc(not_after),
     }
     return {"signing": {"default": profile}}
 
 
-def _utc(time: datetime) -> str:
+def _format_utc(time: datetime) -> str:
     return f"{time.astimezone(timezone.utc):%Y-%m-%dT%H:%M:%SZ}"
 
 
-def _certificate(output: bytes, program: str) -> bytes:
+def _parse_certificate(output: bytes, program: str) -> bytes:
     """Return the certificate from cfssl's output, a JSON object."""
     try:
         certificate = certificates.load_certificate(json.loads(output)["cert"].encode())
@@ -135,10 +137,10 @@ def _certificate(output: bytes, program: str) -> bytes:
 
 
 def _run_program(argv: list[str], stdin: bytes) -> bytes:
-    """Return a program's output. It gets only PATH, because other environment variables may contain a passphrase."""
+    """Run a program and return its stdout. Its environment is only PATH: other variables may hold a passphrase."""
     command = " ".join(argv[:2])
     environment = {"PATH": os.environ.get("PATH", os.defpath)}
-    try:  # the program that the settings name, with arguments of our own
+    try:  # The settings name the program, and this module builds its arguments.
         process = subprocess.Popen(argv, stdin=PIPE, stdout=PIPE, stderr=PIPE, env=environment, start_new_session=True)  # noqa: S603
     except OSError as error:
         reason = error.strerror or type(error).__name__
@@ -147,15 +149,15 @@ def _run_program(argv: list[str], stdin: bytes) -> bytes:
         try:
             stdout, stderr = process.communicate(stdin, TIMEOUT)
         except subprocess.TimeoutExpired:
-            os.killpg(process.pid, signal.SIGKILL)  # including its children, which would keep the pipes open
+            os.killpg(process.pid, signal.SIGKILL)  # Kill its children too, which would keep the pipes open.
             raise PkiError(f"{command} did not finish within {TIMEOUT} s") from None
     if process.returncode:
         raise PkiError(
-            f"{command} failed", found=f"exit code {process.returncode}: {_without_keys(stderr) or 'no output'}"
+            f"{command} failed", found=f"exit code {process.returncode}: {_safe_output(stderr) or 'no output'}"
         )
     return stdout
 
 
-def _without_keys(output: bytes) -> str:
+def _safe_output(output: bytes) -> str:
     """Return the last lines of a program's output as one line, unless they may contain a private key."""
     return "output not shown: it may contain a private key" if b"PRIVATE KEY" in output else last_lines(output)

@@ -27,26 +27,26 @@ if TYPE_CHECKING:
 
 TRUST = "trust.json"
 BUNDLE = "trusted.pem"
-ROLES = "etcd"  # etcd.pem and etcd-key.pem, which the Ansible role stores in the same folder
+ROLES = "etcd"  # The Ansible role stores etcd.pem and etcd-key.pem in the same folder.
 
-# With this suffix, a member's certificate would have the path of another one's key. In clusters that others built, the
-# name also has that of the file, as in apiserver-etcd-client-HOST.
-_MEMBER = r"(?!.*-key\Z)[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}"
+# A name must not end in `-key`, or its certificate would have the path of another member's key. In adopted clusters,
+# the name also includes the name of the file on the host, as in apiserver-etcd-client-HOST.
+_MEMBER_NAME = r"(?!.*-key\Z)[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}"
 
-_WRITING = threading.Lock()
-"""Threads of this program wait for each other. If another run writes to the folder, that is an error."""
+_WRITE_LOCK = threading.Lock()
+"""A lock that makes this process's threads write in turn. The folder's file lock would fail instead of waiting."""
 
 
 class CertificateStore:
-    """The folder of one cluster on the controller.
+    """The folder on the controller that holds one cluster's CAs, certificates and keys.
 
     It contains `ca.pem` and `ca-key.pem` (or kubeadm's `ca.crt` and `ca.key`) for the cluster's CA, `client.pem` and
     `client-key.pem` for the controller, and `members/NAME.pem` and `members/NAME-key.pem`. The folder `apiservers` has
     the same files for the API servers on the members' hosts, which are clients of etcd.
 
     etcd's own CAs are in `authorities/NAME/ca.pem` and `ca-key.pem`. `trust.json` stores which CA signs and which ones
-    are trusted. Without this file, it is the cluster's CA. While two CAs are trusted, `trusted.pem` contains both. The
-    files of a CA that is no longer trusted are kept.
+    are trusted. Without this file, only the cluster's CA is used. While two CAs are trusted, `trusted.pem` contains
+    both. The files of a CA that is no longer trusted are kept.
 
     Args:
         directory: the folder; created by the first write.
@@ -61,7 +61,7 @@ class CertificateStore:
         self._apiservers = directory / "apiservers"
 
     def read(self) -> StoreContent:
-        """Return the content, without creating or changing anything.
+        """Read all CAs, certificates and keys in the store, without creating or changing anything.
 
         Raises:
             PkiError: a folder or key is accessible to others or belongs to another user, a file cannot be read, there
@@ -89,13 +89,13 @@ class CertificateStore:
         )
 
     def authority(self, *, now: datetime) -> Authority:
-        """Return the CA for issuing certificates.
+        """Load the signing CA with its private key, for issuing certificates.
 
         Args:
-            now: the time at which it must be valid, with a time zone.
+            now: the time at which the CA must be valid, with a time zone.
 
         Raises:
-            PkiError: it, its key or the key's passphrase is missing or unusable.
+            PkiError: the CA, its key or the key's passphrase is missing or unusable.
         """
         return self.read().authority(now=now, passphrase=self._passphrase())
 
@@ -105,7 +105,7 @@ class CertificateStore:
         Args:
             content: the result of `read`.
         """
-        files = {_paths(self.directory, "client")[0]: content.client.certificate}
+        files = {_pair_paths(self.directory, "client")[0]: content.client.certificate}
         files |= {self._ca_path(name): content.authorities[name].certificate for name in content.trust.trusted}
         return {str(path): certificate for path, certificate in files.items() if certificate is not None}
 
@@ -124,9 +124,9 @@ class CertificateStore:
         Until the controller has its own certificate, this is the Ansible role's common certificate for all members.
 
         Raises:
-            PkiError: one of them is missing.
+            PkiError: one of the files is missing.
         """
-        pairs = [_paths(self.directory, name) for name in ("client", ROLES)]
+        pairs = [_pair_paths(self.directory, name) for name in ("client", ROLES)]
         paths = [self.cacert(), *next((pair for pair in pairs if pair[0].is_file()), pairs[0])]
         if not all(path.is_file() for path in paths):
             cause = "the CA, or the controller's client certificate, is missing"
@@ -147,9 +147,11 @@ class CertificateStore:
             cause = "the controller's client certificate is missing"
             raise PkiError(str(self.directory), found=cause, remedy=RUN_CERTS)
         files = {Path(path): certificate for path, certificate in self.controller_files(content).items()}
-        files[_paths(self.directory, "client")[1]] = content.client.key
+        files[_pair_paths(self.directory, "client")[1]] = content.client.key
         for folder, pairs in ((self._members, content.leaves), (self._apiservers, content.apiservers)):
-            files |= {_paths(folder, name)[0]: pair.certificate for name, pair in pairs.items() if pair.certificate}
+            files |= {
+                _pair_paths(folder, name)[0]: pair.certificate for name, pair in pairs.items() if pair.certificate
+            }
         files[self.directory / TRUST] = trusts.dump_trust(content.trust)
         if len(content.trust.trusted) > 1:
             files[self.directory / BUNDLE] = content.trusted or b""
@@ -157,10 +159,10 @@ class CertificateStore:
         return files
 
     def member(self, name: str) -> Pair:
-        """Return a member's certificate and key, as far as they exist.
+        """Read a member's certificate and key. A missing file gives None in the pair.
 
         Raises:
-            PkiError: one of them cannot be read.
+            PkiError: one of the files cannot be read.
         """
         return _read_pair(self._members, name)
 
@@ -168,7 +170,7 @@ class CertificateStore:
         """Check that the store can be written or created, without changing anything.
 
         Raises:
-            PkiError: it cannot be written.
+            PkiError: the store cannot be written.
         """
         for folder in (self.directory, self._members, self._apiservers):
             private_files.check_folder(folder)
@@ -177,10 +179,10 @@ class CertificateStore:
                 raise PkiError(f"{self.directory}", found=f"{nearest} is not a folder that this user can write to")
 
     def write_authority(self, authority: Authority) -> None:
-        """Write a new CA for the cluster. Never overwrites an existing one.
+        """Write a new CA for the cluster. An existing CA is never overwritten.
 
         Raises:
-            PkiError: there is already a CA, or the new one cannot be written.
+            PkiError: there is already a CA, or the new CA cannot be written.
         """
         with private_files.writing(self.directory, self._members):
             if self._read_ca().certificate is not None:
@@ -191,11 +193,11 @@ class CertificateStore:
         """Write a new CA for etcd and trust it: in addition to the signing CA, or alone if there is none yet.
 
         Args:
-            name: name of its folder, in lower-case letters, digits and dashes.
+            name: the name of the CA's folder, in lower-case letters, digits and dashes.
             authority: the CA.
 
         Raises:
-            PkiError: the name is already used, a rotation is in progress, or it cannot be written.
+            PkiError: the name is already used, a rotation is in progress, or the CA cannot be written.
         """
         folder = self._authorities / name
         with private_files.writing(self.directory, self._members, self._authorities, folder):
@@ -210,14 +212,15 @@ class CertificateStore:
         """Start signing with the new CA of a rotation.
 
         Args:
-            now: the time at which it must be valid, with a time zone.
+            now: the time at which the new CA must be valid, with a time zone.
 
         Raises:
             PkiError: there is no second trusted CA; the CA, its key or the key's passphrase is missing or unusable; or
                 the change cannot be written.
         """
         content = self.read()
-        if content.trust.phase == "trust-both":  # the switch to a signer that cannot sign could not be undone
+        # Load the new CA first, because a switch to a CA that cannot sign could not be undone.
+        if content.trust.phase == "trust-both":
             new = content.other_authorities.get(content.trust.trusted[-1], Pair())
             content._replace(ca=new).authority(now=now, passphrase=self._passphrase())
         self._change_phase("trust-both", Trust.switched)
@@ -226,7 +229,7 @@ class CertificateStore:
         """Stop trusting the old CA of a rotation. Its files are kept.
 
         Raises:
-            PkiError: the new one does not sign yet, or the change cannot be written.
+            PkiError: the new CA does not sign yet, or the change cannot be written.
         """
         self._change_phase("new-leaves", Trust.retired)
 
@@ -250,15 +253,15 @@ class CertificateStore:
         """Write the controller's certificate and key.
 
         Raises:
-            PkiError: they cannot be written.
+            PkiError: the files cannot be written.
         """
         self._write(self.directory, "client", leaf)
 
     def _write(self, folder: Path, name: str, leaf: Leaf) -> None:
-        if not re.fullmatch(_MEMBER, name):
+        if not re.fullmatch(_MEMBER_NAME, name):
             remedy = "use up to 128 letters, digits, '.', '_' and '-', without '-key' at the end"
             raise PkiError(f"member '{name}'", found="its certificate file cannot have this name", remedy=remedy)
-        with _WRITING, private_files.writing(self.directory, self._members, folder):
+        with _WRITE_LOCK, private_files.writing(self.directory, self._members, folder):
             _write_pair(folder, name, leaf.certificate_pem, leaf.key_pem)
 
     def _write_ca(self, folder: Path, authority: Authority) -> None:
@@ -273,13 +276,13 @@ class CertificateStore:
 
     def _read_trust(self) -> Trust:
         path = self.directory / TRUST
-        text = private_files.read_private_file(path)  # it is as public as the certificates
+        text = private_files.read_private_file(path)  # The trust file is as public as the certificates.
         return Trust() if text is None else trusts.load_trust(text, str(path))
 
     def _write_trust(self, trust: Trust) -> None:
-        """Write which CAs are trusted. The bundle is written first and removed last: two CAs need it."""
+        """Write the trust file, and the bundle that must exist whenever that file lists two CAs."""
         if len(trust.trusted) > 1:
-            pems = [_certificates(self._ca_path(name)) or b"" for name in trust.trusted]
+            pems = [_read_certificates(self._ca_path(name)) or b"" for name in trust.trusted]
             private_files.write_private_file(self.directory / BUNDLE, b"".join(pems))
         private_files.write_private_file(self.directory / TRUST, trusts.dump_trust(trust))
         if len(trust.trusted) == 1:
@@ -292,8 +295,8 @@ class CertificateStore:
         return next((path for path in paths if path.is_file()), paths[0])
 
     def _read_ca(self) -> Pair:
-        certificate = self._read_either(CA_CERTIFICATES, _certificates)
-        key = self._read_either(CA_KEYS, _key)
+        certificate = self._read_either(CA_CERTIFICATES, _read_certificates)
+        key = self._read_either(CA_KEYS, _read_key)
         if certificate is not None or key is None:
             return Pair(certificate, key)
         # An interrupted run may have left the key of a CA that it was about to write. That CA has signed nothing yet.
@@ -308,7 +311,7 @@ class CertificateStore:
         )
 
     def _read_either(self, names: tuple[str, str], read: Callable[[Path], bytes | None]) -> bytes | None:
-        """Return the content of the only file that exists, or of two files that must be equal."""
+        """Read a CA file that may have cfssl's or kubeadm's name. If both files exist, they must be equal."""
         first, second = (read(self.directory / name) for name in names)
         if first is not None and second is not None and first.split() != second.split():
             problem = f"{self.directory}: there are two CAs: {names[0]} and {names[1]} differ"
@@ -316,7 +319,7 @@ class CertificateStore:
         return second if first is None else first
 
 
-def _paths(folder: Path, name: str) -> tuple[Path, Path]:
+def _pair_paths(folder: Path, name: str) -> tuple[Path, Path]:
     return folder / f"{name}.pem", folder / f"{name}-key.pem"
 
 
@@ -326,12 +329,12 @@ def _write_pair(folder: Path, name: str, certificate: bytes, key: bytes) -> None
     The key is replaced first. If the run is interrupted in between, the key does not match its certificate. The next
     run detects and repairs this. A certificate in use never loses its key.
     """
-    certificate_path, key_path = _paths(folder, name)
+    certificate_path, key_path = _pair_paths(folder, name)
     private_files.write_private_files((key_path, key), (certificate_path, certificate))
 
 
-def _certificates(path: Path) -> bytes | None:
-    """Return the certificates in a file, or None if there is none; empty if one is unreadable.
+def _read_certificates(path: Path) -> bytes | None:
+    """Return a file's certificates as PEM: None if the file is missing, empty if a certificate is unreadable.
 
     Other content is omitted: `openssl pkcs12 -nodes` also writes the CA's key into the file.
     """
@@ -344,24 +347,24 @@ def _certificates(path: Path) -> bytes | None:
         return b""
 
 
-def _key(path: Path) -> bytes | None:
+def _read_key(path: Path) -> bytes | None:
     """Return only the private key in a file, or None if there is no file."""
     content = private_files.read_private_file(path, secret=True)
     return None if content is None else keys.first_key(pem.text(content, path))
 
 
 def _read_pair(folder: Path, name: str) -> Pair:
-    certificate, key = _paths(folder, name)
-    return Pair(_certificates(certificate), _key(key))
+    certificate, key = _pair_paths(folder, name)
+    return Pair(_read_certificates(certificate), _read_key(key))
 
 
 def _read_pairs(folder: Path) -> dict[str, Pair]:
-    """Return every pair in a folder, by name."""
+    """Read every certificate and its key in a folder, by name."""
     stems = {path.stem.removesuffix("-key") for path in folder.glob("*.pem")}
-    return {stem: _read_pair(folder, stem) for stem in sorted(stems) if re.fullmatch(_MEMBER, stem)}
+    return {stem: _read_pair(folder, stem) for stem in sorted(stems) if re.fullmatch(_MEMBER_NAME, stem)}
 
 
 def store_of(cluster: Cluster) -> CertificateStore:
-    """Return the controller's folder for a cluster."""
+    """Return a cluster's certificate store on the controller."""
     settings = cluster.members[0].settings
     return CertificateStore(Path(settings.generate_certs_dir), lambda: ca_passphrase(settings))

@@ -1,1 +1,12 @@
-"""Helpers that know nothing of etcd."""
+"""Helpers that know nothing of etcd: text files, YAML, quantities, escaping, shell scripts and threads.
+
+The same kind of input arrives from inventories, command lines and hosts. Each kind has one parser here, so that it has
+the same notation and limits everywhere. For example, a size or a duration may always have a unit:
+
+>>> from nornir_etcd.util.quantities import bytes_in, seconds_in
+>>> bytes_in("2 KiB"), int(seconds_in("1h 30min")), bytes_in("1,500")
+(2048, 5400, None)
+
+Begin with `textfile`, through which users' files are read. For YAML, `yaml_document` loads a file, `yaml_writer` writes
+a new one, and `yaml_text` edits an existing one without reformatting it.
+"""

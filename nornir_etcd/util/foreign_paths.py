@@ -6,8 +6,8 @@ LOCAL_NAME = "for a local folder of this name, put ./ in front"
 
 
 def is_remote(path: str) -> bool:
-    """Whether a path has a colon before its first slash (scp, NFS, URLs), or begins like a share of Windows.
+    """Return whether a path has a colon before its first slash (scp, NFS, URLs), or begins like a Windows share.
 
-    Taken as it is, it would be a local folder with a strange name.
+    Taken literally, such a path would be a local folder with a strange name.
     """
     return bool(re.match(r"[^/]*:|\\\\", path))

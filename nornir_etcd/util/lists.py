@@ -1,10 +1,10 @@
-"""Reads a list from text."""
+"""Splits a text into the items of a list."""
 
 import re
 
 
 def items_in(*texts: str, start: str = "") -> list[str]:
-    """Return the items of some texts, in their order. Commas, spaces and line breaks separate items.
+    """Split texts at commas, spaces and line breaks, and return all items in order.
 
     Args:
         texts: for example, the values of an option that was repeated.

@@ -1,6 +1,6 @@
-"""Lets the threads of one observation share what they read from the controller's files.
+"""A short-lived cache, with which the threads of one observation share what they read from the controller's files.
 
-Each of its connections needs the same files. Each system call for them makes the threads of all hosts take turns.
+Every connection needs the same files, and each system call for them makes the threads of all hosts take turns.
 """
 
 import threading
@@ -15,10 +15,10 @@ _Value = TypeVar("_Value")
 
 
 class _Memo:
-    """Results by function and arguments."""
+    """The cached results of one `memo_scope` block, by function and arguments."""
 
     def __init__(self) -> None:
-        self.lock = threading.RLock()  # otherwise all threads would miss at the same time
+        self.lock = threading.RLock()  # Without the lock, all threads would miss the cache at the same time.
         self.results: dict[Hashable, Any] = {}
 
 
@@ -27,7 +27,7 @@ _MEMO: ContextVar[_Memo | None] = ContextVar("memo", default=None)
 
 @contextmanager
 def remembering() -> Iterator[None]:
-    """In this block, call each `remembered` function only once with the same arguments."""
+    """Cache the results of all `memoize_in_scope` functions until the `with` block ends."""
     token = _MEMO.set(_Memo())
     try:
         yield
@@ -36,7 +36,10 @@ def remembering() -> Iterator[None]:
 
 
 def remembered(function: Callable[_Arguments, _Value]) -> Callable[_Arguments, _Value]:
-    """Keep a function's results within `remembering`, but not its errors. Its arguments must be hashable."""
+    """Decorate a function to cache its results, but not its errors, inside a `memo_scope` block.
+
+    Outside such a block, nothing is cached. The function's arguments must be hashable.
+    """
 
     @wraps(function)
     def call(*arguments: _Arguments.args, **keywords: _Arguments.kwargs) -> _Value:

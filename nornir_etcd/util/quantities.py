@@ -1,7 +1,7 @@
-"""Reads numbers, sizes, durations and percentages. Each reader returns None for a value that is not one.
+"""Parses numbers, sizes, durations and percentages. Each parser returns None for an invalid value.
 
-Values come from YAML 1.2, from YAML 1.1 (Ansible), from templates and from the command line, so each reader takes
-numbers and text. A comma is never read: 1,500 is a thousand times as much in one country as in another.
+Values come from YAML 1.2, from YAML 1.1 (Ansible), from templates and from the command line, so each parser takes
+numbers and text. A comma is never accepted: 1,500 is a thousand times as much in one country as in another.
 """
 
 import math
@@ -10,7 +10,7 @@ from datetime import timedelta
 from fractions import Fraction
 
 MAX_LENGTH = 100
-"""Characters of a value."""
+"""The maximum length of a value that is parsed."""
 
 MILLISECOND = Fraction(1, 1000)
 SECOND = Fraction(1)
@@ -34,30 +34,30 @@ _TIME_UNITS = {
     **dict.fromkeys(("w", "week", "weeks"), 7 * DAY),
     **dict.fromkeys(("y", "year", "years"), 365 * DAY),
 }
-"""Go's units, those that Prometheus adds (d, w, y), and their words."""
+"""The seconds in each unit of time: Go's units, Prometheus' additions (d, w, y), and their spelled-out names."""
 _MONTH = "M"
-"""A month for systemd, and a minute for others."""
+"""The unit M is refused, because systemd reads it as a month and other programs as a minute."""
 
 
 def number_in(value: object) -> Fraction | None:
-    """Return a number without a unit: 10000, 10_000, 1e4, 0.5, -1."""
+    """Parse a number without a unit, such as 10000, 10_000, 1e4, 0.5 or -1; return None if it is invalid."""
     text = _text(value)
     return Fraction(text.replace("_", "")) if re.fullmatch(f"-?{_NUMBER}", text) else None
 
 
 def whole(number: Fraction | None) -> int | None:
-    """Return a number if it is whole."""
+    """Return a number as an int if it has no fractional part; otherwise None."""
     return int(number) if number is not None and number.denominator == 1 else None
 
 
 def bytes_in(value: object) -> int | None:
-    """Return the bytes of a size: 8Gi, 8 GiB, 1.5GB, or a number of bytes.
+    """Parse a size such as 8Gi, 8 GiB, 1.5GB or a plain number into bytes; return None if it is invalid.
 
-    As in Kubernetes, G is a power of 1000 and Gi one of 1024, and a part of a byte is rounded up.
+    As in Kubernetes, G is a power of 1000, Gi is a power of 1024, and a fraction of a byte is rounded up.
     """
     text = _text(value)
     size = re.fullmatch(_SIZE, text)
-    if not size or not "".join(text.split()).isascii():  # without case, the Kelvin sign is a k
+    if not size or not "".join(text.split()).isascii():  # The pattern ignores case, so the Kelvin sign would match k.
         return None
     digits, prefix, is_binary = size.groups()
     number = Fraction(digits.replace("_", ""))
@@ -69,11 +69,11 @@ def bytes_in(value: object) -> int | None:
 
 
 def seconds_in(value: object, unit: Fraction | None = None) -> Fraction | None:
-    """Return the seconds of a duration: 5s, 1.5h, 1h 30min, 30 days, or a timedelta.
+    """Parse a duration such as 5s, 1.5h, 1h 30min or 30 days into seconds; return None if it is invalid.
 
     Args:
-        value: the duration.
-        unit: the seconds of which a number without a unit is a multiple. None: it needs a unit.
+        value: the duration as text, as a number or as a timedelta.
+        unit: the unit of a bare number, in seconds. If it is None, a bare number is invalid.
     """
     if isinstance(value, timedelta):
         return Fraction(value // timedelta(microseconds=1), 10**6)
@@ -91,12 +91,12 @@ def seconds_in(value: object, unit: Fraction | None = None) -> Fraction | None:
 
 
 def percent_in(value: object) -> Fraction | None:
-    """Return the number of a percentage: 80%, 80 % or 80."""
+    """Parse a percentage, so that 80%, 80 % and 80 all give 80; return None if it is invalid."""
     return number_in(_text(value).removesuffix("%"))
 
 
 def length_remedy(value: object) -> str:
-    """Return the remedy for a value that no reader takes because of its length; empty for any other."""
+    """Return advice for an error message if a value is too long to be parsed; otherwise empty."""
     is_long_number = isinstance(value, int) and abs(value) >= 10**MAX_LENGTH
     is_long_text = isinstance(value, str) and len(value.strip()) > MAX_LENGTH
     return f"write it with at most {MAX_LENGTH} characters" if is_long_number or is_long_text else ""

@@ -1,6 +1,7 @@
-"""Text files of users: reads them as people save them, and writes them atomically and through no link of others.
+"""Reads users' text files in the encodings that editors and shells produce, and writes files safely.
 
-All code reads such files here, so that each has the same limits (docs/reference/limits.md), encodings and errors.
+Writes are atomic, and never follow another user's symlink. All code reads users' files through this module, so that
+every file has the same limits (docs/reference/limits.md), encodings and errors.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import select
 import stat
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
@@ -19,43 +21,46 @@ from nornir_etcd.exceptions import InventoryError
 
 MIB = 2**20
 MAX_BYTES = 16 * MIB
-"""The limit for a file, unless its reader has another."""
+"""The default limit for the size of a file that is read."""
 STDIN = Path("/dev/stdin")
 
 _WRITER_SECONDS = 5
-"""How long a named pipe may be without a writer. One that is there may take any time."""
-_MARKS = {
+"""How long to wait for a writer to open a named pipe. A writer that has opened it may take any time."""
+_BYTE_ORDER_MARKS = {
     codecs.BOM_UTF8: "utf-8",
-    codecs.BOM_UTF32_LE: "utf-32-le",  # it begins like the next but one
+    codecs.BOM_UTF32_LE: "utf-32-le",  # This mark begins with the UTF-16 LE mark, so it must be tried before that.
     codecs.BOM_UTF32_BE: "utf-32-be",
     codecs.BOM_UTF16_LE: "utf-16-le",
     codecs.BOM_UTF16_BE: "utf-16-be",
 }
-"""Byte-order marks: Windows Notepad saves UTF-8 with one, and `>` in Windows PowerShell writes UTF-16."""
-_PACKED = {b"\x1f\x8b": "gzip", b"PK\x03\x04": "zip", b"\x28\xb5\x2f\xfd": "zstd", b"\xfd7zXZ\0": "xz"}
-"""How compressed files begin."""
+"""The encoding of each byte-order mark. Notepad marks UTF-8, and `>` in Windows PowerShell writes UTF-16."""
+_COMPRESSION_MAGIC = {b"\x1f\x8b": "gzip", b"PK\x03\x04": "zip", b"\x28\xb5\x2f\xfd": "zstd", b"\xfd7zXZ\0": "xz"}
+"""The name of each compression format, by the first bytes of its files."""
 _MAX_LINKS = 40
-"""The same limit as in the kernel (path_resolution(7))."""
+"""The maximum number of symlinks to follow in one path, as in the kernel (path_resolution(7))."""
 _STREAMS = {"/dev/stdout": 1, "/dev/stderr": 2}
-"""This process's own streams. With `> report.json` in a shell they are files, which are written from their current
-position."""
+"""The descriptors of this process's output streams, by path.
+
+After `> report.json` in a shell, a stream is a regular file, but must still be written from its current position.
+"""
 
 
 def decoded(content: bytes, source: object, encoding: str = "utf-8") -> str:
-    """Return a user's text as a clean file has it: without a byte-order mark, and with a newline at each line's end.
+    """Decode a user's file, remove its byte-order mark, and convert all line endings to newlines.
 
     Args:
         content: the bytes of the file.
-        source: what a message calls the file, such as its path.
+        source: the file's name in messages, such as its path.
         encoding: the file's encoding if it has no byte-order mark.
 
     Raises:
-        InventoryError: it has another encoding; with the line. The text is not shown, because it may be a password.
+        InventoryError: the file is compressed or has another encoding. The message never quotes the text, which may be
+            a password.
     """
-    if packed := next((name for magic, name in _PACKED.items() if content.startswith(magic)), ""):
-        raise InventoryError(f"{source}: expected text, found a file compressed with {packed}; unpack it")
+    if compression := next((name for magic, name in _COMPRESSION_MAGIC.items() if content.startswith(magic)), ""):
+        raise InventoryError(f"{source}: expected text, found a file compressed with {compression}; unpack it")
     mark = byte_order_mark(content)
-    encoding = _MARKS.get(mark, encoding)
+    encoding = _BYTE_ORDER_MARKS.get(mark, encoding)
     remedy = "save the file as UTF-8"
     try:
         text = str(memoryview(content)[len(mark) :], encoding)
@@ -63,12 +68,12 @@ def decoded(content: bytes, source: object, encoding: str = "utf-8") -> str:
         line = error.object.count(b"\n", 0, error.start) + 1
         byte = f"the byte 0x{error.object[error.start]:02x}"
         raise InventoryError(f"{source}: line {line}: expected {encoding} text, found {byte}; {remedy}") from None
-    return _clean(text, source)
+    return _normalize_text(text, source)
 
 
-def _clean(text: str, source: object) -> str:
-    if (at := text.find("\0")) >= 0:
-        line = text.count("\n", 0, at) + 1
+def _normalize_text(text: str, source: object) -> str:
+    if (position := text.find("\0")) >= 0:
+        line = text.count("\n", 0, position) + 1
         problem = "expected text, found a NUL character, as in UTF-16; save the file as UTF-8"
         raise InventoryError(f"{source}: line {line}: {problem}")
     return text.replace("\r\n", "\n").replace("\r", "\n")
@@ -76,36 +81,42 @@ def _clean(text: str, source: object) -> str:
 
 def byte_order_mark(content: bytes) -> bytes:
     """Return the byte-order mark with which a file begins; empty if there is none."""
-    return next((mark for mark in _MARKS if content.startswith(mark)), b"")
+    return next((mark for mark in _BYTE_ORDER_MARKS if content.startswith(mark)), b"")
 
 
 def output_text(content: bytes, source: object) -> str:
-    """Return the saved output of a program, like `decoded`, however a shell has encoded it or a crash has ended it.
+    """Decode a program's saved output, even if a shell re-encoded it or a crash cut it off.
 
-    This guesses the encoding, so it is only for text in which nothing depends on characters outside of ASCII.
+    Unlike `decode_text`, this guesses the encoding, so use it only if nothing depends on characters outside of ASCII.
 
     Raises:
-        InventoryError: it is no text.
+        InventoryError: the content is not text.
     """
     mark = byte_order_mark(content)
-    # Without a mark, the first character shows UTF-16: it is ASCII.
-    without_mark = "utf-16-le" if content[1:2] == b"\0" else "utf-16-be" if content[:1] == b"\0" else "utf-8"
-    encoding = _MARKS.get(mark, without_mark)
-    if content.startswith(tuple(_PACKED)):
+    # The first character is ASCII, so a zero byte beside it reveals UTF-16 even without a mark.
+    if content[1:2] == b"\0":
+        without_mark = "utf-16-le"
+    elif content[:1] == b"\0":
+        without_mark = "utf-16-be"
+    else:
+        without_mark = "utf-8"
+    encoding = _BYTE_ORDER_MARKS.get(mark, without_mark)
+    if content.startswith(tuple(_COMPRESSION_MAGIC)):
         return decoded(content, source)
     try:
-        text = codecs.getincrementaldecoder(encoding)().decode(content)  # it leaves out a character that is cut off
-    except UnicodeDecodeError:  # Set-Content in Windows PowerShell writes the code page of the system
+        # An incremental decoder drops an incomplete last character.
+        text = codecs.getincrementaldecoder(encoding)().decode(content)
+    except UnicodeDecodeError:  # Set-Content in Windows PowerShell writes in the system's code page.
         text = content[len(mark) :].decode("cp1252" if encoding == "utf-8" else encoding, "replace")
-    # Each of several joined files has its own mark. After a crash, a file may end with blocks of zeros.
-    return _clean(text.replace("\ufeff", "").rstrip("\0"), source)
+    # Concatenated files each have their own mark. After a crash, a file may end with blocks of zeros.
+    return _normalize_text(text.replace("\ufeff", "").rstrip("\0"), source)
 
 
 def read(path: Path, encoding: str = "utf-8") -> str:
-    """Return a user's text from a file, see `decoded`.
+    """Read and decode a user's text file (see `decode_text`).
 
     Raises:
-        InventoryError: it cannot be read.
+        InventoryError: the file cannot be read.
     """
     with errors_named(path):
         return decoded(read_bytes(path), path, encoding)
@@ -113,7 +124,7 @@ def read(path: Path, encoding: str = "utf-8") -> str:
 
 @contextmanager
 def errors_named(path: Path) -> Iterator[None]:
-    """Convert the errors of reading a file to one line with its path.
+    """Turn a failure to read a file in the `with` block into a one-line error that names the path.
 
     Raises:
         InventoryError: the file cannot be read.
@@ -132,7 +143,7 @@ def read_bytes(path: Path, limit: int = MAX_BYTES) -> bytes:
     """Return the content of a user's file, which may be a pipe or `STDIN`.
 
     Raises:
-        OSError: it cannot be read, has more bytes than the limit, or is an empty pipe. `strerror` is the cause.
+        OSError: the file cannot be read, has more bytes than the limit, or is an empty pipe. `strerror` is the cause.
     """
     # If stdin is a socket, as under ssh, it cannot be opened again. Without O_NONBLOCK, opening a pipe may never end.
     descriptor = os.dup(0) if path == STDIN else os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
@@ -143,7 +154,7 @@ def read_bytes(path: Path, limit: int = MAX_BYTES) -> bytes:
 
 
 def content_of(descriptor: int, limit: int = MAX_BYTES) -> bytes:
-    """Return the rest of an open file, which stays open. See `read_bytes`."""
+    """Read an open file to its end and leave it open. The limit and the errors are as in `read_bytes`."""
     state = os.fstat(descriptor)
     if state.st_size > limit:
         raise OSError(errno.EFBIG, f"{-(-state.st_size // MIB):,} MiB, and the limit is {limit // MIB} MiB")
@@ -166,15 +177,13 @@ def content_of(descriptor: int, limit: int = MAX_BYTES) -> bytes:
 
 
 def nearest(path: Path) -> str:
-    """Return a hint with the most similar file beside a missing one, for the end of a message; empty if there is none.
+    """Return "; nearest is NAME" if a missing file's folder has a file with a similar name; otherwise empty.
 
     Notepad, for example, saves `hosts.yaml.txt`.
     """
-    from difflib import get_close_matches  # noqa: PLC0415 - only for this message
-
     names = []
     with suppress(OSError):
-        names = [beside.name for beside in path.parent.iterdir() if beside.is_file()]
+        names = [sibling.name for sibling in path.parent.iterdir() if sibling.is_file()]
     similar = get_close_matches(path.name, names, 1, 0.75)
     return f"; nearest is {similar[0]}" if similar else ""
 
@@ -183,21 +192,21 @@ def read_yaml(path: Path, encoding: str = "utf-8", kind: str = "safe") -> Any:
     """Return the content of a user's YAML file.
 
     Args:
-        path: the file.
-        encoding: see `decoded`.
+        path: the path of the file.
+        encoding: the file's encoding if it has no byte-order mark.
         kind: ruamel's `typ`: safe, or rt to keep tags.
 
     Raises:
-        InventoryError: it cannot be read; with the line and the cause, but without values, because they may be secrets.
+        InventoryError: the file is unreadable or invalid. The message has the line and the cause, but no secret values.
     """
-    from nornir_etcd.util.yaml_document import load  # noqa: PLC0415 - `--help` does not need it
+    from nornir_etcd.util.yaml_document import load  # noqa: PLC0415 - ruamel.yaml is slow to import
 
     return load(read(path, encoding), path, kind)
 
 
 @contextmanager
 def folder_of(path: Path) -> Iterator[tuple[int, str]]:
-    """Open a file's folder and yield it with the file's name. Only follows links that belong to root or this user.
+    """Yield a descriptor of a file's folder and the file's name, following only symlinks of root or this user.
 
     The kernel has the same rule for links in folders that all users can write to (protected_symlinks in proc(5)). Here
     it applies to every link. The folder stays open, because another user could replace a part of the path after the
@@ -208,39 +217,39 @@ def folder_of(path: Path) -> Iterator[tuple[int, str]]:
         OSError: there are too many links, for example a link to itself, or a folder is missing.
     """
     links = 0
-    ahead = list(reversed(path.absolute().parts[1:]))
-    with ExitStack() as opened:
+    remaining_parts = list(reversed(path.absolute().parts[1:]))
+    with ExitStack() as stack:
 
-        def look(name: str, folder: int | None = None) -> int:
+        def open_part(name: str, folder: int | None = None) -> int:
             descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=folder)
-            opened.callback(os.close, descriptor)
+            stack.callback(os.close, descriptor)
             return descriptor
 
-        folder = root = look("/")
-        while len(ahead) > 1 or (ahead and _is_link(ahead[0], folder)):
-            part = ahead.pop()
-            found = look(part, folder)
-            state = os.fstat(found)
+        folder = root = open_part("/")
+        while len(remaining_parts) > 1 or (remaining_parts and _is_link(remaining_parts[0], folder)):
+            part = remaining_parts.pop()
+            entry = open_part(part, folder)
+            state = os.fstat(entry)
             owner = state.st_uid
             if not stat.S_ISLNK(state.st_mode):
-                folder = found
+                folder = entry
                 continue
             if owner not in {0, os.geteuid()}:
                 raise PermissionError(None, f"it leads through a link that user {owner} created: {part}", str(path))
             links += 1
             if links > _MAX_LINKS:
                 raise OSError(errno.ELOOP, os.strerror(errno.ELOOP), str(path))
-            to = os.readlink("", dir_fd=found)
-            folder = root if to.startswith("/") else folder
-            ahead += filter(None, reversed(to.split("/")))
-        yield folder, ahead[0] if ahead else "."
+            target = os.readlink("", dir_fd=entry)
+            folder = root if target.startswith("/") else folder
+            remaining_parts += filter(None, reversed(target.split("/")))
+        yield folder, remaining_parts[0] if remaining_parts else "."
 
 
 def make_folder(path: Path) -> None:
     """Create a folder and its missing parents, for this user only.
 
     Raises:
-        OSError: see `folder_of`; or a folder cannot be created.
+        OSError: see `open_parent_folder`; or a folder cannot be created.
     """
     for ancestor in (*reversed(path.parents), path):
         with folder_of(ancestor) as (folder, name), suppress(FileExistsError):
@@ -255,17 +264,17 @@ def _is_link(name: str, folder: int) -> bool:
 
 
 def is_device(path: Path) -> bool:
-    """Return whether it is a device such as /dev/stdout. A rename would replace it with a file."""
+    """Return whether a path is a device or a pipe, such as /dev/stdout, which a rename would replace with a file."""
     return str(path) in _STREAMS or (path.exists() and not path.is_file() and not path.is_dir())
 
 
 def opened(path: Path, flags: int, mode: int = 0o666) -> int:
-    """Return a file descriptor, like `os.open`.
+    """Open a file like `os.open` and return its descriptor, but never follow another user's symlink.
 
     Without O_NONBLOCK in the flags, opening a pipe without a reader blocks forever.
 
     Raises:
-        OSError: see `folder_of`; or the file cannot be opened.
+        OSError: see `open_parent_folder`; or the file cannot be opened.
     """
     if stream := _STREAMS.get(str(path)):
         return os.dup(stream)
@@ -277,7 +286,7 @@ def opened(path: Path, flags: int, mode: int = 0o666) -> int:
 
 
 def write(path: Path, text: str | bytes, mode: int | None = None, owner: tuple[int, int] | None = None) -> None:
-    """Replace or create a file. Readers never see an incomplete one.
+    """Replace or create a file atomically, so that readers never see partial content.
 
     Args:
         path: path of the file; if it is a link, the link stays.
@@ -286,13 +295,13 @@ def write(path: Path, text: str | bytes, mode: int | None = None, owner: tuple[i
         owner: user and group of the file; None for this process's own.
 
     Raises:
-        OSError: it cannot be written; no partial file is left.
+        OSError: the file cannot be written; no partial file is left.
     """
     with folder_of(path) as (folder, name):
         staged = f".{name}.{os.urandom(4).hex()}"
         content = text if isinstance(text, bytes) else text.encode(errors="backslashreplace")
-        limited = 0o666 if mode is None else mode & 0o600
-        descriptor = os.open(staged, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, limited, dir_fd=folder)
+        initial_mode = 0o666 if mode is None else mode & 0o600
+        descriptor = os.open(staged, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, initial_mode, dir_fd=folder)
         try:
             with os.fdopen(descriptor, "wb") as stream:
                 stream.write(content)

@@ -1,11 +1,11 @@
-"""Reads and writes a point in time."""
+"""Parses and formats timestamps."""
 
 import re
 from contextlib import suppress
 from datetime import datetime, timezone
 
 YEARS = range(1970, 3000)
-"""The years that are accepted. Calculations with others could leave the range of `datetime`."""
+"""The years that are accepted. Calculations with other years could leave the range of `datetime`."""
 _TIME = re.compile(
     r"(?P<day>\d{4}-\d\d-\d\d)[T ](?P<minute>\d\d:\d\d)(?::(?P<second>\d\d)(?:[.,](?P<fraction>\d+))?)?"
     r" ?(?:Z|UTC|(?P<zone_hours>[+-]\d\d):?(?P<zone_minutes>\d\d)?)?",
@@ -14,9 +14,9 @@ _TIME = re.compile(
 
 
 def time_in(text: str) -> datetime | None:
-    """Return the time in a text such as 2027-01-02T09:30:00Z; None if it has none. Without a zone, it is in UTC."""
+    """Parse a time such as 2027-01-02T09:30:00Z; return None if it is invalid. The default time zone is UTC."""
     if match := _TIME.fullmatch(text.strip()):
-        # Python 3.10 only reads the form that it writes itself.
+        # In Python 3.10, `fromisoformat` only reads the format that `isoformat` writes.
         seconds = f"{match['second'] or '00'}.{match['fraction'] or '':0<6.6}"
         zone = f"{match['zone_hours'] or '+00'}:{match['zone_minutes'] or '00'}"
         with suppress(ValueError):
@@ -27,5 +27,5 @@ def time_in(text: str) -> datetime | None:
 
 
 def exact_time(time: datetime) -> str:
-    """Return a time as one word, from which `time_in` returns the same time."""
+    """Format a time as ISO 8601 in UTC, from which `parse_timestamp` returns exactly the same time."""
     return time.astimezone(timezone.utc).isoformat().replace("+00:00", "Z")

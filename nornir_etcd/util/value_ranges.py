@@ -1,14 +1,14 @@
-"""Which numbers and times a saved file can have. Python reads others too, and fails when it calculates with them."""
+"""Detects numbers and times in a saved file that Python would parse, but then fail to calculate with."""
 
 from datetime import datetime, timezone
 
-_MOST = 2**64
-"""etcd counts with 64 bits."""
+_MAX_MAGNITUDE = 2**64
+"""The largest plausible number, because etcd counts with 64 bits."""
 
 
 def impossible(value: object) -> str:
-    """Return what a number or a time is that this program cannot have written; empty for any other value."""
-    if isinstance(value, int | float) and not -_MOST <= value <= _MOST:
+    """Return why this program cannot have written a number or time, such as "a number out of range"; else empty."""
+    if isinstance(value, int | float) and not -_MAX_MAGNITUDE <= value <= _MAX_MAGNITUDE:
         return "a number out of range"
     if not isinstance(value, datetime):
         return ""

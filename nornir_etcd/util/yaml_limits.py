@@ -11,33 +11,36 @@ from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.util.yaml_text import LOADER
 
 MAX_DEPTH = 100
-"""Levels of lists and mappings. ruamel.yaml needs about four of Python's 1,000 frames for each."""
+"""The maximum nesting of lists and mappings. ruamel.yaml needs about four of Python's 1,000 frames a level."""
 MAX_VALUES = 2_000_000
 MAX_CHARACTERS = 200_000_000
-"""These two count an alias as all that it stands for: ten lines of aliases can stand for a billion values."""
+"""The maximum size of a document with its aliases expanded, which is also how `MAX_VALUES` counts.
+
+Ten lines of aliases can expand to a billion values.
+"""
 UNMARKED = (ArithmeticError, AssertionError, AttributeError, LookupError, TypeError, ValueError)
-"""What ruamel.yaml raises for some invalid documents, instead of an error of its own with a position."""
+"""The built-in errors, without a position, that ruamel.yaml raises for some invalid documents."""
 
 
 def check_limits(text: str, source: object) -> None:
-    """Refuse a document that exceeds a limit, without building it. Errors of syntax are left to the loader.
+    """Check a YAML document's size and depth without building it. Syntax errors are left to the loader.
 
     Raises:
-        InventoryError: with the line and the limit.
+        InventoryError: the document exceeds a limit. The message names the line and the limit.
     """
     try:
-        _measure(yaml.parse(text, LOADER), source)
+        _check_events(yaml.parse(text, LOADER), source)
     except yaml.YAMLError:  # libyaml is many times as fast, but only knows YAML 1.1
-        from ruamel.yaml import YAML  # noqa: PLC0415 - completion does not need it
+        from ruamel.yaml import YAML  # noqa: PLC0415 - ruamel.yaml is slow to import
         from ruamel.yaml.error import YAMLError  # noqa: PLC0415
 
         with suppress(YAMLError, *UNMARKED):
-            _measure(YAML(typ="safe", pure=True).parse(text), source)
+            _check_events(YAML(typ="safe", pure=True).parse(text), source)
 
 
 @dataclass
 class _Size:
-    """The size of a value with all that it contains."""
+    """The size of a YAML value, including all values nested in it."""
 
     values: int = 1
     characters: int = 0
@@ -45,8 +48,8 @@ class _Size:
     is_complete: bool = True
 
 
-def _measure(events: Iterable[Any], source: object) -> None:
-    """Add up the events of a parser. PyYAML and ruamel.yaml have the same names for them."""
+def _check_events(events: Iterable[Any], source: object) -> None:
+    """Add up a document's size from PyYAML's or ruamel.yaml's parser events, and raise if it exceeds a limit."""
     total = _Size(values=0)
     unfinished = [_Size()]
     anchors: dict[str | None, _Size] = {}
@@ -67,7 +70,7 @@ def _measure(events: Iterable[Any], source: object) -> None:
             continue
         _add(size, total)
         is_loop = name == "AliasEvent" and not size.is_complete
-        if problem := _excess(total, len(unfinished) - 1 + size.depth, is_loop=is_loop):
+        if problem := _exceeded_limit(total, len(unfinished) - 1 + size.depth, is_loop=is_loop):
             raise InventoryError(f"{source}: line {event.start_mark.line + 1}: {problem}")
         if size.is_complete:
             _add(size, unfinished[-1])
@@ -81,8 +84,8 @@ def _add(part: _Size, whole: _Size) -> None:
     whole.depth = max(whole.depth, part.depth + 1)
 
 
-def _excess(total: _Size, depth: int, *, is_loop: bool) -> str:
-    """Return the limit that is exceeded; empty if there is none."""
+def _exceeded_limit(total: _Size, depth: int, *, is_loop: bool) -> str:
+    """Return a message for the limit that a document exceeds; empty if it is within all limits."""
     if is_loop:
         return "an alias refers to a value that contains it; remove the alias"
     if depth > MAX_DEPTH:

@@ -1,8 +1,19 @@
-"""Edits YAML as text. All bytes outside of an edit stay the same.
+"""Edits YAML as text, so that a file keeps its comments and layout.
 
-No library's dump does this: ruamel.yaml's round trip rewrites `null`, folds long lines and moves the dashes of lists.
-Here, a parser only finds the positions, and `yaml_writer` writes the new values. Callers must parse the result again
-and check it, because YAML has more forms than these functions handle.
+A manifest may belong to another tool or be maintained by hand, so changing one flag should change one line. No
+library's dump does that: ruamel.yaml's round trip rewrites `null`, folds long lines and moves the dashes of lists.
+
+The invariant is that all bytes outside of an edit stay the same. A parser only finds the positions (`compose`), the
+functions here return an `Edit` for a position in the original text, and `apply_edits` applies them all at once:
+
+>>> from nornir_etcd.util.yaml_text import apply_edits, compose, mapping_entry, replace_scalar
+>>> text = "image:   'etcd:3.5.16'  # pinned"
+>>> key, value = mapping_entry(compose(text), "image")
+>>> print(apply_edits(text, [replace_scalar(value, "etcd:3.5.33")]))
+image:   'etcd:3.5.33'  # pinned
+
+YAML has more notations than these functions handle. So callers must parse the result again, and check it with
+`require_expected`.
 """
 
 import re
@@ -15,12 +26,14 @@ from nornir_etcd.exceptions import one_line
 from nornir_etcd.util.yaml_writer import quoted, scalar, single_quoted
 
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-"""Seven times as fast as SafeLoader, if PyYAML was built with libyaml."""
+"""PyYAML's safe loader in C if it is available, which is seven times as fast as the loader in Python."""
 BROKEN = (yaml.YAMLError, ValueError, TypeError, LookupError, AttributeError, ArithmeticError, RecursionError)
 """PyYAML's exceptions for invalid YAML, or for a value that does not match its tag, such as `!!bool x`."""
 _MOST_NODES = 5000
-"""Maximum values in a manifest, which has about a hundred. Malicious keys can force a comparison of each with all
-others."""
+"""The maximum number of values in a manifest, which normally has about a hundred.
+
+Malicious keys can force a comparison of every key with every other key.
+"""
 DEEPEST = 100
 
 _DASH = r"[ \t]*-[ \t]+"
@@ -33,10 +46,13 @@ class OverLimit(ValueError):
 
 
 class FewBrackets(yaml.scanner.Scanner):
-    """Ends a loader in Python at `DEEPEST` open brackets. For each token, PyYAML looks at all that are open."""
+    """A mixin that stops PyYAML's Python loader at `MAX_NESTING` open brackets.
+
+    PyYAML looks at all open brackets for each token, so deep nesting is very slow.
+    """
 
     def fetch_flow_collection_start(self, TokenClass: type[yaml.Token]) -> None:  # noqa: N803 - PyYAML's name
-        """Read an opening bracket."""
+        """Read an opening bracket, or raise OverLimit if too many brackets are open."""
         if self.flow_level >= DEEPEST:
             raise OverLimit(f"more than the limit of {DEEPEST} open brackets")
         super().fetch_flow_collection_start(TokenClass)
@@ -46,7 +62,7 @@ def odd_shape(text: str) -> str:
     """Return why a document may need far more memory or time than its size suggests; empty if it does not.
 
     Raises:
-        yaml.YAMLError: it is not valid YAML.
+        yaml.YAMLError: the text is not valid YAML.
     """
     depth = 0
     for count, event in enumerate(yaml.parse(text, LOADER)):
@@ -59,7 +75,7 @@ def odd_shape(text: str) -> str:
 
 
 class Edit(NamedTuple):
-    """A part of a text and its replacement."""
+    """A replacement of the characters from `start` up to `end` by `text`."""
 
     start: int
     end: int
@@ -67,18 +83,19 @@ class Edit(NamedTuple):
 
 
 def compose(text: str) -> yaml.MappingNode:
-    """Return the positions of all nodes in a document that is a mapping.
+    """Parse a YAML mapping into a tree of nodes, each with its position in the text.
 
     Raises:
-        ValueError: it is not a mapping, or has aliases, so positions are ambiguous; the message has one line.
+        ValueError: the text is not a YAML mapping, exceeds a limit, or has aliases, which make positions ambiguous. The
+            message has one line.
     """
     try:
-        odd = odd_shape(text)
-        node = None if odd else yaml.compose(text, Loader=yaml.SafeLoader)
+        problem = odd_shape(text)
+        node = None if problem else yaml.compose(text, Loader=yaml.SafeLoader)
     except (yaml.YAMLError, RecursionError) as error:
         raise ValueError(f"not valid YAML: {one_line(error)}") from error
-    if odd:
-        raise ValueError(odd)
+    if problem:
+        raise ValueError(problem)
     if not isinstance(node, yaml.MappingNode):
         raise ValueError("not a YAML mapping")  # noqa: TRY004 - the text is wrong, not the call
     return node
@@ -104,12 +121,12 @@ def strings(node: yaml.Node) -> Any:
 
 
 def mapping_entry(node: yaml.Node, *keys: str) -> tuple[yaml.Node, yaml.Node] | None:
-    """Return the node of a key and the node of its value, if necessary below other keys. None if a key is missing."""
+    """Follow a path of keys through nested mappings, and return the nodes of the last key and its value, or None."""
     pair = None
     for key in keys:
         pairs = node.value if isinstance(node, yaml.MappingNode) else ()
         # If a key is there several times, the last one counts.
-        pair = next((each for each in reversed(pairs) if getattr(each[0], "value", None) == key), None)
+        pair = next((entry for entry in reversed(pairs) if getattr(entry[0], "value", None) == key), None)
         if pair is None:
             return None
         node = pair[1]
@@ -122,10 +139,10 @@ def replace_scalar(node: yaml.Node, value: str, *, flow: bool = False) -> Edit:
     Args:
         node: the scalar.
         value: its new value.
-        flow: whether it is inside `[...]` or `{...}`, where a comma ends an unquoted value.
+        flow: whether the scalar is inside `[...]` or `{...}`, where a comma ends an unquoted value.
 
     Raises:
-        ValueError: it is not a scalar, or spans several lines.
+        ValueError: the node is not a scalar, or spans several lines.
     """
     line = node.start_mark.line
     if not isinstance(node, yaml.ScalarNode) or line != node.end_mark.line:
@@ -142,7 +159,8 @@ def replace_scalar(node: yaml.Node, value: str, *, flow: bool = False) -> Edit:
 def replace_value(text: str, node: yaml.Node, value: object) -> Edit:
     """Return the edit that replaces a scalar of any style, or a collection in brackets, with a value as JSON."""
     written = text[node.start_mark.index : node.end_mark.index]
-    line_ends = written[len(written.rstrip("\r\n")) :]  # they are part of a scalar that begins with | or >
+    # A scalar that begins with | or > includes its last line breaks.
+    line_ends = written[len(written.rstrip("\r\n")) :]
     return _replace(node, quoted(value) + line_ends)
 
 
@@ -156,27 +174,27 @@ def append_mapping(text: str, sequence: yaml.SequenceNode, entries: dict[str, st
     """Return the edit that adds a mapping to the end of a list."""
     if not sequence.value:
         return replace_value(text, sequence, [entries])
-    at = _item_end(text, sequence, len(sequence.value) - 1)
+    position = _item_end(text, sequence, len(sequence.value) - 1)
     if sequence.flow_style:
-        return Edit(at, at, f", {quoted(entries)}")
+        return Edit(position, position, f", {quoted(entries)}")
     newline = _newline(text)
     indent = " " * sequence.start_mark.column
     item = f"{newline}{indent}  ".join(f"{scalar(key)}: {scalar(value)}" for key, value in entries.items())
-    is_new_line = text[at - 1] == "\n"
-    return Edit(at, at, f"{indent}- {item}{newline}" if is_new_line else f"{newline}{indent}- {item}")
+    is_new_line = text[position - 1] == "\n"
+    return Edit(position, position, f"{indent}- {item}{newline}" if is_new_line else f"{newline}{indent}- {item}")
 
 
-def remove_later_item(text: str, sequence: yaml.SequenceNode, at: int) -> Edit:
-    """Return the edit that removes an item of any kind from a list, with its lines. It must not be the first."""
-    return Edit(_item_end(text, sequence, at - 1), _item_end(text, sequence, at), "")
+def remove_later_item(text: str, sequence: yaml.SequenceNode, index: int) -> Edit:
+    """Return the edit that removes a list item other than the first, even if the item spans several lines."""
+    return Edit(_item_end(text, sequence, index - 1), _item_end(text, sequence, index), "")
 
 
-def _item_end(text: str, sequence: yaml.SequenceNode, at: int) -> int:
-    """Return the position behind a list's item: in `[...]` directly, and otherwise behind its last line."""
-    node = sequence.value[at]
+def _item_end(text: str, sequence: yaml.SequenceNode, index: int) -> int:
+    """Return the position after a list item: directly after it in `[...]`, and otherwise after its last line."""
+    node = sequence.value[index]
     if sequence.flow_style:
         return int(node.end_mark.index)
-    # A collection without brackets ends where the next value begins, behind the comments about that one.
+    # For the parser, a block collection extends over the comments before the next value. So use its last nested value.
     while isinstance(node, yaml.CollectionNode) and not node.flow_style:
         node = node.value[-1][1] if isinstance(node, yaml.MappingNode) else node.value[-1]
     return text.find("\n", node.end_mark.index - 1) + 1 or len(text)
@@ -189,7 +207,7 @@ def append_items(text: str, sequence: yaml.SequenceNode, values: Iterable[str], 
         text: the document.
         sequence: the list in the document.
         values: the new strings.
-        after: index of the item that they follow.
+        after: the index of the item after which the strings are added.
 
     Raises:
         ValueError: this item spans several lines, or does not follow a dash.
@@ -198,37 +216,37 @@ def append_items(text: str, sequence: yaml.SequenceNode, values: Iterable[str], 
     end = last.end_mark.index
     if sequence.flow_style:
         return Edit(end, end, "".join(f", {quoted(value)}" for value in values))
-    before = _before(text, last)
-    at = _line_end(text, end)
-    return Edit(at, at, "".join(f"{_newline(text)}{before}{scalar(value)}" for value in values))
+    prefix = _item_prefix(text, last)
+    position = _line_end(text, end)
+    return Edit(position, position, "".join(f"{_newline(text)}{prefix}{scalar(value)}" for value in values))
 
 
-def remove_item(text: str, sequence: yaml.SequenceNode, at: int) -> Edit:
-    """Return the edit that removes an item from a list, with its line. The first item must stay in `[...]`.
+def remove_item(text: str, sequence: yaml.SequenceNode, index: int) -> Edit:
+    """Return the edit that removes a one-line list item. In `[...]`, the first item cannot be removed.
 
     Raises:
         ValueError: the item spans several lines, or does not follow a dash.
     """
-    item = sequence.value[at]
+    item = sequence.value[index]
     start = item.start_mark.index
     end = item.end_mark.index
     if sequence.flow_style:
-        if not at:
+        if not index:
             raise ValueError(
                 f"cannot edit line {item.start_mark.line + 1}: the first item of its list cannot be removed"
             )
-        return Edit(sequence.value[at - 1].end_mark.index, end, "")
-    return Edit(start - len(_before(text, item)), text.find("\n", end) + 1 or len(text), "")
+        return Edit(sequence.value[index - 1].end_mark.index, end, "")
+    return Edit(start - len(_item_prefix(text, item)), text.find("\n", end) + 1 or len(text), "")
 
 
-def _before(text: str, item: yaml.Node) -> str:
+def _item_prefix(text: str, item: yaml.Node) -> str:
     """Return the text before a list's item in its line: spaces and a dash."""
     start = item.start_mark.index
-    before = text[text.rfind("\n", 0, start) + 1 : start]
-    if item.start_mark.line != item.end_mark.line or not re.fullmatch(_DASH, before):
+    prefix = text[text.rfind("\n", 0, start) + 1 : start]
+    if item.start_mark.line != item.end_mark.line or not re.fullmatch(_DASH, prefix):
         line = item.start_mark.line + 1
         raise ValueError(f"cannot edit line {line}: its item is not on one line after a dash")
-    return before
+    return prefix
 
 
 def insert_entries(text: str, pair: tuple[yaml.Node, yaml.Node], entries: dict[str, Any]) -> Edit:
@@ -240,7 +258,7 @@ def insert_entries(text: str, pair: tuple[yaml.Node, yaml.Node], entries: dict[s
         entries: strings, lists or mappings, by new keys.
 
     Raises:
-        ValueError: it is neither a mapping nor empty, or begins in an unexpected form.
+        ValueError: the node is neither a mapping nor empty, or begins in an unexpected form.
     """
     key, node = pair
     start = node.start_mark.index
@@ -248,17 +266,19 @@ def insert_entries(text: str, pair: tuple[yaml.Node, yaml.Node], entries: dict[s
         return _replace(node, quoted(entries))
     if not isinstance(node, yaml.MappingNode):
         line = node.start_mark.line + 1
-        raise ValueError(f"cannot edit line {line}: its value is not a mapping")  # noqa: TRY004 - see above
+        raise ValueError(f"cannot edit line {line}: its value is not a mapping")  # noqa: TRY004 - wrong input
     if node.flow_style:
         if text[start] != "{":
             raise ValueError(f"cannot edit line {node.start_mark.line + 1}: its mapping does not begin with a brace")
         return Edit(start + 1, start + 1, quoted(entries)[1:-1] + (", " if node.value else ""))
     first = node.value[0][0].start_mark
-    at = _line_end(text, key.end_mark.index)
-    if first.index <= at:
+    position = _line_end(text, key.end_mark.index)
+    if first.index <= position:
         raise ValueError(f"cannot edit line {first.line + 1}: its mapping does not begin below its key")
     start = f"{_newline(text)}{' ' * first.column}"
-    return Edit(at, at, "".join(f"{start}{scalar(name)}: {quoted(value)}" for name, value in entries.items()))
+    return Edit(
+        position, position, "".join(f"{start}{scalar(name)}: {quoted(value)}" for name, value in entries.items())
+    )
 
 
 def insert_section(text: str, document: yaml.MappingNode, key: str, entries: dict[str, Any]) -> Edit:
@@ -281,15 +301,15 @@ def apply_edits(text: str, edits: Iterable[Edit]) -> str:
 
 
 def require_expected(content: object, expected: object, noun: str) -> None:
-    """Refuse an edit after which the content is not the expected one.
+    """Check that an edit changed exactly the intended values.
 
     Args:
-        content: of the edited text.
-        expected: what it should be.
-        noun: what was edited.
+        content: the parsed content of the edited text.
+        expected: the content that the edit should produce.
+        noun: a phrase for the edited file, for the error message.
 
     Raises:
-        ValueError: they differ.
+        ValueError: the content differs from the expected content.
     """
     if content != expected:
         raise ValueError(f"cannot edit {noun} in which the edit would also change other values")
@@ -299,9 +319,9 @@ def _newline(text: str) -> str:
     return "\r\n" if text[: text.find("\n") + 1].endswith("\r\n") else "\n"
 
 
-def _line_end(text: str, at: int) -> int:
+def _line_end(text: str, position: int) -> int:
     """Return the position of the end of a line, before its newline characters."""
-    end = text.find("\n", at)
+    end = text.find("\n", position)
     if end < 0:
         return len(text)
-    return end - 1 if text[at:end].endswith("\r") else end
+    return end - 1 if text[position:end].endswith("\r") else end
