@@ -97,20 +97,21 @@ def percentage(minimum: int) -> Callable[[object], int]:
 
 
 def _range_validator(
-    minimum: int, maximum: int, unit: str, read: Callable[[object], Fraction | int | None], notation: str = ""
+    least: int, most: int, unit: str, read: Callable[[object], Fraction | int | None], notation: str = ""
 ) -> Callable[[object], int]:
     """Return a validator that parses a value with `read`, and requires a whole number within the limits.
 
     `notation` is the remedy that is shown if the value is written wrongly, and not just out of range.
+    docs/generator/settings.py reads these arguments from the closure by their names.
     """
 
     def check(value: object) -> int:
         number = read(value)
-        if number is not None and number.denominator == 1 and minimum <= number <= maximum:
+        if number is not None and number.denominator == 1 and least <= number <= most:
             return int(number)
         is_misread = number is None or (unit == "percent" and 0 < number < 1)
         remedy = quantities.length_remedy(value) or (notation if is_misread else "")
-        raise Unwanted(f"a whole number of {unit} from {minimum} to {maximum}", remedy)
+        raise Unwanted(f"a whole number of {unit} from {least} to {most}", remedy)
 
     return check
 
