@@ -14,7 +14,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nornir_etcd.deployment.files.arguments import Hidden
-from nornir_etcd.deployment.modes import reader_of, static_pod, systemd
+from nornir_etcd.deployment.modes import reader_of, require_changeable, static_pod, systemd
 from nornir_etcd.deployment.modes.static_pod import StaticPod
 from nornir_etcd.deployment.modes.systemd import Service
 from nornir_etcd.etcd import versions
@@ -93,7 +93,7 @@ def template_variables(
         "ready_path": ready_path(version),
         "live_path": live_path(version),
         "startup_path": live_path(version),
-        **member.form.template_values,
+        **require_changeable(member.form).template_values,
     }
 
 
@@ -245,13 +245,13 @@ def require_safeguards(definition: str, member: Member, trusted: bytes | None) -
         InventoryError: one is missing, or the text does not start etcd.
     """
     try:
-        missing = member.form.missing_safeguard(definition, fingerprint(trusted)) or _ignored_address(
-            definition, member
-        )
+        missing = require_changeable(member.form).missing_safeguard(
+            definition, fingerprint(trusted)
+        ) or _ignored_address(definition, member)
     except ValueError as error:
         missing = str(error)
     if missing:
-        raise InventoryError(f"{member.name}: template {member.form.template}: {missing}")
+        raise InventoryError(f"{member.name}: template {require_changeable(member.form).template}: {missing}")
 
 
 def _ignored_address(definition: str, member: Member) -> str:

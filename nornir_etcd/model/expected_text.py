@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 
+from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.model.in_place import kept
 from nornir_etcd.model.member_state import MemberState
@@ -39,4 +40,6 @@ def adapted_to_host(rendered: str, member: MemberState) -> str:
     """
     if member.paths.foreign and member.is_moving:
         return kept(in_expected_form(member, rendered))
-    return member.form.with_additions(rendered, member.definition) if member.definition else rendered
+    return (
+        require_changeable(member.form).with_additions(rendered, member.definition) if member.definition else rendered
+    )

@@ -4,19 +4,9 @@ import posixpath
 from collections.abc import Mapping, Sequence
 
 from nornir_etcd.deployment.files.pod import Mount, on_host
+from nornir_etcd.deployment.files.process import FILE_FLAGS
 from nornir_etcd.deployment.modes import reader_of
 from nornir_etcd.model.definition import command_flags
-
-FILES = (
-    "cert-file",
-    "key-file",
-    "trusted-ca-file",
-    "peer-cert-file",
-    "peer-key-file",
-    "peer-trusted-ca-file",
-    "config-file",
-)
-"""Flags with the path of a file."""
 
 
 def host_flags(definition: str) -> dict[str, str]:
@@ -45,7 +35,10 @@ def with_host_paths(flags: Mapping[str, str], mounts: Sequence[Mount]) -> dict[s
     The data directory is empty if it does not come from the host: its data is lost with the container. There is only a
     `wal-dir` if the log is not in the data directory.
     """
-    on_its_host = {**flags, **{name: on_host(mounts, flags[name]) or flags[name] for name in FILES if name in flags}}
+    on_its_host = {
+        **flags,
+        **{name: on_host(mounts, flags[name]) or flags[name] for name in FILE_FLAGS if name in flags},
+    }
     if data := flags.get("data-dir"):
         member = on_host(mounts, f"{data}/member")
         log = flags.get("wal-dir") or f"{data}/member/wal"

@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from nornir_etcd.deployment.files import config_file, config_keys
-from nornir_etcd.deployment.modes import reader_of
+from nornir_etcd.deployment.modes import reader_of, require_changeable
 from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, refused_with_tls_min, translate_flags, value_form
 from nornir_etcd.etcd.urls import urls_in, with_hosts
 from nornir_etcd.etcd.versions import parse_version, version_or_none
@@ -64,7 +64,11 @@ def kept(member: MemberState) -> str:
         release = "" if _has_release(member, text) else member.settings.etcd_version
         if release and config_file.FLAG in present and not member.hidden_by:
             _require_known_command(member, text)
-        return member.form.edited(text, differing, member.settings.etcd_image) if differing or release else text
+        return (
+            require_changeable(member.form).edited(text, differing, member.settings.etcd_image)
+            if differing or release
+            else text
+        )
     except ValueError as error:
         fault = Fault(f"{member.paths.definition}: {error}", by_hand(member, differing, release))
         raise Uneditable(member.name, fault) from error
@@ -102,7 +106,9 @@ def _require_known_command(member: MemberState, text: str) -> None:
     """Refuse a release that does not know a flag beside --config-file. etcd ignores them, but only those it knows."""
     release = parse_version(member.settings.etcd_version)
     if unknown := [
-        f"--{name}" for name in sorted(member.form.strict_flags(text)) if knows_flag(release, name) is False
+        f"--{name}"
+        for name in sorted(require_changeable(member.form).strict_flags(text))
+        if knows_flag(release, name) is False
     ]:
         reason = f"{member.paths.definition}: etcd {release} does not start with {', '.join(unknown)}"
         raise Uneditable(
@@ -135,7 +141,7 @@ def with_urls(text: str, flags: Mapping[str, str], member: MemberState) -> str:
     present = url_flags(text)
     changes = {name: urls for name, urls in flags.items() if present.get(name) != urls}
     try:
-        return member.form.edited(text, changes, image_of(text)) if changes else text
+        return require_changeable(member.form).edited(text, changes, image_of(text)) if changes else text
     except ValueError as error:
         fault = Fault(f"{member.paths.definition}: {error}", by_hand(member, changes, ""))
         raise Uneditable(member.name, fault) from error
@@ -238,7 +244,7 @@ def _changes(member: MemberState, present: Mapping[str, str]) -> _Changes:
 
 def _spelled_out(member: MemberState, flags: Mapping[str, str]) -> dict[str, str]:
     """Return the flags that have an effect. A switch without a value is true, and an empty variable is not set."""
-    in_command = flags if member.hidden_by else member.form.strict_flags(member.definition or "")
+    in_command = flags if member.hidden_by else require_changeable(member.form).strict_flags(member.definition or "")
     return {
         name: value or ("true" if value_form(name) is BOOLEAN else "")
         for name, value in flags.items()

@@ -8,8 +8,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
+from nornir_etcd.deployment.files.process import FILE_FLAGS
 from nornir_etcd.deployment.files.service import docker_options
-from nornir_etcd.deployment.modes import reader_of
+from nornir_etcd.deployment.modes import reader_of, require_changeable
 from nornir_etcd.etcd.flags import knows_flag
 from nornir_etcd.etcd.urls import METRICS_PORT, has_url, urls_in
 from nornir_etcd.etcd.versions import parse_version
@@ -20,7 +21,7 @@ from nornir_etcd.model.definition import (
     without_ca_fingerprint,
 )
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.host_paths import FILES, host_flags
+from nornir_etcd.model.host_paths import host_flags
 from nornir_etcd.model.in_place import as_found, with_urls
 from nornir_etcd.model.metrics_in_place import metrics_flag
 from nornir_etcd.model.own_urls import PEER_URLS, url_flags
@@ -84,7 +85,9 @@ def started_text(text: str, member: MemberState, start: FirstStart) -> str:
     state = "existing" if start.joining else "new"
     flags = {"name": member.etcd_name, "initial-cluster": start.initial_cluster, "initial-cluster-state": state}
     try:
-        return member.form.edited(text, flags, as_found(member, text, member.settings.etcd_version).etcd_image)
+        return require_changeable(member.form).edited(
+            text, flags, as_found(member, text, member.settings.etcd_version).etcd_image
+        )
     except ValueError as error:
         raise Uneditable(member.name, Fault(f"{member.paths.definition}: {error}", JOIN)) from error
 
@@ -116,11 +119,11 @@ def in_expected_form(member: MemberState, text: str) -> MemberState:
         changes: dict[str, str | None] = {name: None for name in flags if name not in expected}
         changes |= {name: value for name, value in expected.items() if flags.get(name) != value}
         try:
-            text = member.form.edited(text, changes, member.settings.etcd_image)
+            text = require_changeable(member.form).edited(text, changes, member.settings.etcd_image)
         except ValueError as error:
             raise Uneditable(member.name, Fault(f"{member.starting_file}: {error}", _STAYS)) from error
         flags = host_flags(text)
-        if wrong := [name for name in ("data-dir", *FILES) if flags.get(name, "") != expected.get(name, "")]:
+        if wrong := [name for name in ("data-dir", *FILE_FLAGS) if flags.get(name, "") != expected.get(name, "")]:
             problem = f"none of its volumes has {expected.get(wrong[0])}, which --{wrong[0]} needs"
             raise Uneditable(member.name, Fault(f"{member.paths.definition}: {problem}", _STAYS))
     host = replace(member.host, texts={**member.host.texts, member.paths.definition: text})

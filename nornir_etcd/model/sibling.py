@@ -10,9 +10,9 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
 
+from nornir_etcd.deployment.files.process import FILE_FLAGS
 from nornir_etcd.etcd.urls import HOST, host_in, normal_host, urls_in, with_hosts
 from nornir_etcd.model.definition import command_flags
-from nornir_etcd.model.host_paths import FILES
 from nornir_etcd.model.own_urls import (
     ANY,
     CLIENT_URLS,
@@ -80,7 +80,9 @@ def sibling_text(sibling: MemberState, member: MemberState) -> str:
     text = sibling.definition or ""
     words = sibling_names(sibling, member)
     flags = command_flags(text)
-    paths = {path for pair in sibling.paths.pairs.items() for path in pair} | {flags.get(name, "") for name in FILES}
+    paths = {path for pair in sibling.paths.pairs.items() for path in pair} | {
+        flags.get(name, "") for name in FILE_FLAGS
+    }
     pairs = {path: own_path(path, words) for path in paths} | {sibling.paths.data: member.paths.data}
     addresses = dict.fromkeys((sibling.address, *addresses_in(flags)), member.address)
     spelled = [host.strip("[]") for name in URLS for host in re.findall(HOST, flags.get(name, ""))]

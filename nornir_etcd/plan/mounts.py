@@ -11,8 +11,8 @@ import shlex
 from collections.abc import Iterator
 
 from nornir_etcd.deployment.files.pod import on_host
+from nornir_etcd.deployment.files.process import FILE_FLAGS
 from nornir_etcd.model.fault import Fault
-from nornir_etcd.model.host_paths import FILES
 from nornir_etcd.model.machine import FSTAB, Boot, Disks, DiskUnit, Mounted, MountEntry
 from nornir_etcd.model.member_state import MemberState
 from nornir_etcd.unknown import Maybe, Unknown
@@ -57,7 +57,7 @@ def _needed(member: MemberState, boot: Boot) -> dict[str, str]:
         "its WAL": [disks.wal, member.flag("wal-dir"), _wal_of_container(member), f"{paths.guard}/wal"],
         "its program": [disks.program],
         f"its {member.form.noun}": [paths.definition] if member.has_definition else [],
-        **{f"its --{flag}": [member.flag(flag)] for flag in FILES},
+        **{f"its --{flag}": [member.flag(flag)] for flag in FILE_FLAGS},
         "the kubelet's configuration": [boot.kubelet.config] if boot.kubelet else [],
         "its image": [boot.runtime.root] if boot.runtime else [],
     }

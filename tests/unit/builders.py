@@ -15,6 +15,7 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
+from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.etcd.answers import (
     Alarm,
@@ -110,7 +111,7 @@ def manifests(size: int = 3, **data: Any) -> dict[str, str]:
 
 def template_of(member: Member) -> str:
     """Return the shipped template of a member's form."""
-    return (TEMPLATES / member.form.template).read_text(encoding="utf-8")
+    return (TEMPLATES / require_changeable(member.form).template).read_text(encoding="utf-8")
 
 
 @cache

@@ -10,6 +10,7 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.apiserver.pod import await_ready, read_pod
 from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
 from nornir_etcd.apply.members.change import RETRY_PAUSE, RPC_TIMEOUT
+from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.etcd.versions import BUMP_REVISION, has_feature, parse_version
 from nornir_etcd.etcd_client.route import etcd_client
 from nornir_etcd.exceptions import EtcdError, EtcdRefused, StepFailed
@@ -38,7 +39,7 @@ def stop_apiserver(task: Task, cluster: Cluster) -> Result:
 def stop_member(task: Task, cluster: Cluster) -> Result:
     """Stop the host's member. Its manifest is kept in the folder above."""
     member, paths = _member_and_paths(task, cluster)
-    stop = _subshell(member.form.stop())
+    stop = _subshell(require_changeable(member.form).stop())
     result = _run_functions(task, member, stop, shell_call("take_out_etcd", paths.definition, paths.stopped))
     _require_stop(task, member, "etcd")
     return result
@@ -59,7 +60,7 @@ def put_back(task: Task, cluster: Cluster) -> Result:
         task,
         member,
         shell_call("put_back", paths.definition, paths.stopped),
-        f"[ ! -e {paths.definition} ] || {_subshell(member.form.restart(''))}",
+        f"[ ! -e {paths.definition} ] || {_subshell(require_changeable(member.form).restart(''))}",
         shell_call("put_in", paths.apiserver_stopped, paths.apiserver_manifest),
     )
 
@@ -67,7 +68,7 @@ def put_back(task: Task, cluster: Cluster) -> Result:
 def start_as_before(task: Task, cluster: Cluster) -> Result:
     """Start the member of a cluster that others built with the manifest or unit that `stop_member` has kept."""
     member, paths = _member_and_paths(task, cluster)
-    restart = _subshell(member.form.restart(""))
+    restart = _subshell(require_changeable(member.form).restart(""))
     return _run_functions(task, member, shell_call("copy_in", paths.stopped, paths.definition), restart)
 
 

@@ -237,7 +237,7 @@ def _await_answers(
                 earlier_attempts = container.attempt if earlier_attempts is None else earlier_attempts
                 if not container.running and container.attempt - earlier_attempts >= CRASHES:
                     cause = f"{container.state} after {container.attempt} restarts"
-                    raise _keeps_crashing("container" if member.form.is_watched else "service", member, cause)
+                    raise _keeps_crashing(member.form.run_noun, member, cause)
             next_look = next_look_after(looked, time.monotonic())
         time.sleep(HEALTH_PAUSE)
     return earlier
@@ -317,7 +317,7 @@ def not_started(member: Member, cause: str, name: str = "etcd") -> StepFailed:
     remedy = member.form.start_remedy if name == ETCD else StaticPod.start_remedy
     if cause.endswith(NO_KUBELET):
         remedy = "find out why it stopped (systemctl status kubelet), and start it"
-    kind = "service" if name == ETCD and not member.form.is_watched else "container"
+    kind = member.form.run_noun if name == ETCD else "container"
     problem = f"the {kind} {name} did not start within {member.settings.etcd_start_timeout} s"
     return StepFailed(problem, host=member.name, found=cause, remedy=remedy)
 

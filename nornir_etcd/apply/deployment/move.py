@@ -17,6 +17,7 @@ from nornir.core.task import Result, Task
 from nornir_etcd.apply.deployment.await_member import await_member
 from nornir_etcd.apply.deployment.write import completed, path_aside, rewritten_files
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state
+from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.etcd.urls import CLIENT_PORT, PEER_PORT
 from nornir_etcd.etcd_client.route import ask_again
 from nornir_etcd.exceptions import StepFailed
@@ -57,7 +58,7 @@ def move_member(task: Task, cluster: Cluster, observation: ClusterObservation, p
     """
     member = member_state(task, cluster, observation)
     paths = member.paths
-    form = member.form
+    form = require_changeable(member.form)
     former = in_other_form(member)
     text = completed(planned, member, cluster)
     differs = restart_diff(member.definition, text, paths.definition) or member.awaits_start
@@ -69,7 +70,7 @@ def move_member(task: Task, cluster: Cluster, observation: ClusterObservation, p
         items: list[Item] = [MakeDirectory(folder, DIRECTORY_MODE) for folder in form.folders]
         if present is not None:
             items.append(WriteFile(former.paths.former, present.encode(), MANIFEST_MODE))
-            items.append(RunScript(former.form.keep(present)))
+            items.append(RunScript(require_changeable(former.form).keep(present)))
         items += [RunScript(form.install(text)), *_condition(paths)]
         items.append(_move_function("keep", former.paths.definition, former.paths.moving))
         _switch_form(task, member, items, rewritten_files(member, text))
@@ -125,7 +126,7 @@ def _switch_form(task: Task, member: MemberState, items: Sequence[Item], files: 
     else:
         steps = [*files, _move_function("leave_pod", paths.pod, unit, paths.other.form.runtime.await_stop(seconds))]
     own_keys = [] if paths.foreign else [shell_call("chown", "-hR", f"{paths.user}:", paths.etcd)]
-    start = RunScript("\n".join([*own_keys, member.form.restart("")]))
+    start = RunScript("\n".join([*own_keys, require_changeable(member.form).restart("")]))
     push_items(task.host, task.nornir.config, [*items, *steps, start], deadline=PUSH_DEADLINE + seconds)
     ask_again(task.host, member.address)
 
@@ -144,7 +145,7 @@ def _finish_move(task: Task, member: MemberState) -> None:
     The text that started the former form is kept.
     """
     paths = member.paths
-    former = paths.other.form
+    former = require_changeable(paths.other.form)
     stop = f"(\n{former.stop()}\n) || exit" if former.stop() else ""
     unit = [] if former.is_watched else [former.file]  # a watched file was removed to stop its etcd
     finish = _move_function("finish", paths.condition, paths.moving, paths.other.moving, *unit).script

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping
 
 from nornir.core import Nornir
 
+from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.model.cluster import Cluster
 from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.model.expected_text import adapted_to_host, text_without_template
@@ -85,7 +86,7 @@ def expected_text(  # noqa: PLR0913 - the member, and all that its text depends 
         return text
     from nornir_etcd.apply.deployment.template import render  # noqa: PLC0415 - `verify --no-ssh` renders nothing
 
-    template = templates[member.form.template]
+    template = templates[require_changeable(member.form).template]
     start = member.kept_first_start or first_start
     rendered = render(nr, member, cluster, template=template, trusted=trusted, first_start=start)
     return adapted_to_host(rendered, member)

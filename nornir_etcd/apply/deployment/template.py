@@ -11,6 +11,7 @@ from nornir.core.processor import Processors
 from nornir.core.task import Task
 from nornir_jinja2.plugins.tasks import template_string
 
+from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.exceptions import InventoryError, NornirEtcdError, one_line
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.definition import FirstStart, require_safeguards, template_filters, template_variables
@@ -40,7 +41,7 @@ def render(  # noqa: PLR0913 - the member, and all that its text depends on
     Raises:
         InventoryError: the template is invalid, or lacks something that `require_safeguards` requires.
     """
-    form = member.form
+    form = require_changeable(member.form)
     variables = template_variables(member, cluster, trusted=trusted, first_start=first_start)
     # `nr.run` would start threads, show the text to processors, and log a mistake in a template with a traceback.
     task = Task(template_string, nr, global_dry_run=False, processors=Processors())
@@ -78,4 +79,6 @@ def _errors_in_one_line(member: Member) -> Iterator[None]:
         line = f" line {error.lineno}" if isinstance(error, jinja2.TemplateSyntaxError) else ""
         is_too_deep = isinstance(error, (RecursionError, SyntaxError))  # Python's limits for frames and for blocks
         cause = "its blocks, brackets or macros are nested too deeply" if is_too_deep else one_line(error)
-        raise InventoryError(f"{member.name}: template {member.form.template}{line}: {cause}") from error
+        raise InventoryError(
+            f"{member.name}: template {require_changeable(member.form).template}{line}: {cause}"
+        ) from error

@@ -11,6 +11,7 @@ from nornir.core.task import Task
 
 from nornir_etcd.apply.deployment.write import rewritten_files
 from nornir_etcd.apply.task_host import PUSH_DEADLINE
+from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.exceptions import InventoryError
 from nornir_etcd.model.definition import FirstStart
 from nornir_etcd.model.member_state import MemberState
@@ -69,7 +70,7 @@ def _writes_late(step: Step, state: ClusterState, definitions: Mapping[str, str]
     if step.action is not Action.UPGRADE_MEMBER:
         return step.action in TOO_LATE
     member = state.member(step.host)
-    return bool(member.form.can_install(definitions[step.host]))
+    return bool(require_changeable(member.form).can_install(definitions[step.host]))
 
 
 def _questions(member: MemberState, action: Action, text: str) -> Iterator[str]:
@@ -81,7 +82,7 @@ def _questions(member: MemberState, action: Action, text: str) -> Iterator[str]:
     if action is Action.START_RESTORED_MEMBER and paths.foreign:  # it starts as before
         files = files[-1:]
     else:
-        yield f"(\n:\n{member.form.can_install(text)}\n)"
+        yield f"(\n:\n{require_changeable(member.form).can_install(text)}\n)"
     yield from (file.question for file in files)
     yield shell_call("can_write", paths.former, str(len(text)))
     if action is Action.READDRESS_MEMBER and paths.foreign:  # it gets them when it has moved

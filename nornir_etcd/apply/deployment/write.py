@@ -8,6 +8,7 @@ from nornir_etcd.apply.deployment.await_member import await_member, not_started
 from nornir_etcd.apply.deployment.render import expected_text
 from nornir_etcd.apply.deployment.take_out import next_manifest, restart_taken_out
 from nornir_etcd.apply.task_host import member_state, remaining_problem, write_to_host
+from nornir_etcd.deployment.modes import ChangeableMode
 from nornir_etcd.earlier_names import accepts_earlier_keywords
 from nornir_etcd.etcd_client.route import ask_again
 from nornir_etcd.exceptions import StepFailed
@@ -124,7 +125,7 @@ def rewritten_files(member: MemberState, text: str) -> list[RewriteFile]:
 
 def _restart(task: Task, member: MemberState, text: str) -> None:
     """Restart the member with its new files, unless its host does it by itself."""
-    if script := member.form.restart(text):
+    if isinstance(member.form, ChangeableMode) and (script := member.form.restart(text)):
         run_script(task.host, task.nornir.config, script, deadline=RESTART_DEADLINE, purpose="start etcd")
 
 

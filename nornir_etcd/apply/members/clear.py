@@ -13,6 +13,7 @@ from nornir.core.task import Result, Task
 
 from nornir_etcd.apply.deployment.await_member import await_stop, stop_remedy
 from nornir_etcd.apply.task_host import PUSH_DEADLINE, member_state, write_to_host
+from nornir_etcd.deployment.modes import ChangeableMode
 from nornir_etcd.exceptions import StepFailed
 from nornir_etcd.model.cluster import Cluster, Member
 from nornir_etcd.model.member_state import MemberState
@@ -107,7 +108,7 @@ def clear_member(  # noqa: PLR0913 - the arguments of every task, and three keyw
             write_to_host(
                 task, [WriteFile(paths.former, member.definition.encode(), MANIFEST_MODE), _keep_as_it_is(paths)]
             )
-        if stop := form.stop():
+        if isinstance(form, ChangeableMode) and (stop := form.stop()):
             _run_removal(task, stop, PUSH_DEADLINE)
     diff = _run_removal(task, stop_script(paths, dry_run=is_dry_run), PUSH_DEADLINE)
     if not is_dry_run:

@@ -2,6 +2,7 @@
 
 from nornir_etcd.deployment.files.invocation import Invocation
 from nornir_etcd.deployment.files.pod import container, pod, user_of
+from nornir_etcd.deployment.runtimes import runtime
 from nornir_etcd.deployment.runtimes.base import TrialContainer
 from nornir_etcd.model.definition import image_of
 from nornir_etcd.plan.start.next_start import NextStart
@@ -21,7 +22,7 @@ def pod_script(start: NextStart, trial: Invocation, name: str, folder: str) -> s
         raise ValueError("a variable of the Pod has a line break")
     manifest = pod(start.definition)
     user = user_of(manifest["spec"], container(manifest, "etcd"))
-    runtime = start.member.form.runtime
+    host_runtime = runtime(start.member.settings.container_runtime)
     described = TrialContainer(
         image=_listed_name(start),
         name=name,
@@ -37,8 +38,8 @@ def pod_script(start: NextStart, trial: Invocation, name: str, folder: str) -> s
         folder=folder,
         environment="".join(f"{variable}\n" for variable in trial.variables),
         config=trial.config,
-        sweep=runtime.sweep_trials(),
-        start=f'{runtime.run_trial(described)}\necho "trial: exit status $?"',
+        sweep=host_runtime.sweep_trials(),
+        start=f'{host_runtime.run_trial(described)}\necho "trial: exit status $?"',
     )
 
 

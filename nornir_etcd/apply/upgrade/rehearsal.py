@@ -18,6 +18,7 @@ from nornir.core.task import Result, Task
 from nornir_etcd.deployment.modes import form_of
 from nornir_etcd.deployment.runtimes.identity import IDENTITY
 from nornir_etcd.etcd.log import exit_reason, quoted_message
+from nornir_etcd.etcd.urls import METRICS_PORT
 from nornir_etcd.etcd.versions import parse_version, version_or_none
 from nornir_etcd.etcd_client.connection import LOOKAHEAD
 from nornir_etcd.etcd_client.route import etcd_client
@@ -29,7 +30,7 @@ from nornir_etcd.model.observation import ClusterObservation
 from nornir_etcd.model.paths import REHEARSAL
 from nornir_etcd.model.state import cluster_state
 from nornir_etcd.plan.data.leftovers import room_remedy
-from nornir_etcd.plan.upgrade.rehearsal import METRICS_PORT, flags_for_copy
+from nornir_etcd.plan.upgrade.rehearsal import flags_for_copy
 from nornir_etcd.ssh.result import Completed, last_lines
 from nornir_etcd.ssh.run import Reply, run_script
 from nornir_etcd.util.shell_scripts import load_scripts

@@ -9,7 +9,7 @@ from nornir_etcd.deployment.files import config_file
 from nornir_etcd.deployment.files.arguments import given_flags
 from nornir_etcd.deployment.files.pod import Mount
 
-PATHS = (
+FILE_FLAGS = (
     "cert-file",
     "key-file",
     "trusted-ca-file",
@@ -17,9 +17,10 @@ PATHS = (
     "peer-key-file",
     "peer-trusted-ca-file",
     "config-file",
-    "data-dir",
-    "wal-dir",
 )
+"""The flags whose value is the path of a file."""
+PATHS = (*FILE_FLAGS, "data-dir", "wal-dir")
+"""The flags whose value is the path of a file or a directory."""
 ON_THE_HOST = (Mount("/", "/"),)
 """What a process sees outside a container."""
 

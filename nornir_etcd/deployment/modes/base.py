@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 if TYPE_CHECKING:
@@ -22,7 +23,7 @@ class FormFile(NamedTuple):
     mode: int
 
 
-class Form:
+class Form(ABC):
     """How etcd is configured, started, stopped and restarted on one host.
 
     A form has one text, with all that decides how etcd starts. Its static methods read such a text; they raise
@@ -34,16 +35,14 @@ class Form:
     """The value of etcd_deploy_mode."""
     other_mode: ClassVar[str]
     """The mode from which, and to which, a member can be moved."""
-    template: ClassVar[str] = ""
-    """The file name of its template, in a workspace and in the package."""
-    template_values: ClassVar[Mapping[str, str]] = {}
-    """The variables that only its template gets."""
     noun: ClassVar[str] = "configuration"
     """What a message calls its text."""
+    run_noun: ClassVar[str] = "service"
+    """The word for a running etcd in messages."""
     file_mode: ClassVar[int] = 0o600
-    can_start: ClassVar[bool] = True
+    can_start: ClassVar[bool] = False
     """Whether this program can stop a member and start it again."""
-    takes_new_members: ClassVar[bool] = True
+    takes_new_members: ClassVar[bool] = False
     """Whether a member can be given this form, and not only be found in it."""
     is_watched: ClassVar[bool] = False
     """Whether a kubelet watches `file`: etcd starts, restarts and stops some seconds after that has changed."""
@@ -94,19 +93,19 @@ class Form:
     # What runs it.
 
     @property
+    @abstractmethod
     def title(self) -> str:
         """The form as a plan names it."""
-        raise NotImplementedError
 
     @property
+    @abstractmethod
     def starter(self) -> str:
         """What starts etcd, as a message names it."""
-        raise NotImplementedError
 
     @property
+    @abstractmethod
     def runtime(self) -> Runtime:
         """What lists the runs of etcd, and has their logs."""
-        raise NotImplementedError
 
     def runs(self, listed: tuple[Container, ...], own: Maybe[Container | None]) -> Maybe[tuple[Container, ...]]:  # noqa: ARG002
         """Return the runs of etcd, newest first, from those that `runtime` lists and the process on its ports."""
@@ -175,27 +174,7 @@ class Form:
         """What the tool that built a cluster in this form does after its members were moved out of it."""
         return ""
 
-    # How its text is read.
-
-    @staticmethod
-    def recognises(text: str) -> bool:  # noqa: ARG004
-        """Whether a text belongs to this form."""
-        return False
-
-    @staticmethod
-    def flags(text: str) -> dict[str, str]:
-        """Return etcd's flags by name without dashes. Raises `arguments.Hidden` if the text does not show them."""
-        raise NotImplementedError
-
-    @staticmethod
-    def strict_flags(text: str) -> frozenset[str]:
-        """Return the flags that etcd must know to start. It ignores unknown variables and keys, but not arguments."""
-        raise NotImplementedError
-
-    @staticmethod
-    def mounts(text: str) -> tuple[Mount, ...]:
-        """Return what etcd sees of its host."""
-        raise NotImplementedError
+    # Questions about a definition. The defaults also hold for a mode that has none.
 
     @staticmethod
     def has_host_network(text: str) -> bool:  # noqa: ARG004 - for the forms with containers
@@ -208,31 +187,74 @@ class Form:
         return ()
 
     @staticmethod
-    def image(text: str) -> str:
-        """Return the image, or `etcd:` and the release of the program; empty if the text does not show it."""
-        raise NotImplementedError
-
-    @staticmethod
-    def trusted_ca(text: str) -> str:
-        """Return the fingerprint of the CAs, which only the texts of this program have."""
-        raise NotImplementedError
-
-    @staticmethod
-    def content(text: str) -> object:
-        """Return what decides whether etcd has to restart: the text without comments and the like."""
-        raise NotImplementedError
-
-    @staticmethod
     def parts(text: str, path: str) -> dict[str, str]:
         """Return the text as a diff shows it, by path. `path` is that of `file`."""
         return {path: text}
 
-    # How its text is written.
+    def files(self, text: str) -> tuple[FormFile, ...]:
+        """Return the files to write for a text. The last one starts etcd."""
+        return (FormFile(self.file, text, self.file_mode),)
+
+
+class ChangeableMode(Form):
+    """A deploy mode in which nornir-etcd can also configure, stop and start etcd.
+
+    A member in such a mode has a definition: one text with everything that decides how etcd starts. The static methods
+    parse a definition, and raise ValueError with a one-line message if that fails. Scripts are POSIX sh. A script is
+    empty if the host does the work by itself, as the kubelet does.
+    """
+
+    can_start = True
+    takes_new_members = True
+
+    template: ClassVar[str] = ""
+    """The file name of its template, in a workspace and in the package."""
+    template_values: ClassVar[Mapping[str, str]] = {}
+    """The variables that only its template gets."""
+
+    # Parsing a definition.
 
     @staticmethod
+    def recognises(text: str) -> bool:  # noqa: ARG004
+        """Whether a text belongs to this form."""
+        return False
+
+    @staticmethod
+    @abstractmethod
+    def flags(text: str) -> dict[str, str]:
+        """Return etcd's flags by name without dashes. Raises `arguments.Hidden` if the text does not show them."""
+
+    @staticmethod
+    @abstractmethod
+    def strict_flags(text: str) -> frozenset[str]:
+        """Return the flags that etcd must know to start. It ignores unknown variables and keys, but not arguments."""
+
+    @staticmethod
+    @abstractmethod
+    def mounts(text: str) -> tuple[Mount, ...]:
+        """Return what etcd sees of its host."""
+
+    @staticmethod
+    @abstractmethod
+    def image(text: str) -> str:
+        """Return the image, or `etcd:` and the release of the program; empty if the text does not show it."""
+
+    @staticmethod
+    @abstractmethod
+    def trusted_ca(text: str) -> str:
+        """Return the fingerprint of the CAs, which only the texts of this program have."""
+
+    @staticmethod
+    @abstractmethod
+    def content(text: str) -> object:
+        """Return what decides whether etcd has to restart: the text without comments and the like."""
+
+    # Writing a definition.
+
+    @staticmethod
+    @abstractmethod
     def flag_word(value: object, name: str) -> str:
         """Return a flag as its template writes it, quoted."""
-        raise NotImplementedError
 
     def completed(self, rendered: str) -> str:
         """Return the text for what its template has rendered."""
@@ -243,14 +265,15 @@ class Form:
         """Return a new text with what operators may add to the present one."""
         return text
 
+    @abstractmethod
     def missing_safeguard(self, text: str, fingerprint: str) -> str:
         """Return which safeguard the user's own template has removed; empty if none.
 
         One stops a member from starting empty after it has lost its data, one restarts it after its CAs have changed.
         """
-        raise NotImplementedError
 
     @staticmethod
+    @abstractmethod
     def edited(text: str, flags: Mapping[str, str | None], image: str) -> str:
         """Return a text with these flags and this image. Everything else stays as it is.
 
@@ -262,13 +285,8 @@ class Form:
         Raises:
             ValueError: the text has a form that cannot be edited; the message has one line.
         """
-        raise NotImplementedError
 
-    def files(self, text: str) -> tuple[FormFile, ...]:
-        """Return the files to write for a text. The last one starts etcd."""
-        return (FormFile(self.file, text, self.file_mode),)
-
-    # How it is started and stopped.
+    # Installing, starting and stopping etcd.
 
     def install(self, text: str) -> str:  # noqa: ARG002
         """Return the script that installs the programs of a text."""
@@ -282,9 +300,9 @@ class Form:
         """Return the script that applies the files of a text. With an empty text, the program stays as it is."""
         return ""
 
+    @abstractmethod
     def by_hand(self, text: str) -> str:
         """Return the command with which an operator goes back to a former text, which the host has kept."""
-        raise NotImplementedError
 
     def keep(self, text: str) -> str:  # noqa: ARG002
         """Return the script that keeps the programs of a text on the host."""
@@ -293,3 +311,20 @@ class Form:
     def stop(self) -> str:
         """Return the script that stops etcd before its files are removed."""
         return ""
+
+
+# In release 0.2.0, every mode had these defaults, and users' programs may rely on that. mypy does not see the copies,
+# so it still refuses their use on a read-only mode.
+for _name in (
+    "template",
+    "template_values",
+    "recognises",
+    "completed",
+    "with_additions",
+    "install",
+    "can_install",
+    "restart",
+    "keep",
+    "stop",
+):
+    setattr(Form, _name, vars(ChangeableMode)[_name])

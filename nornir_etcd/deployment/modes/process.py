@@ -12,8 +12,6 @@ class PlainProcess(Form):
 
     mode = "process"
     other_mode = "process"
-    can_start = False
-    takes_new_members = False
     is_in_container = True
 
     title = "a process"

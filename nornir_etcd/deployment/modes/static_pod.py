@@ -16,7 +16,7 @@ from nornir_etcd.deployment.files.pod import (
     words_of,
     wrapper_of,
 )
-from nornir_etcd.deployment.modes.base import Form
+from nornir_etcd.deployment.modes.base import ChangeableMode
 from nornir_etcd.deployment.runtimes import Runtime, runtime
 from nornir_etcd.etcd.urls import PEER_PORT
 from nornir_etcd.util import yaml_writer
@@ -30,13 +30,14 @@ _DAEMONS = {"docker": ("dockerd", "docker.service"), "containerd": ("containerd"
 """The process and the usual unit of each container runtime."""
 
 
-class StaticPod(Form):
+class StaticPod(ChangeableMode):
     """A static Pod. The container runtime has its image, and the kubelet restarts it. `Form` describes the methods."""
 
     mode = "manifest"
     other_mode = "systemd"
     template = "etcd.yaml.j2"
     noun = "manifest"
+    run_noun = "container"
     is_watched = True
 
     title = "a static Pod"
@@ -83,7 +84,7 @@ class StaticPod(Form):
     def start_command(self) -> str:
         return f"mv {self.stopped_file} {self.file}"
 
-    def release_remedy(self, text: str) -> str:  # noqa: ARG002 - as in Form
+    def release_remedy(self, text: str) -> str:  # noqa: ARG002 - as in the base class
         return f"set `image: {self.settings.etcd_image}` in {self.file}"
 
     @property
@@ -163,7 +164,7 @@ class StaticPod(Form):
         flags = {name: value for name, value in flags.items() if name not in names}
         return pod_edit.edited_manifest(text, flags=flags, annotations={}, image=image, name="etcd")
 
-    def by_hand(self, text: str) -> str:  # noqa: ARG002 - as in Form
+    def by_hand(self, text: str) -> str:  # noqa: ARG002 - as in the base class
         """The kubelet must not read an incomplete manifest, so it is renamed into place."""
         copy = f"{self.staging}/etcd.yaml"
         return f"cp {self.kept('former')} {copy} && mv {copy} {self.file}"

@@ -17,7 +17,7 @@ from nornir_etcd.deployment.files.unit import (
     word,
 )
 from nornir_etcd.deployment.files.unit_edit import edited_unit
-from nornir_etcd.deployment.modes.base import Form, FormFile
+from nornir_etcd.deployment.modes.base import ChangeableMode, FormFile
 from nornir_etcd.deployment.runtimes import Runtime, runtime
 from nornir_etcd.deployment.runtimes.systemd import PROGRAMS, Systemd
 from nornir_etcd.etcd.versions import parse_version
@@ -31,13 +31,13 @@ IMAGE = "Image"
 """What the units of this program note, so that a change of either restarts the member."""
 
 
-class Service(Form):
+class Service(ChangeableMode):
     """A service. `Form` describes the methods."""
 
     mode = "systemd"
     other_mode = "manifest"
     template = "etcd.service.j2"
-    template_values = {"program": PROGRAM}  # noqa: RUF012 - as in Form
+    template_values = {"program": PROGRAM}  # noqa: RUF012 - as in the base class
     noun = "service configuration"  # the unit, its drop-ins and its environment files
     file_mode = 0o644
     has_programs = True
@@ -145,7 +145,7 @@ class Service(Form):
         return service.noted(text, TRUSTED_CA)
 
     @staticmethod
-    def parts(text: str, path: str) -> dict[str, str]:  # noqa: ARG004 - as in Form
+    def parts(text: str, path: str) -> dict[str, str]:  # noqa: ARG004 - as in the base class
         return parts(text)
 
     @staticmethod

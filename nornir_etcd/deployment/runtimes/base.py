@@ -94,10 +94,6 @@ class Runtime(Protocol):
             isolated: give it a network of its own, with nothing but 127.0.0.1.
         """
 
-    def run_trial(self, trial: TrialContainer) -> str:
-        """Return a command that runs the container of a trial start, like `run`."""
-        raise ValueError(f"{self.name} cannot run {trial.image}")
-
     def sweep_trials(self) -> str:
         """Return a script that removes such containers after a power failure; empty if the runtime does that itself."""
         return ""
@@ -169,3 +165,10 @@ class Runtime(Protocol):
     def parse_digests(self, text: str) -> dict[str, frozenset[str]]:
         """Return the image ID and its digests in registries, by tag. Raises ValueError like `images`."""
         return {tag: digests for tag, _, digests in self.images(text)}
+
+
+class ContainerRuntime(Runtime, Protocol):
+    """A runtime that runs real containers: containerd or Docker."""
+
+    def run_trial(self, trial: TrialContainer) -> str:
+        """Return a command that runs the container of a trial start. It ends like the command of `run`."""

@@ -11,7 +11,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from nornir_etcd.deployment.runtimes.base import CONTAINER_NAME, TRIAL_PREFIX, Runtime, TrialContainer, text_in
+from nornir_etcd.deployment.runtimes.base import CONTAINER_NAME, TRIAL_PREFIX, ContainerRuntime, TrialContainer, text_in
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.util.shell_scripts import load_scripts
 
@@ -20,7 +20,7 @@ _STATES = ("CONTAINER_CREATED", "CONTAINER_RUNNING", "CONTAINER_EXITED", "CONTAI
 """ContainerState in api.proto of k8s.io/cri-api."""
 
 
-class Containerd(Runtime):
+class Containerd(ContainerRuntime):
     """The runtime `containerd`."""
 
     name = "containerd"

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Any
 
-from nornir_etcd.deployment.runtimes.base import Runtime, TrialContainer, text_in
+from nornir_etcd.deployment.runtimes.base import ContainerRuntime, TrialContainer, text_in
 from nornir_etcd.deployment.runtimes.container import Container
 from nornir_etcd.util.shell_scripts import load_scripts
 
@@ -26,7 +26,7 @@ _STATES = ("created", "running", "paused", "restarting", "removing", "exited", "
 """State.Status in the API of Docker Engine."""
 
 
-class Docker(Runtime):
+class Docker(ContainerRuntime):
     """The runtime `docker`."""
 
     name = "docker"

@@ -12,8 +12,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from nornir_etcd.deployment.files.process import FILE_FLAGS
 from nornir_etcd.model.definition import command_flags, image_of, trusted_ca
-from nornir_etcd.model.host_paths import FILES
 from nornir_etcd.model.in_place import FLAGS
 from nornir_etcd.model.paths import Layout
 from nornir_etcd.model.refusal import Refusal
@@ -150,7 +150,7 @@ def _changed(present: str, expected: str) -> Iterator[str]:
     old = _comparable_flags(present)
     new = _comparable_flags(expected)
     for name, value in new.items():
-        if name not in FILES and old.get(name) != value:
+        if name not in FILE_FLAGS and old.get(name) != value:
             reason = f" ({REASONS[name]})" if name in REASONS else ""
             yield f"flag: --{name}={value}, {f'was {old[name]}' if name in old else 'not set before'}{reason}"
     for name, value in old.items():

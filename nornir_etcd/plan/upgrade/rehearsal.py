@@ -9,6 +9,7 @@ from typing import Literal, NamedTuple
 
 from nornir_etcd.deployment.modes import reader_of
 from nornir_etcd.etcd.flags import BOOLEAN, knows_flag, value_form
+from nornir_etcd.etcd.urls import METRICS_PORT
 from nornir_etcd.etcd.versions import Version
 from nornir_etcd.model.definition import command_flags
 from nornir_etcd.model.refusal import Refusal
@@ -19,7 +20,6 @@ from nornir_etcd.plan.desired import Desired
 from nornir_etcd.plan.step import Plan, Step, Waves
 from nornir_etcd.plan.upgrade.policy import Verdict
 
-METRICS_PORT = 2381
 _OF_THE_HOST = (
     r"urls?$|cert|key-file|ca-file|crl|tls|cipher|allowed|cors|-dir$|^log|discovery|initial-cluster|proxy|tracing"
     r"|auth-token|force-new-cluster|heartbeat-interval|election-timeout|^metrics$|config-file"

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Mapping
 
+from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.etcd.urls import normal_url, urls_in
 from nornir_etcd.etcd.versions import Version, version_or_none
 from nornir_etcd.model.definition import command_flags, definition_diff, image_of, starts_alike, without_ca_fingerprint
@@ -66,7 +67,7 @@ def by_hand(state: ClusterState, hosts: Collection[str]) -> str:
         return ""
     first = members[0]
     turn = f"on {', '.join(member.name for member in members)}, one at a time and each healthy before the next"
-    return f"to go back: {turn}: {first.form.by_hand(first.former_definition or '')}"
+    return f"to go back: {turn}: {require_changeable(first.form).by_hand(first.former_definition or '')}"
 
 
 def _why_no_rollback(member: MemberState, state: ClusterState, expected: str) -> str:

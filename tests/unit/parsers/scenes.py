@@ -14,6 +14,7 @@ from nornir.core.inventory import Host, Hosts, Inventory
 from nornir_etcd.apply.deployment.render import definitions_of
 from nornir_etcd.checks.facts import ClusterFacts
 from nornir_etcd.checks.onset import with_onset
+from nornir_etcd.deployment.modes import require_changeable
 from nornir_etcd.engine.preflight import Preflight, preflighted
 from nornir_etcd.engine.situation import with_host_details
 from nornir_etcd.model.paths import layout
@@ -120,7 +121,7 @@ class Scene:
         """Return what `engine.situation.desired_state` does."""
         command, changes = WORK[work]
         cluster = with_host_details(make_cluster(3, **dict(self.variables) | changes), observation)
-        templates = {member.form.template: template_of(member) for member in cluster.members[:1]}
+        templates = {require_changeable(member.form).template: template_of(member) for member in cluster.members[:1]}
         definitions, uneditable = definitions_of(_nornir(), cluster, templates, self.world.store, observation)
         desired = commands.desired_by(command, cluster, definitions, self.world.names, NOW)
         return desired._replace(uneditable=uneditable, names_version="etcd_version" in changes)
@@ -258,7 +259,7 @@ def _runtime(host: HostObservation, survey: Survey, settings: Any) -> dict[str, 
 
 
 def _process(host: HostObservation, survey: Survey) -> str:
-    form = survey.paths.form
+    form = require_changeable(survey.paths.form)
     if form.is_watched and not survey.paths.foreign:
         return ""
     words = [f"word --{name}={value}" for name, value in form.flags(host.texts[survey.paths.definition]).items()]
